@@ -21,7 +21,7 @@ pub struct Semantics {
     pub clock_faults: Vec<ClockFault>,
     /// The versions that the system reported, if they define its order of writes.
     pub versions: ReportedVersions,
-    /// The least time after the start of a delete for which every read of it has a version.
+    /// The age, by the nodes' clocks, up to which every read of a tombstone has a version.
     pub tombstone_lifetime: u64,
     /// Whether a delete is older than a value with the same version.
     pub deletes_lose_ties: bool,

@@ -88,23 +88,28 @@ fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> BTreeMap<&'h s
 
 /// Returns the wrong siblings, and the number of acknowledged writes that had to survive.
 ///
-/// A value is lost if no replica holds it, and it is back if every replica holds it.
+/// A value is lost if no replica holds it, and it is back if every replica holds it. It is also back
+/// if every replica that holds its final replacement holds both values.
 pub(super) fn find_wrong_siblings<'h>(
     history: &'h History,
     state: &FinalState,
     facts: &Facts<'_>,
 ) -> (Vec<WrongSibling<'h>>, u64) {
-    let mut copies: BTreeMap<(&str, u64), u64> = BTreeMap::new();
+    let (mut holders, nobody) = (BTreeMap::<(&str, u64), BTreeSet<&str>>::new(), BTreeSet::new());
     for entry in &state.entries {
-        siblings(entry).into_iter().flatten().for_each(|value| *copies.entry((&entry.key, value)).or_default() += 1);
+        for value in siblings(entry).into_iter().flatten() {
+            holders.entry((&entry.key, value)).or_default().insert(&entry.node);
+        }
     }
 
     let (mut wrong, mut required) = (Vec::new(), 0);
     for (key, known) in changes_by_key(history, facts) {
         let (mut maybe_replaced, mut replaced) = (BTreeSet::new(), BTreeMap::new());
+        let holders = |change: &Operation| change.value.and_then(|value| holders.get(&(key, value))).unwrap_or(&nobody);
+        let mut final_writes = BTreeSet::new();
         // A value is replaced only by a change that began after its write.
         for &(change, context) in known.changes.iter().rev() {
-            let copies = change.value.and_then(|value| copies.get(&(key, value))).copied().unwrap_or(0);
+            let copies = holders(change).len() as u64;
             let replacement: Option<(&Operation, OpIndex)> =
                 change.value.and_then(|value| replaced.get(&value).copied());
             if let Some(read) = context {
@@ -116,11 +121,15 @@ pub(super) fn find_wrong_siblings<'h>(
             }
 
             let Operation { process, index, value: Some(value), .. } = *change else { continue };
-            if let Some((later, read)) = replacement.filter(|_| copies >= state.replication) {
+            let is_everywhere = copies >= state.replication;
+            let is_next_to =
+                |later: &Operation| final_writes.contains(&later.index) && holders(later).is_subset(holders(change));
+            if let Some((later, read)) = replacement.filter(|(later, _)| is_everywhere || is_next_to(later)) {
+                let holds = if is_everywhere { "holds" } else { "with the new value also holds" };
                 let action =
                     later.value.map_or_else(|| "deleted it".to_owned(), |new| format!("replaced it with {new}"));
                 let sentence = format!(
-                    "Key {key}: the client of {} read {value} ({read}) and {action} ({}), but every replica holds {value}.",
+                    "Key {key}: the client of {} read {value} ({read}) and {action} ({}), but every replica {holds} {value}.",
                     later.process, later.index
                 );
                 wrong.push(WrongSibling {
@@ -144,6 +153,8 @@ pub(super) fn find_wrong_siblings<'h>(
                      deleted that value, but no replica holds it."
                 );
                 wrong.push(WrongSibling { key, kind: "lost-sibling", sentence, operations: vec![index] });
+            } else {
+                final_writes.insert(index);
             }
         }
     }

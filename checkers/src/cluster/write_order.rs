@@ -2,6 +2,8 @@
 //!
 //! Real time, versions and polls can each prove that. Other changes are concurrent, and either may win.
 
+use std::collections::BTreeSet;
+
 use super::facts::Facts;
 use crate::checker::case::FinalEntry;
 use crate::history::by_key::{KeyHistory, Origin};
@@ -72,15 +74,27 @@ impl<'a> WriteOrder<'a> {
         }
 
         let tombstone = stamp.filter(|_| self.has_all_tombstones);
+        let indeterminate = tombstone.map(|stamp| self.newest_indeterminate_delete(key, stamp));
         let deletes = key.deletes.iter().map(|delete| key.operation(*delete)).map(|change| Source {
             change,
             visible_at: change.acknowledged().unwrap_or(u64::MAX),
             observer: change,
-            version: version(change).or(tombstone),
+            version: version(change).or(indeterminate),
         });
         let mut deletes: Vec<_> = deletes.collect();
         deletes.sort_by_key(|delete| std::cmp::Reverse(delete.visible_at));
         Some(deletes)
+    }
+
+    /// Returns the highest version that an indeterminate delete can have, given the final tombstone.
+    fn newest_indeterminate_delete(&self, key: &KeyHistory<'_>, tombstone: u64) -> u64 {
+        let version = |position: &u32| self.facts.semantics.versions.get(key.operation(*position).index);
+        let nulls = key.reads.iter().filter(|read| key.operation(**read).value.is_none());
+        let seen: BTreeSet<u64> = nulls.filter_map(version).chain([tombstone]).collect();
+        let unmatched = &seen - &key.deletes.iter().filter_map(version).collect();
+
+        let are_all_seen = unmatched.len() >= key.deletes.iter().filter(|delete| version(delete).is_none()).count();
+        unmatched.last().filter(|_| are_all_seen).map_or(tombstone, |newest| tombstone.min(*newest))
     }
 
     /// Returns the proof that the acknowledged change `later` replaced `earlier`, if there is one.

@@ -93,17 +93,26 @@ impl<'h> KnownOrder<'h> {
     fn bound_null_reads(&mut self, semantics: &Semantics) {
         // For each key, the start of each delete, with bounds that also cover the earlier deletes.
         let mut deletes: Vec<Vec<(u64, Bounds)>> = vec![Vec::new(); self.graph.registers.keys.len()];
+        // For each key, the lowest timestamp of each delete, with the highest version up to that timestamp.
+        let mut by_age: Vec<Vec<(u64, u64)>> = vec![Vec::new(); deletes.len()];
         let mut by_version = BTreeMap::new();
         for at in (0..self.bounds.len() as u32).filter(|at| self.graph.op(*at).f == Function::Delete) {
             let (op, own) = (self.graph.op(at), self.bounds[at as usize]);
             let earlier = deletes[op.key as usize].last().map_or(Bounds::INITIAL, |(_, bounds)| *bounds);
             let (version, time) = ((0, own.version.1.max(earlier.version.1)), (0, own.time.1.max(earlier.time.1)));
             deletes[op.key as usize].push((op.invoked, Bounds { version, time, is_initial: false }));
+            by_age[op.key as usize].push((semantics.earliest(op.invoked, Some(op.completed)), own.version.1));
             if let Some(version) = semantics.versions.get(op.index) {
                 by_version.entry((op.key, version)).and_modify(|only| *only = None).or_insert(Some(at));
             }
         }
 
+        for deletes in &mut by_age {
+            deletes.sort_unstable();
+            (1..deletes.len()).for_each(|at| deletes[at].1 = deletes[at].1.max(deletes[at - 1].1));
+        }
+
+        let behind = semantics.clock_faults.iter().map(|fault| fault.behind).max().unwrap_or(0);
         for at in 0..self.bounds.len() {
             let op = self.graph.op(at as u32);
             if !op.is_read() || !op.absent {
@@ -120,9 +129,13 @@ impl<'h> KnownOrder<'h> {
                 self.graph.nodes[at].version =
                     delete.filter(|delete| self.graph.op(*delete).invoked < op.completed).unwrap_or(UNKNOWN);
             } else {
-                let expired =
-                    begun.partition_point(|(invoked, _)| op.completed - invoked >= semantics.tombstone_lifetime);
-                self.bounds[at].version = begun[..expired].last().map_or((0, 0), |(_, bounds)| bounds.version);
+                // A slow clock can stamp a tombstone whose age a fast clock then measures.
+                let (by_age, now) = (&by_age[op.key as usize], semantics.latest(op.completed));
+                // The timestamp 0 stands for every time before the run.
+                let age = |stamp: u64| if stamp == 0 { now.saturating_add(behind) } else { now.saturating_sub(stamp) };
+                let is_expired = |stamp: u64| age(stamp) >= semantics.tombstone_lifetime;
+                let expired = by_age[..by_age.partition_point(|(stamp, _)| is_expired(*stamp))].last();
+                self.bounds[at].version.1 = expired.map_or(0, |(_, version)| self.bounds[at].version.1.min(*version));
             }
         }
     }

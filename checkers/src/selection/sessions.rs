@@ -24,6 +24,7 @@ use crate::registers::sessions::{
 use crate::registers::versions::check::check_guarantee_with;
 use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
 /// The models that have a meaning for registers with siblings.
@@ -102,6 +103,10 @@ fn check_registers(checker: &Checker, case: &Case, options: &CheckOptions, seman
     let reads = check_guarantee_with(checker.name, monotonic_reads::GUARANTEE, case, options, semantics);
     match reads.judgement {
         Judgement::Violated => reads,
+        Judgement::Unknown if reads.evidence.contains_key(Reason::Ambiguous.name()) => {
+            let visible = check_visible(verdict, edges, &compact, options, semantics);
+            if visible.judgement == Judgement::Holds { reads } else { visible }
+        }
         _ => check_visible(Verdict { assumptions: reads.assumptions, ..verdict }, edges, &compact, options, semantics),
     }
 }

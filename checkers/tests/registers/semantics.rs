@@ -1,6 +1,7 @@
 //! Tests the session models with the semantics of a run: sessions that outlive their processes, clock
 //! faults, logical clocks, reported versions and siblings.
 
+use hearsay_checkers::gossip::{Facts, check_acknowledged_writes};
 use hearsay_checkers::{
     Case, CheckOptions, ClockFault, Judgement, ProcessId, Semantics, Verdict, dsl, judge_with_semantics,
 };
@@ -193,6 +194,36 @@ fn reported_versions_decide_the_order() {
 }
 
 #[test]
+fn only_a_clock_fault_before_the_read_can_expire_a_tombstone_early() {
+    for (times_ms, is_violated) in [
+        ([50, 150, 0, 900], false),
+        ([200, 250, 900, 0], false),
+        ([150, 900, 0, 900], true),
+        ([350, 900, 900, 0], true),
+    ] {
+        let mut fault = ClockFault::default();
+        [fault.from, fault.to, fault.ahead, fault.behind] = times_ms.map(|ms| ms * MS);
+        let run = Run::new("p0 w x=1 v5; p2 d x v9; p1 r x=1; p1 r x=null")
+            .with(|it| (it.clock_faults, it.tombstone_lifetime) = (vec![fault], 1_000 * MS));
+        assert_eq!(run.violates(READS), is_violated, "{times_ms:?}");
+    }
+}
+
+#[test]
+fn an_exhausted_search_for_deletes_is_not_a_pass() {
+    // Each of the 12 reads of null needs a delete of its own.
+    let run = |deletes: usize| {
+        let rounds = (1..=12).map(|n| format!("p0 w x={n} v{n}; p1 r x={n} v{n}; p1 r x=null"));
+        let deletes = (0..deletes).map(|n| format!("p{}2 d x ?", n + 1));
+        Run::new(&deletes.chain(rounds).collect::<Vec<_>>().join("; "))
+    };
+    for model in [READS, "monotonic-writes"] {
+        assert_ne!(run(11).verdict(model).judgement, Judgement::Holds, "{model}");
+        assert_eq!(run(12).verdict(model).judgement, Judgement::Holds, "{model}");
+    }
+}
+
+#[test]
 fn a_null_without_a_version_is_as_new_as_the_oldest_delete_that_explains_it() {
     for (other_delete, is_violated) in [("v3", true), ("v6", false), ("v8", true), ("?", false)] {
         let changes = format!("p0 w x=1 v5; p2 w x=2 v7; p3 d x v9; p4 d x {other_delete}");
@@ -218,11 +249,47 @@ fn siblings_are_compared_by_their_contexts() {
         (OWN_WRITES, true, "p1 w x=5; p2 w x=9; p1 r x=9"),
         (OWN_WRITES, false, "p1 w x=5; p2 r x=5; p2 w x=9; p1 r x=9"),
         ("monotonic-writes", true, "p0 w x=5; p0 w y=9; p1 r y=9; p1 r x=null"),
+        // A delete without a context removes the same values for every reader.
+        (READS, true, "p0 w x=5; p2 w x=9; p1 r x=9; p3 d x; p1 r x=5; p4 r x=5; p4 r x=null"),
+        (READS, false, "p0 w x=5; p2 w x=9; p1 r x=9; p3 d x; p1 r x=5; p4 r x=5; p3 d x; p4 r x=null"),
+        (OWN_WRITES, true, "p0 w x=5; p1 d x; p0 r x=null; p1 r x=5"),
+        (OWN_WRITES, false, "p0 w x=5; p1 d x; p0 r x=null; p2 r x=5"),
+        (OWN_WRITES, true, "p0 w x=5; p1 d x; p2 d x; p0 r x=null; p0 w x=9; p0 r x=9 +5"),
+        (OWN_WRITES, false, "p0 w x=5; p1 d x; p2 d x; p0 r x=null; p0 r x=5"),
+        // The reader of a delete must reflect the earlier writes of its session.
+        ("monotonic-writes", true, "p1 w y=9; p1 r y=9; p0 w x=5; p0 d y; p1 r y=null; p1 r x=null"),
+        ("monotonic-writes", false, "p1 w y=9; p1 r y=9; p0 w x=5; p2 d y; p0 d y; p1 r y=null; p1 r x=null"),
         ("writes-follow-reads", false, "p0 w x=5; p0 w y=9; p1 r y=9; p1 r x=null"),
         ("writes-follow-reads", true, "p0 w x=5; p2 r x=5; p2 w y=9; p1 r y=9; p1 r x=null"),
     ] {
         let run = Run { options: CheckOptions { siblings: true, ..CheckOptions::default() }, ..Run::new(steps) };
         assert_eq!(run.violates(model), is_violated, "{model}: {steps}");
+    }
+}
+
+#[test]
+fn an_indeterminate_delete_that_was_read_earlier_does_not_explain_a_lost_write() {
+    for (version_read, expected) in [(2, Judgement::Violated), (7, Judgement::Holds), (9, Judgement::Holds)] {
+        let mut run = Run::new(&format!("p0 d x ?; p1 d x v9; p2 r x=null v{version_read}; p3 w x=1 v5"));
+        let state = "p0 w x=1 [0..1]\nfinal replication=1 converged=1 deadline=9\nfinal n1 x=1";
+        run.case.final_state = dsl::case(state).unwrap().final_state;
+        let tombstone = &mut run.case.final_state.as_mut().unwrap().entries[0];
+        (tombstone.value, tombstone.stamp) = (None, 9);
+
+        let verdict = check_acknowledged_writes(&run.case, &run.options, &Facts::new(&run.semantics));
+        assert_eq!(verdict.judgement, expected, "{version_read}");
+    }
+}
+
+#[test]
+fn a_replaced_sibling_may_not_stay_next_to_the_only_copy_of_its_replacement() {
+    let history = "p0 w x=1 [0..1]\np0 r x=1 [2..3]\np0 w x=2 [4..5]";
+    for (siblings, expected) in [("2 siblings: [1, 2]", Judgement::Violated), ("1 siblings: [2]", Judgement::Holds)] {
+        let mut case =
+            dsl::case(&format!("{history}\nfinal replication=3 converged=1 deadline=9\nfinal n1 x=2")).unwrap();
+        case.final_state.as_mut().unwrap().entries[0].content = Some(siblings.to_owned());
+        let verdict = check_acknowledged_writes(&case, &CheckOptions::default(), &Facts::new(&Semantics::default()));
+        assert_eq!(verdict.judgement, expected, "{siblings}");
     }
 }
 

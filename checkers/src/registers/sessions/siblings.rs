@@ -3,6 +3,10 @@
 //! Such values have no total order. A write or delete replaces the values of its client's previous
 //! read, which is its *context*. A read is stale if it returns a value that its session knows to be
 //! replaced, or if it lacks a known value that nothing can have replaced.
+//!
+//! A delete without a context is *blind*: it removes the values that one replica has, and the history
+//! does not list them. A read that must reflect such a delete proves that the returned values survived
+//! it. That can refute an earlier read, so the check repeats until it infers nothing new.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +33,7 @@ pub(crate) enum Scope {
     ReadsOfWriters,
 }
 
-/// Facts about one key, as sets of its writes.
+/// Facts about one key, as sets of positions in [`Replay::changes`].
 #[derive(Clone, Default)]
 struct Knowledge {
     written: FixedBitSet,
@@ -43,11 +47,42 @@ impl Knowledge {
     }
 }
 
-/// The writes that a read or a write reflects certainly, and those that it may reflect.
-#[derive(Clone, Default)]
+/// The changes that a read reflects.
+#[derive(Default)]
 struct Context {
-    certain: FixedBitSet,
-    possible: FixedBitSet,
+    returned: FixedBitSet,
+    /// The returned writes, and the writes that they replaced.
+    past: FixedBitSet,
+    /// The other changes that are obsolete for this session, although the replica may never have had them.
+    absent: FixedBitSet,
+}
+
+/// The facts about deletes that hold unless some read is stale.
+#[derive(Default)]
+struct Inferred {
+    /// For each write, the blind deletes that did not remove it, and the latest read that proved so.
+    survived: BTreeMap<OpIndex, (FixedBitSet, OpIndex)>,
+    /// The delete that a read observed.
+    observed: BTreeMap<OpIndex, OpIndex>,
+    has_grown: bool,
+}
+
+impl Inferred {
+    fn note_survival(&mut self, write: OpIndex, deletes: &FixedBitSet, read: OpIndex) {
+        let none = FixedBitSet::new();
+        let known = self.survived.get(&write).map_or(&none, |(known, _)| known);
+        if !deletes.is_subset(known) {
+            self.survived.insert(write, (known | deletes, read));
+            self.has_grown = true;
+        }
+    }
+}
+
+/// A change of any key, as a reader identifies it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Change<'h> {
+    Write(&'h str, u64),
+    Delete(OpIndex),
 }
 
 #[derive(Default)]
@@ -63,20 +98,19 @@ struct Step<'h> {
     values: Option<Vec<u64>>,
 }
 
-/// The check of one key.
+/// One pass over one key.
 #[derive(Default)]
 struct Replay<'h> {
-    /// The writes of the key, in invocation order.
-    writes: Vec<&'h Operation>,
-    /// The position and the context of each write that has begun, by its value.
-    begun: BTreeMap<u64, (usize, Context)>,
-    /// The knowledge that a reader of a value of any key takes over from its writer.
-    inherited: BTreeMap<(&'h str, u64), Knowledge>,
+    /// The writes and deletes that have begun and did not fail, each with the writes that it replaces.
+    changes: Vec<(&'h Operation, FixedBitSet)>,
+    /// The position of each write, by its value.
+    writes: BTreeMap<u64, usize>,
+    deletes: Vec<usize>,
+    blind: FixedBitSet,
+    /// The knowledge that a reader of a change takes over from its writer.
+    inherited: BTreeMap<Change<'h>, Knowledge>,
+    inferred: Inferred,
     sessions: BTreeMap<ProcessId, Session>,
-    /// The writes that a delete may have removed.
-    deletable: FixedBitSet,
-    /// The writes that each delete removes if it takes effect.
-    deletes: Vec<Context>,
     all_reads: Knowledge,
     possibly_stale: u64,
     /// The kind, the operations and the explanation of each violation.
@@ -109,16 +143,21 @@ pub(crate) fn check(
     steps.iter().for_each(|step| keys.entry(&step.operation.key).or_default().push(step));
 
     let (mut possibly_stale, mut found) = (0, Vec::new());
-    for (key, own) in &keys {
-        let writes = own.iter().map(|step| step.operation).filter(|operation| operation.f == Function::Write);
-        let mut replay = Replay { writes: writes.collect(), ..Replay::default() };
-        let steps = if matches!(scope, Scope::WritesOfWriters | Scope::ReadsOfWriters) { &all } else { own };
-        if steps.len() as u64 * replay.writes.len() as u64 / 4 > options.budget.memory_bytes_max {
-            return verdict.unknown(Reason::Memory, format!("Key {key} has too many writes for the memory limit."));
+    let mut inferred = Inferred { has_grown: true, ..Inferred::default() };
+    while found.is_empty() && std::mem::take(&mut inferred.has_grown) {
+        possibly_stale = 0;
+        for (key, own) in &keys {
+            let changes = own.iter().filter(|step| step.operation.f != Function::Read).count() as u64;
+            let steps = if matches!(scope, Scope::WritesOfWriters | Scope::ReadsOfWriters) { &all } else { own };
+            if steps.len() as u64 * changes / 4 > options.budget.memory_bytes_max {
+                return verdict.unknown(Reason::Memory, format!("Key {key} has too many writes for the memory limit."));
+            }
+            let mut replay = Replay { inferred, ..Replay::default() };
+            steps.iter().for_each(|step| replay.apply(key, step, scope, semantics));
+            possibly_stale += replay.possibly_stale;
+            found.append(&mut replay.found);
+            inferred = replay.inferred;
         }
-        steps.iter().for_each(|step| replay.apply(key, step, scope, semantics));
-        possibly_stale += replay.possibly_stale;
-        found.append(&mut replay.found);
     }
 
     let reads = (steps.len() - history.operations.len()) as u64;
@@ -150,10 +189,14 @@ impl<'h> Replay<'h> {
             (Function::Read, None) if scope == Scope::AllReads => session.from_reads.add(&self.all_reads),
             (Function::Read, None) => {}
             (_, Some(values)) => {
-                let inherited = values.iter().filter_map(|value| self.inherited.get(&(operation.key.as_str(), *value)));
-                inherited.for_each(|knowledge| session.from_reads.add(knowledge));
+                for value in values {
+                    self.inherit(Change::Write(&operation.key, *value), &mut session);
+                }
                 if operation.key == key {
                     self.read(operation, values, scope, &mut session);
+                }
+                if let Some(delete) = self.inferred.observed.get(&operation.index) {
+                    self.inherit(Change::Delete(*delete), &mut session);
                 }
             }
             (_, None) => {
@@ -162,7 +205,9 @@ impl<'h> Replay<'h> {
                     Scope::ReadsOfWriters => Some(session.from_reads.clone()),
                     _ => None,
                 };
-                self.inherited.extend(operation.value.map(|value| (operation.key.as_str(), value)).zip(inherited));
+                let write = operation.value.map(|value| Change::Write(&operation.key, value));
+                let change = write.unwrap_or(Change::Delete(operation.index));
+                self.inherited.extend(inherited.map(|knowledge| (change, knowledge)));
                 if operation.key == key {
                     self.change(operation, &mut session);
                 }
@@ -171,82 +216,131 @@ impl<'h> Replay<'h> {
         self.sessions.insert(id, session);
     }
 
-    fn change(&mut self, change: &Operation, session: &mut Session) {
+    fn inherit(&self, change: Change<'h>, session: &mut Session) {
+        if let Some(knowledge) = self.inherited.get(&change) {
+            session.from_reads.add(knowledge);
+        }
+    }
+
+    fn change(&mut self, change: &'h Operation, session: &mut Session) {
         // A failed change also uses up the context.
         let context = session.context.take();
         if change.outcome == Outcome::Fail {
             return;
         }
-        let replaced = context.as_ref().map(|context| context.certain.clone()).unwrap_or_default();
-        let mut knowledge = Knowledge { written: replaced.clone(), replaced };
-        match (change.value, context) {
-            (Some(value), context) => {
-                let position = self.writes.partition_point(|write| write.index < change.index);
-                knowledge.written.grow_and_insert(position);
-                self.begun.insert(value, (position, context.unwrap_or_default()));
-            }
-            (None, context) => {
-                // A delete without a context removes whatever its replica has.
-                let context = context.unwrap_or_else(|| {
-                    let begun =
-                        self.writes.partition_point(|write| change.completed.is_none_or(|end| write.invoked <= end));
-                    let mut possible = FixedBitSet::with_capacity(begun);
-                    possible.insert_range(..);
-                    Context { possible, ..Context::default() }
-                });
-                self.deletable.union_with(&context.possible);
-                self.deletes.push(context);
+        let position = self.changes.len();
+        match change.value {
+            Some(value) => drop(self.writes.insert(value, position)),
+            None => self.deletes.push(position),
+        }
+        if change.value.is_none() && context.is_none() {
+            self.blind.grow_and_insert(position);
+        }
+
+        let Context { returned, past, absent } = context.unwrap_or_default();
+        // A delete that removes a value also removes the values that this value replaced.
+        for older in returned.ones() {
+            if let Some((deletes, read)) = self.inferred.survived.get(&self.changes[older].0.index).cloned() {
+                self.inferred.note_survival(change.index, &deletes, read);
             }
         }
         if change.outcome == Outcome::Ok {
-            session.from_writes.add(&knowledge);
+            let replaced = &past | &absent;
+            session.from_writes.add(&Knowledge { written: replaced.clone(), replaced });
+            session.from_writes.written.grow_and_insert(position);
         }
+        self.changes.push((change, past));
     }
 
     fn read(&mut self, read: &Operation, values: &[u64], scope: Scope, session: &mut Session) {
         let claim = || format!("Key {}: {} read {values:?} ({})", read.key, read.process, read.index);
-        let mut returned = FixedBitSet::new();
-        let mut context = Context::default();
+        let (mut returned, mut replaced) = (FixedBitSet::new(), FixedBitSet::new());
         for value in values {
-            let Some((position, replaced)) = self.begun.get(value) else {
+            let Some(&position) = self.writes.get(value) else {
                 let sentence = format!("{}, but no write of {value} can have taken effect by then.", claim());
                 self.found.push(("thin-air", vec![read.index], sentence));
                 continue;
             };
-            returned.grow_and_insert(*position);
-            context.certain.union_with(&replaced.certain);
-            context.possible.union_with(&replaced.possible);
+            returned.grow_and_insert(position);
+            replaced.union_with(&self.changes[position].1);
         }
-        let replaced = context.certain.clone();
-        context.certain.union_with(&returned);
-        context.possible.union_with(&returned);
+        let mut context = Context { past: &returned | &replaced, returned, absent: FixedBitSet::new() };
 
         let known = if scope == Scope::OwnWrites { &session.from_writes } else { &session.from_reads };
-        self.possibly_stale += u64::from(!known.written.is_clear());
-        let back = returned.intersection(&known.replaced).next().map(|write| (write, "had been replaced or deleted"));
-        let mut missing = known.written.clone();
-        missing.difference_with(&context.possible);
-        // A read that returns a value has not seen the deletes of that value.
-        let mut deletes = self.deletes.iter().rev().filter(|delete| delete.certain.is_disjoint(&returned));
-        while let Some(delete) = (!missing.is_clear()).then(|| deletes.next()).flatten() {
-            missing.difference_with(&delete.possible);
+        self.possibly_stale += u64::from(known.written.ones().any(|change| self.changes[change].0.value.is_some()));
+        match self.explain(read, &context, known) {
+            Ok(absent) => {
+                let known = &mut session.from_reads;
+                known.written.union_with(&context.past);
+                known.written.union_with(&absent);
+                known.replaced.clone_from(&known.written);
+                known.replaced.difference_with(&context.returned);
+                known.replaced.union_with(&replaced);
+                self.all_reads.add(known);
+                context.absent = absent;
+            }
+            Err(write) => {
+                let Operation { index, value, .. } = *self.changes[write].0;
+                let is_back = context.returned.contains(write);
+                let witness = self.inferred.survived.get(&index).map(|(_, read)| *read).filter(|_| !is_back);
+                let fact = match witness {
+                    _ if is_back => "had been replaced or deleted".to_owned(),
+                    Some(other) => format!(
+                        "existed. No write replaced it, and other reads, such as {other}, show that no delete removed it"
+                    ),
+                    None => "existed, and nothing can have replaced it".to_owned(),
+                };
+                let (claim, value) = (claim(), value.unwrap_or_default());
+                let sentence =
+                    format!("{claim}. The operations that this read must reflect show that {value} ({index}) {fact}.");
+                self.found.push(("stale-read", [index, read.index].into_iter().chain(witness).collect(), sentence));
+            }
         }
-        let missing = missing.maximum();
-        if let Some((write, fact)) = back.or(missing.map(|write| (write, "existed, and nothing can have replaced it")))
-        {
-            let (index, value) = (self.writes[write].index, self.writes[write].value.unwrap_or_default());
-            let sentence =
-                format!("{}. The operations that this read must reflect show that {value} ({index}) {fact}.", claim());
-            self.found.push(("stale-read", vec![index, read.index], sentence));
-        } else {
-            let known = &mut session.from_reads;
-            known.written.union_with(&context.certain);
-            known.replaced.clone_from(&known.written);
-            known.replaced.difference_with(&returned);
-            known.replaced.union_with(&replaced);
-            self.all_reads.add(known);
-        }
-        context.possible.union_with(&self.deletable);
         session.context = Some(context);
+    }
+
+    /// Returns the known values that a read lacks, and the deletes that it must therefore reflect. The
+    /// error is a write that the read wrongly returns or lacks.
+    fn explain(&mut self, read: &Operation, context: &Context, known: &Knowledge) -> Result<FixedBitSet, usize> {
+        let returned = &context.returned;
+        if let Some(back) = returned.intersection(&known.replaced).next() {
+            return Err(back);
+        }
+        let mut missing = known.written.clone();
+        missing.difference_with(&known.replaced);
+        missing.difference_with(&context.past);
+
+        let mut absent = missing.clone();
+        for write in missing.ones().rev().filter(|change| self.changes[*change].0.value.is_some()) {
+            // A read that returns a value has not seen the deletes of that value.
+            let is_candidate =
+                |delete: &&usize| self.may_remove(**delete, write) && self.changes[**delete].1.is_disjoint(returned);
+            let mut candidates = self.deletes.iter().rev().filter(is_candidate);
+            let (&only, None) = (candidates.next().ok_or(write)?, candidates.next()) else { continue };
+
+            let (delete, past) = &self.changes[only];
+            absent.grow_and_insert(only);
+            absent.union_with(past);
+            // Otherwise the read may have observed a later change that replaced the delete.
+            if self.deletes.last() == Some(&only) && returned.maximum() < Some(only) {
+                self.inferred.has_grown |= self.inferred.observed.insert(read.index, delete.index).is_none();
+            }
+        }
+
+        let reflected = &(&absent | &known.written) & &self.blind;
+        returned
+            .ones()
+            .for_each(|write| self.inferred.note_survival(self.changes[write].0.index, &reflected, read.index));
+        Ok(absent)
+    }
+
+    fn may_remove(&self, position: usize, write: usize) -> bool {
+        let (delete, past) = &self.changes[position];
+        if !self.blind.contains(position) {
+            return past.contains(write);
+        }
+        let write = self.changes[write].0;
+        delete.completed.is_none_or(|end| write.invoked <= end)
+            && self.inferred.survived.get(&write.index).is_none_or(|(deletes, _)| !deletes.contains(position))
     }
 }

@@ -12,7 +12,9 @@
 
 use hearsay_support::parallel;
 
-use super::deletes::{explains_reads_by_moving_deletes, explains_reads_by_time_order};
+use super::deletes::{
+    explains_reads_by_moving_deletes, explains_reads_by_reported_versions, explains_reads_by_time_order,
+};
 use super::explanation::{Explanation, explain_cycle, explain_finding};
 use super::graph::{Node, Version, VersionGraph};
 use super::null_reads::{self, Decision};
@@ -223,11 +225,12 @@ fn check_key(
         || is_searched
         || (has_versions && graph.inferred.iter().all(|(read, ..)| is_identified(*read)))
         || explains_reads_by_time_order(&graph, guarantee)
+        || (has_versions && explains_reads_by_reported_versions(&graph, guarantee))
         || is_linearizable(&key_history(key), &options.budget)
         || explains_reads_by_moving_deletes(&graph, guarantee);
     if !is_decided {
         let decision = null_reads::decide(&graph, guarantee);
-        is_decided = has_versions || !matches!(decision, Decision::Undecided);
+        is_decided = !matches!(decision, Decision::Undecided);
         if let Decision::Violated(explanation) = decision {
             // Any plain cycle on another key is easier to follow.
             (violations, best) = (1, Some((usize::MAX, CONTRADICTION, explanation)));

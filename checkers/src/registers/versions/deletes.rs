@@ -45,11 +45,32 @@ pub(crate) fn explains_reads_by_time_order(graph: &VersionGraph<'_>, guarantee: 
 
 /// Returns true if moving deletes produces a version order that explains every read.
 pub(crate) fn explains_reads_by_moving_deletes(graph: &VersionGraph<'_>, guarantee: Guarantee) -> bool {
-    let mut priority: Vec<u64> = graph.nodes.iter().map(visible_or_begun).collect();
+    move_deletes(graph, guarantee, graph.nodes.iter().map(visible_or_begun).collect())
+}
+
+/// Returns true if the order of the reported versions explains every read, possibly after moving deletes.
+pub(crate) fn explains_reads_by_reported_versions(graph: &VersionGraph<'_>, guarantee: Guarantee) -> bool {
+    let version = |position: u32| graph.semantics.versions.get(graph.history.operation(position).index);
+    let mut changes: Vec<(usize, &Node)> = graph.nodes.iter().enumerate().collect();
+    changes.sort_by_key(|(_, node)| node.begun);
+
+    // A change without a version starts next to the change that began before it.
+    let (mut priority, mut previous) = (vec![0; graph.nodes.len()], 0);
+    for (at, node) in changes {
+        if let Version::Written(change) | Version::Deleted(change) = node.version {
+            previous = version(change).or(version(node.visible_by)).unwrap_or(previous);
+            priority[at] = previous;
+        }
+    }
+    move_deletes(graph, guarantee, priority)
+}
+
+/// Repairs the order that `priority` suggests, and returns whether it then explains every read.
+fn move_deletes(graph: &VersionGraph<'_>, guarantee: Guarantee, mut priority: Vec<u64>) -> bool {
     // Count the moves per read and delete. Rotating through the deletes stops two reads from
     // competing for the same one forever.
     let mut moves = BTreeMap::<(OpIndex, u32), u32>::new();
-    for _ in 0..MOVES_MAX.min(MOVE_VISITS_MAX / graph.visits.len().max(1)) {
+    for _ in 0..(MOVE_VISITS_MAX / graph.visits.len().max(1)).clamp(1, MOVES_MAX) {
         let Some(ordered) = OrderedGraph::sort_by_priority(&priority, graph, guarantee) else {
             return false;
         };

@@ -27,11 +27,7 @@ pub fn semantics_of(plan: &Plan, case: &Case, records: &Records) -> Semantics {
         semantics.versions = records.versions.clone();
     }
     if plan.subject.is_none() && !records.versions.is_empty() {
-        // A slow clock can stamp a tombstone whose age a fast clock then measures.
-        let faults = semantics.clock_faults.iter();
-        let (ahead, behind) = faults.fold((0, 0), |(ahead, behind), it| (it.ahead.max(ahead), it.behind.max(behind)));
-        let grace = plan.cluster.tombstone_grace_ms.saturating_mul(1_000_000);
-        semantics.tombstone_lifetime = grace.saturating_sub(ahead).saturating_sub(behind);
+        semantics.tombstone_lifetime = plan.cluster.tombstone_grace_ms.saturating_mul(1_000_000);
         semantics.deletes_lose_ties = true;
     }
     if let Some(subject) = plan.subject.as_ref().filter(|_| !semantics.real_time_writes) {
