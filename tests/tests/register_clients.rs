@@ -2,12 +2,13 @@
 
 use hearsay_tests::{ProcessOutput, TestDirectory, require};
 
-/// A client that stores each register in a file. Its arguments are its reaction to a delete, and its `version`.
+/// A client that stores each register in a file. Its arguments are its reaction to a delete or an unknown
+/// operation, and its `version`.
 const CLIENT: &str = r#"
 import json, os, sys, time
 for line in sys.stdin:
     request = json.loads(line)
-    path, op = "register-" + request["key"], sys.argv[1] if request["op"] == "delete" else request["op"]
+    path, op = "register-" + request["key"], request["op"] if request["op"] in ("read", "write") else sys.argv[1]
     answer = {"ok": None, "version": json.loads(sys.argv[2])}
     if op in ("write", "erase"):
         with open(path, "w") as file:
@@ -15,6 +16,8 @@ for line in sys.stdin:
     elif op == "read":
         text = open(path).read() if os.path.exists(path) else ""
         answer["ok"] = int(text) if text.isdigit() else text or None
+    elif op == "accept-all" or (op, request["op"]) == ("lose", "delete"):
+        pass
     elif op == "hang":
         time.sleep(600)  # // the case itself
     elif op == "exit":
@@ -45,11 +48,18 @@ fn run(arguments: &str, subject_keys: &str) -> ProcessOutput {
 fn a_client_that_cannot_delete_passes_with_a_note() {
     require!(python);
 
-    for reaction in ["erase", "fail", "exit", "hang", "read", "write", "kill-server"] {
+    for reaction in ["erase", "fail", "exit", "hang", "read", "write", "accept-all", "kill-server"] {
         let output = run(&format!("{reaction}, '7'"), "");
         output.expect_code(0);
         assert_eq!(output.stdout.contains("Not tested: deletes"), reaction != "erase", "{reaction}: {}", output.stdout);
     }
+}
+
+#[test]
+fn a_delete_that_is_implemented_but_has_no_effect_is_a_violation() {
+    require!(python);
+
+    run("lose, 'null'", "").expect_code(1);
 }
 
 #[test]

@@ -2,7 +2,8 @@
 //!
 //! A program that knows only reads and writes may refuse a delete, exit, hang, or take it for a read
 //! or for a write of null. The probe does not require the delete to reach other nodes, because a
-//! failure to do so is a bug that the run must find.
+//! failure to do so is a bug that the run must find. So is an acknowledged delete without an effect,
+//! unless the program gives the same response to an operation that does not exist.
 
 use std::time::Duration;
 
@@ -60,8 +61,12 @@ pub(super) async fn probe(
         if probe.repeat(node, &write, |_| true).await.is_err() || probe.repeat(node, &read, is_written).await.is_err() {
             continue;
         }
-        probe.repeat(node, &delete, |_| true).await.map_err(|result| format!("a test delete {result}"))?;
-        probe.repeat(node, &read, is_absent).await.map_err(|result| format!("a read after a test delete {result}"))?;
+        let reply = probe.repeat(node, &delete, |_| true).await.map_err(|result| format!("a test delete {result}"))?;
+        if let Err(result) = probe.repeat(node, &read, is_absent).await {
+            let is_broken = matches!(probe.ask(node, &read).await, Some(Answer::Ok(value)) if is_written(&value))
+                && probe.distinguishes(node, delete, &reply).await;
+            return if is_broken { Ok(()) } else { Err(format!("a read after a test delete {result}")) };
+        }
 
         if !reads_replicas {
             return Ok(());
@@ -70,7 +75,7 @@ pub(super) async fn probe(
         // A replica that has stored the null as a value may be unable to report it.
         let is_valid = |result: &Value| is_absent(result) || is_written(result) || *result == NOT_A_REPLICA;
         let local = probe.repeat(node, &Request { f: "read-local", ..read }, is_valid).await;
-        return local.map_err(|result| format!("`read-local` after a test delete {result}"));
+        return local.map(drop).map_err(|result| format!("`read-local` after a test delete {result}"));
     }
     Err("no node returned the value of a test write".to_owned())
 }
@@ -81,21 +86,32 @@ struct Probe<'a> {
 }
 
 impl Probe<'_> {
+    /// Returns whether the program responds differently if the request names an undefined operation.
+    async fn distinguishes(&mut self, node: NodeId, request: Request, reply: &Value) -> bool {
+        let answer = self.ask(node, &Request { f: "hearsay-undefined", ..request }).await;
+        !matches!(answer, Some(Answer::Ok(other)) if other == *reply)
+    }
+
+    /// Sends a request. Returns `None` if it times out.
+    async fn ask(&mut self, node: NodeId, request: &Request) -> Option<Answer> {
+        let answer = tokio::time::timeout(self.timeout, self.session.ask(node, request)).await.ok();
+        if answer.is_none() {
+            self.session.forget(node);
+        }
+        answer
+    }
+
     /// Repeats a request until it has the expected result. The error describes the last attempt.
     async fn repeat(
         &mut self,
         node: NodeId,
         request: &Request,
         is_expected: impl Fn(&Value) -> bool,
-    ) -> Result<(), String> {
+    ) -> Result<Value, String> {
         let mut last = String::new();
         for _ in 0..ATTEMPTS {
-            let Ok(answer) = tokio::time::timeout(self.timeout, self.session.ask(node, request)).await else {
-                self.session.forget(node);
-                return Err("timed out".to_owned());
-            };
-            last = match answer {
-                Answer::Ok(result) if is_expected(&result) => return Ok(()),
+            last = match self.ask(node, request).await.ok_or("timed out")? {
+                Answer::Ok(result) if is_expected(&result) => return Ok(result),
                 Answer::Ok(result) => format!("returned {}", excerpt(&result.to_string())),
                 Answer::Fail(reason) | Answer::Unknown(reason) => format!("did not succeed ({})", excerpt(&reason)),
             };
