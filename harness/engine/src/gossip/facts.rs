@@ -12,8 +12,8 @@ use hearsay_plan::{Plan, Subject, topology_at_end};
 use super::NS_PER_MS;
 use crate::load::{Load, keys_of};
 
-/// The file of the shipped CouchDB client. Released subject files that run it have no `deletes` key.
-const COUCHDB_CLIENT: &str = "couchdb.py";
+/// The shipped CouchDB client. Released subject files that run it have no `deletes` key.
+const COUCHDB_CLIENT: &str = "{scripts}/couchdb.py";
 
 pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, semantics: &'a Semantics) -> Facts<'a> {
     let mut facts = Facts::new(semantics);
@@ -54,7 +54,7 @@ fn reveals_conflicts(subject: &Subject) -> bool {
     let mut arguments = subject.client.program().into_iter().flatten();
     match subject.deletes() {
         Some(deletes) => deletes == Deletes::RevealConflicts,
-        None => arguments.any(|argument| argument.rsplit('/').next() == Some(COUCHDB_CLIENT)),
+        None => arguments.any(|argument| argument == COUCHDB_CLIENT),
     }
 }
 
