@@ -19,6 +19,7 @@ use crate::driver::{Driver, DriverError, INBOX_MAX};
 use crate::logs::LogRateLimiter;
 use crate::names::{self, Subject};
 use crate::storage::commit::Committer;
+use crate::storage::labels::Relabeling;
 use crate::storage::store::{Store, StoreError};
 use crate::tls::{self, TlsError};
 use crate::transport::hello::{Hello, config_digest};
@@ -135,8 +136,10 @@ pub async fn run_planted(
     let mut accepting = quinn::ServerConfig::with_crypto(tls::accepting(&identity, &authority_pem)?);
     accepting.transport_config(settings::transport(0, idle_timeout, None)).max_incoming(2 * settings::HANDSHAKES_MAX);
 
-    let (store, recovered) = Store::open(&config.data).map_err(NodeError::Store)?;
+    let (store, mut recovered) = Store::open(&config.data).map_err(NodeError::Store)?;
     let recovered_entries = recovered.entries.len();
+    let mut labels = Relabeling::read(&store, cluster, &cluster_state).map_err(NodeError::Store)?;
+    labels.adapt(&cluster_state, node, &mut recovered)?;
     let incarnation = u64::from_le_bytes(tls::random());
     let (mut replica, booted) = Replica::boot_joining(
         &cluster_state,
@@ -157,6 +160,7 @@ pub async fn run_planted(
     let endpoint = quinn::Endpoint::new(endpoint_config, Some(accepting), socket, Arc::new(quinn::TokioRuntime))
         .map_err(|error| NodeError::Listen(listen, error))?;
     let address = endpoint.local_addr().map_err(|error| NodeError::Listen(listen, error))?;
+    labels.commit(&store).map_err(NodeError::Commit)?;
 
     let counters = Arc::new(Counters::default());
     let (inbox, arrivals) = mpsc::channel(INBOX_MAX);

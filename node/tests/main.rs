@@ -4,6 +4,7 @@ mod broadcast;
 mod cluster;
 mod datagrams;
 mod durability;
+mod operations;
 mod reconciliation;
 mod rejections;
 mod ring;

@@ -6,5 +6,6 @@
 pub(crate) mod commit;
 pub(crate) mod group;
 mod journal;
+pub(crate) mod labels;
 pub(crate) mod store;
 mod table;

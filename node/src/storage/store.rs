@@ -53,14 +53,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
-use hearsay_core::RecoveredState;
+use hearsay_core::{RecoveredState, WriteBatch};
 use redb::DatabaseError;
 
 use crate::counters::Counters;
 use crate::storage::commit::{Disk, Place};
 use crate::storage::group::{Change, Group, decode};
 use crate::storage::journal::{Journal, record_bytes};
-use crate::storage::table::{Entries, Latest, Table, damaged, yield_cpu};
+use crate::storage::table::{Entries, Labels, Latest, Table, damaged, yield_cpu};
 
 /// The maximum number of groups in flight. Each uses its own journal.
 pub(crate) const IN_FLIGHT_MAX: usize = 2;
@@ -182,6 +182,9 @@ impl Store {
         let path = directory.join("store.redb");
         let journal_path = |index| directory.join(format!("store.journal-{index}"));
         if !path.exists() {
+            if (0..JOURNALS).any(|index| journal_path(index).metadata().is_ok_and(|file| file.len() > 0)) {
+                return Err(StoreError::Damaged(path, "the journals exist, but the table is missing".to_owned()));
+            }
             create_files(directory, (0..JOURNALS).map(journal_path).chain([path.clone()]))
                 .map_err(|error| StoreError::Directory(directory.to_owned(), error))?;
         }
@@ -219,8 +222,10 @@ impl Store {
             // with the same number.
             segment += 2;
             let changes = latest.iter().map(|(key, value)| (key.as_slice(), value.as_deref()));
-            let begun =
-                files.table.commit(changes, next, segment).and_then(|()| files.begin_segments([segment, segment + 1]));
+            let begun = files
+                .table
+                .commit(changes, &[], next, segment)
+                .and_then(|()| files.begin_segments([segment, segment + 1]));
             begun.map_err(|error| store_error(files.path.clone(), "written", error))?;
         }
 
@@ -240,6 +245,30 @@ impl Store {
             journal_bytes_max,
         };
         Ok((store, RecoveredState { entries: contents.entries.into_iter().collect() }))
+    }
+
+    /// Returns the path of the table.
+    pub(crate) fn path(&self) -> &Path {
+        &self.files.path
+    }
+
+    /// Returns a label. A new store and a store of an earlier release have none.
+    pub(crate) fn label(&self, name: &str) -> Result<Option<u64>, StoreError> {
+        if !lock(&self.segments).has_table {
+            return Ok(None);
+        }
+        self.files.table.label(name).map_err(|error| store_error(self.files.path.clone(), "read", error))
+    }
+
+    /// Stores labels and the changes that they require atomically. No group may have been written yet.
+    pub(crate) fn relabel(&self, labels: Labels<'_>, batch: &WriteBatch) -> Result<(), StoreError> {
+        let mut segments = lock(&self.segments);
+        let puts = batch.puts.iter().map(|(key, value)| (key.as_slice(), Some(value.as_slice())));
+        let changes = puts.chain(batch.deletes.iter().map(|key| (key.as_slice(), None)));
+        self.check_write(self.files.begin())?;
+        self.check_write(self.files.table.commit(changes, labels, segments.next, segments.current))?;
+        segments.has_table = true;
+        Ok(())
     }
 
     /// Waits for or performs the previous segment's checkpoint. All of its groups must be durable.
@@ -409,7 +438,7 @@ impl Files {
         }
         let mut latest: Vec<Change<'_>> = latest.into_iter().collect();
         latest.sort_unstable();
-        self.table.commit(latest, next, segment + 1)?;
+        self.table.commit(latest, &[], next, segment + 1)?;
         self.begin_segments([segment + 2])
     }
 

@@ -8,6 +8,7 @@
 //! | `replica` | the replica's key | checksum, value |
 //! | `meta` | `next` | checksum, number of the first group that is not in the table |
 //! | `meta` | `lap` | checksum, number of the segment that starts with that group |
+//! | `meta` | `cluster`, `placement`, `origin` | checksum, a [label](crate::storage::labels); earlier releases ignore them |
 //!
 //! redb detects a partly written commit and falls back to the previous one. Later corruption is
 //! detected when the table is read, by checksums and by counting the entries.
@@ -39,6 +40,9 @@ const CHANGES_PER_YIELD: usize = 16;
 pub(crate) type Entries = BTreeMap<Vec<u8>, Vec<u8>>;
 /// The last change of each key: its value, or `None` for a deletion.
 pub(crate) type Latest = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
+
+/// Named numbers that describe a store as a whole.
+pub(crate) type Labels<'a> = &'a [(&'a str, u64)];
 
 /// An open table.
 #[derive(Debug)]
@@ -88,11 +92,22 @@ impl Table {
         Ok(Some(Contents { entries, next: number(NEXT, "next group")?, segment: number(SEGMENT, "segment")? }))
     }
 
-    /// Atomically and durably applies `changes`. The same commit records that all groups before
-    /// `next` are in the table, and that group `next` belongs to `segment`.
+    /// Returns a label of an initialized table.
+    pub(crate) fn label(&self, name: &str) -> Result<Option<u64>, redb::Error> {
+        match self.0.begin_read()?.open_table(META)?.get(name)?.map(|entry| entry.value()) {
+            Some((stored_checksum, number)) if stored_checksum != checksum(&number.to_le_bytes()) => {
+                Err(damaged(format_args!("checksum mismatch in the label `{name}`")))
+            }
+            entry => Ok(entry.map(|(_, number)| number)),
+        }
+    }
+
+    /// Atomically and durably applies `changes` and `labels`. The same commit records that all groups
+    /// before `next` are in the table, and that group `next` belongs to `segment`.
     pub(crate) fn commit<'a>(
         &self,
         changes: impl IntoIterator<Item = Change<'a>>,
+        labels: Labels<'_>,
         next: u64,
         segment: u64,
     ) -> Result<(), redb::Error> {
@@ -110,7 +125,7 @@ impl Table {
         }
         drop(table);
         let mut meta = transaction.open_table(META)?;
-        for (name, number) in [(NEXT, next), (SEGMENT, segment)] {
+        for &(name, number) in labels.iter().chain(&[(NEXT, next), (SEGMENT, segment)]) {
             meta.insert(name, (checksum(&number.to_le_bytes()), number))?;
         }
         drop(meta);

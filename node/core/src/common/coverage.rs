@@ -129,7 +129,7 @@ coverage_probes! {
     TombstoneRefused = "tombstone_refused", Faults;
     /// A tombstone was removed after its grace period.
     TombstoneCollected = "tombstone_collected", Faults;
-    /// A tombstone sweep stopped at its limit and resumed later.
+    /// A sweep removed some tombstones and left others for a later step.
     SweepInPieces = "sweep_in_pieces", Faults;
     /// A local scan was truncated to its size limit.
     ScanCut = "scan_cut", Faults;

@@ -36,7 +36,9 @@ use crate::common::hash::hash_of;
 use crate::common::types::{NodeId, NodeMap, Time};
 use crate::context::NodeContext;
 use crate::planted;
-use crate::ring::topology::{MemberMap, Phase, RingMember, Topology, View, is_usable, merge_members};
+use crate::ring::topology::{
+    MemberMap, Phase, RingMember, Topology, View, is_usable, merge_members, unknown_predecessor,
+};
 use crate::ring::{RangeId, Token, TokenRange};
 use crate::storage::disk_format;
 
@@ -64,6 +66,8 @@ pub(super) struct RingChange {
     /// reports once and then only on ticks, because two such nodes would otherwise answer each
     /// other forever.
     has_reported_settled: bool,
+    /// Whether this node has logged that a member does not know the node that it should replace.
+    has_reported_stranger: bool,
     /// The time at which each peer was last sent the members of this view.
     members_sent_at: NodeMap<Time>,
     /// The linked nodes that are not members.
@@ -294,6 +298,7 @@ impl Membership {
                 if change.fill_sources.is_empty()
                     && !change.peers_in_view.is_empty()
                     && !is_other_change_active()
+                    && unknown_predecessor(self.topology.members(), self.identity).is_none()
                     && replaced_is_dead() =>
             {
                 Some(Phase::Entering)
@@ -404,11 +409,29 @@ impl Membership {
     }
 
     /// Merges the members that a peer sent into a copy of this node's members.
-    pub(crate) fn merge_peer_members(&mut self, cx: &mut NodeContext, theirs: &MemberMap) -> MergedMembers {
+    pub(crate) fn merge_peer_members(
+        &mut self,
+        cx: &mut NodeContext,
+        from: NodeId,
+        theirs: &MemberMap,
+    ) -> MergedMembers {
         let mut members = self.topology.members().clone();
         let changed = is_usable(theirs) && merge_members(&mut members, theirs);
         if !is_usable(theirs) || !is_usable(&members) {
             cx.counters.note_invalid();
+            return MergedMembers::Invalid;
+        }
+        if let Some(replaced) = unknown_predecessor(&members, self.identity)
+            && !core::mem::replace(&mut self.change.has_reported_stranger, true)
+        {
+            cx.output.events.push(Event::Warning(format!(
+                "this node cannot join, because {from} knows no member {replaced}\n\
+                 help: correct `join.replaces` and restart this node; `hearsay ring` lists the members"
+            )));
+        }
+        // The sender repeats its request, so it can join once either side has heard of its predecessor.
+        if self.topology.phase(from).is_none() && unknown_predecessor(&members, from).is_some() {
+            self.send_members(cx, from);
             return MergedMembers::Invalid;
         }
         if !self.has_view_of(&members) {

@@ -4,6 +4,7 @@
 //! key range with it. A *planted bug* is a deliberate defect that test builds can enable.
 
 use alloc::format;
+use alloc::string::String;
 
 use rand::Rng;
 
@@ -25,7 +26,7 @@ use crate::planted;
 use crate::planted::Planted;
 use crate::repair::Repair;
 use crate::repair::handoff::HintedHandoff;
-use crate::ring::topology::{MemberMap, Phase, RingMember, Topology, View, merge_members};
+use crate::ring::topology::{MemberMap, Phase, RingMember, Topology, View, merge_members, unknown_predecessor};
 use crate::storage::batch::RecoveredState;
 use crate::storage::causal::CausalConfig;
 use crate::storage::hints::queue::HintQueues;
@@ -151,7 +152,7 @@ impl Replica {
         if content.identity.is_none() {
             node.output.durable.puts.push(disk_format::identity_entry(identity));
         }
-        if content.ring.is_none() && !is_initial_view {
+        if content.ring.as_ref() != Some(topology.members()) && !is_initial_view {
             node.output.durable.puts.push(disk_format::ring_entry(topology.members()));
         }
         if content.caught_up.is_some() && !caught_up && is_initial_view {
@@ -229,7 +230,13 @@ fn boot_topology(
         merge_members(&mut members, stored);
     }
 
-    match (members.get(&identity).map(|member| member.phase), joining) {
+    // No member has accepted such a join, so the operator may correct it.
+    if unknown_predecessor(&members, identity).is_some() {
+        members.remove(&identity);
+    }
+
+    match (members.get(&identity), joining) {
+        (Some(member), Some(joining)) if member.phase != Phase::Left => check_same_join(identity, member, &joining)?,
         // A node that has left restarts only to inform members that missed its departure.
         (Some(_), _) => {}
         (None, None) => return Err(not_a_member_error(identity)),
@@ -252,4 +259,23 @@ fn boot_topology(
         return Ok(founders.clone());
     }
     Ok(Topology::new(members, &config.members, config.vnodes, config.replication))
+}
+
+/// Refuses a `join` section that differs from the join that the other members know.
+fn check_same_join(identity: NodeId, member: &RingMember, joining: &Joining) -> Result<(), ConfigError> {
+    if !member.address.is_empty() && member.address != joining.address {
+        let (old, new) = (String::from_utf8_lossy(&member.address), String::from_utf8_lossy(&joining.address));
+        return Err(ConfigError(format!(
+            "join.address is {new}, but the other members know {identity} at {old}\n\
+             help: restore the address, or start a node with a new name, an empty data directory and \
+             `replaces: {identity}` at the new address"
+        )));
+    }
+    match joining.replaces.filter(|replaced| member.replaces != Some(*replaced)) {
+        Some(replaced) => Err(ConfigError(format!(
+            "join.replaces is {replaced}, but {identity} already has another place on the ring\n\
+             help: remove `replaces`; only a node with a new name and an empty data directory can replace {replaced}"
+        ))),
+        None => Ok(()),
+    }
 }

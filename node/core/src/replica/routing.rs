@@ -242,10 +242,11 @@ impl Replica {
             }
             Timer::Sweep => {
                 let node = &mut self.node;
-                self.storage.lww_mut().sweep(node.now.wall, &mut node.output.durable, &mut node.counters);
+                let is_behind =
+                    self.storage.lww_mut().sweep(node.now.wall, &mut node.output.durable, &mut node.counters);
                 self.handoff.sweep(node);
                 self.storage.drop_unowned(&mut node.output.durable, &mut node.counters);
-                node.set_timer(SWEEP_INTERVAL_MS, Timer::Sweep);
+                node.set_timer(if is_behind { 1 } else { SWEEP_INTERVAL_MS }, Timer::Sweep);
             }
             Timer::HandOff(owner) => match self.handoff.on_timer(&mut self.node, &self.membership, owner) {
                 DeliveryAction::Wait => {}

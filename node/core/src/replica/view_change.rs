@@ -104,7 +104,7 @@ impl Replica {
 
     /// Merges a peer's member map, and replies with this node's map if the two still differ.
     fn on_peer_members(&mut self, from: NodeId, theirs: &MemberMap) {
-        match self.membership.merge_peer_members(&mut self.node, theirs) {
+        match self.membership.merge_peer_members(&mut self.node, from, theirs) {
             MergedMembers::Invalid => return,
             MergedMembers::SameView => {}
             MergedMembers::NewView(members) => self.switch_view(members, true),

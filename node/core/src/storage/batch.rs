@@ -30,3 +30,14 @@ pub struct RecoveredState {
     /// Entries as [`WriteBatch::puts`] wrote them.
     pub entries: Vec<(Vec<u8>, Vec<u8>)>,
 }
+
+impl RecoveredState {
+    /// Applies a small batch to the entries.
+    pub fn apply(&mut self, batch: &WriteBatch) {
+        for entry in &batch.puts {
+            self.entries.retain(|(key, _)| *key != entry.0);
+            self.entries.push(entry.clone());
+        }
+        self.entries.retain(|(key, _)| !batch.deletes.contains(key));
+    }
+}

@@ -11,7 +11,7 @@
 //! Limitation: a replica that misses a delete for longer than the grace period resurrects the old
 //! value.
 
-use alloc::vec::Vec;
+use alloc::collections::BTreeSet;
 
 use super::batch::WriteBatch;
 use super::disk_format;
@@ -22,7 +22,7 @@ use crate::common::types::{Key, Version, WallTime};
 use crate::planted;
 use crate::ring::Token;
 
-/// The number of keys examined per sweep step.
+/// The maximum number of tombstones that one sweep step removes.
 const SWEEP_KEYS: usize = 512;
 
 /// The store of one replica.
@@ -32,14 +32,20 @@ pub(crate) struct LwwStore {
     pub(crate) table: Table,
     /// The grace period of tombstones.
     pub(crate) grace_ns: u64,
-    /// The key after which the next sweep step resumes.
-    sweep_after: Option<Key>,
+    /// The tombstones, oldest first. An entry outlives a tombstone that a ring change has removed.
+    tombstones: BTreeSet<(WallTime, Key)>,
 }
 
 impl LwwStore {
     pub(crate) fn new(table: Table, tombstone_grace_ms: u64) -> LwwStore {
         let unit_ns = if planted!(table.planted(), TombstoneDroppedEarly) { 1 } else { 1_000_000 };
-        LwwStore { table, grace_ns: tombstone_grace_ms.saturating_mul(unit_ns), sweep_after: None }
+        LwwStore { table, grace_ns: tombstone_grace_ms.saturating_mul(unit_ns), tombstones: BTreeSet::new() }
+    }
+
+    /// Adds a version that is already on the disk.
+    pub(crate) fn recover(&mut self, key: Key, version: Version) {
+        self.tombstones.extend(version.value.is_none().then(|| (version.stamp, key.clone())));
+        self.table.merge(key, version);
     }
 
     /// Deletes from the disk a key that this node no longer holds, unless the key has returned
@@ -95,38 +101,34 @@ impl LwwStore {
         if !(planted!(self.table.planted(), UpdateNotLogged) && stored.is_some()) {
             durable.put(disk_format::data_key(&key), disk_format::data_value(&version));
         }
+        if let Some(tombstone) = stored.filter(|stored| stored.value.is_none()) {
+            self.tombstones.remove(&(tombstone.stamp, key.clone()));
+        }
+        self.tombstones.extend(version.value.is_none().then(|| (version.stamp, key.clone())));
         let applied = self.table.merge_at(token, key, version);
         assert!(applied, "the table accepts a newer version");
         counters.writes_applied += 1;
         true
     }
 
-    /// Runs one bounded step of the sweep that removes expired tombstones.
-    pub(crate) fn sweep(&mut self, wall: WallTime, durable: &mut WriteBatch, counters: &mut Counters) {
-        let mut expired = Vec::new();
-        let mut last = None;
+    /// Removes a bounded number of expired tombstones. Returns whether more may have expired.
+    pub(crate) fn sweep(&mut self, wall: WallTime, durable: &mut WriteBatch, counters: &mut Counters) -> bool {
+        let oldest_kept = (WallTime(wall.0.saturating_sub(self.grace_ns)), Key(Default::default()));
         let mut examined = 0;
-        for (key, version) in self.table.scan(self.sweep_after.as_ref()).take(SWEEP_KEYS) {
+        for (_, key) in self.tombstones.extract_if(..oldest_kept, |_| true).take(SWEEP_KEYS) {
             examined += 1;
-            last = Some(key);
-            if version.is_expired(wall, self.grace_ns) {
-                expired.push(key.clone());
+            if self.table.get(&key).is_some_and(|version| version.is_expired(wall, self.grace_ns)) {
+                // Deletes are applied after puts, so this also overrides a put in the same output.
+                durable.deletes.push(disk_format::data_key(&key));
+                self.table.remove(&key);
+                counters.tombstones_removed += 1;
+                counters.hit(CoverageProbe::TombstoneCollected);
             }
         }
-
-        self.sweep_after = if examined == SWEEP_KEYS { last.cloned() } else { None };
-        if self.sweep_after.is_some() {
+        if examined > 0 && !self.tombstones.is_empty() {
             counters.hit(CoverageProbe::SweepInPieces);
         }
-
-        for key in expired {
-            let store_key = disk_format::data_key(&key);
-            // Deletes are applied after puts, so this also overrides a put in the same output.
-            durable.deletes.push(store_key);
-            self.table.remove(&key);
-            counters.tombstones_removed += 1;
-            counters.hit(CoverageProbe::TombstoneCollected);
-        }
+        examined == SWEEP_KEYS
     }
 }
 
@@ -134,6 +136,7 @@ impl LwwStore {
 mod tests {
     use alloc::format;
     use alloc::vec;
+    use alloc::vec::Vec;
 
     use super::*;
     use crate::common::types::{NodeId, Value};
@@ -197,22 +200,20 @@ mod tests {
                 durable.deletes.len()
             })
             .collect();
-        assert_eq!(steps, vec![SWEEP_KEYS - 1, 11, 0], "the first step looks at the value, too");
+        assert_eq!(steps, vec![SWEEP_KEYS, 10, 0]);
         assert_eq!(store.table.len(), 2);
         assert_eq!(counters.tombstones_removed, total as u64);
     }
 
     #[test]
-    fn the_sweep_gets_past_more_values_than_one_step_looks_at() {
+    fn live_values_do_not_delay_the_sweep() {
         let (mut store, mut durable, mut counters) = (store(), WriteBatch::default(), Counters::default());
         for i in 0..SWEEP_KEYS {
             store.merge(WallTime(0), key(&format!("alive {i:05}")), value(1), &mut durable, &mut counters);
         }
         store.merge(WallTime(0), key("dead"), tombstone(1), &mut durable, &mut counters);
-        for removed in [0, 1] {
-            store.sweep(WallTime(20 * MS), &mut durable, &mut counters);
-            assert_eq!(counters.tombstones_removed, removed);
-        }
+        store.sweep(WallTime(20 * MS), &mut durable, &mut counters);
+        assert_eq!(counters.tombstones_removed, 1);
     }
 
     #[test]

@@ -72,7 +72,7 @@ impl Storage {
         let mut unowned = VecDeque::new();
         for (key, version) in versions {
             if topology.held().is_replica(identity, &key) {
-                lww.table.merge(key, version);
+                lww.recover(key, version);
             } else {
                 counters.recovered_not_owned += 1;
                 if topology.view() != View::INITIAL {
@@ -95,7 +95,7 @@ impl Storage {
     ) {
         let spoken_for = content.spoken_for.clone();
         let mut store = CausalStore::open(identity, incarnation, topology.held().clone(), config, content, durable);
-        if topology.view() != View::INITIAL {
+        if topology.view() != View::INITIAL || spoken_for.is_some() {
             store = store.in_changed_ring(causal_members(topology, identity), spoken_for);
         }
         self.causal.insert(Box::new(store)).set_linked(false);

@@ -190,6 +190,12 @@ pub fn is_usable(members: &MemberMap) -> bool {
         && members.iter().all(bounded)
 }
 
+/// Returns the node that the joining `node` wants to replace, if `members` has never included it.
+pub(crate) fn unknown_predecessor(members: &MemberMap, node: NodeId) -> Option<NodeId> {
+    let joining = members.get(&node).filter(|member| member.phase == Phase::Joining)?;
+    joining.replaces.filter(|replaced| !members.contains_key(replaced))
+}
+
 /// Names a view: the digest of a member map, 0 for the members of the configuration alone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]

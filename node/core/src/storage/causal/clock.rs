@@ -86,6 +86,12 @@ impl NodeClock {
         self.0.get(&actor).map_or(0, |entry| entry.base)
     }
 
+    /// Returns the highest counter of the actor that is accounted for.
+    pub(super) fn highest(&self, actor: ActorId) -> u64 {
+        let last_word = self.0.get(&actor).and_then(|entry| entry.words.last_key_value());
+        last_word.map_or(self.base(actor), |(index, word)| index * WORD + u64::from(word.ilog2()) + 1)
+    }
+
     /// Adds a dot. Returns whether it was new.
     pub fn add(&mut self, dot: Dot) -> bool {
         let added = dot.counter > 0 && !self.contains(dot);

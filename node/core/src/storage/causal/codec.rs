@@ -70,6 +70,13 @@ impl CausalContent {
         clock
     }
 
+    /// Prepares a store that is about to gain ranges: its clock stays valid only for the tokens that it has
+    /// `held`, until it has been compared with its neighbors again (see `ring_changes`).
+    pub(crate) fn restrict_clock_to(&self, held: &TokenSet, durable: &mut WriteBatch) {
+        put_spoken_for(durable, Some(&self.spoken_for.as_ref().unwrap_or(held).intersection(held)));
+        durable.deletes.extend(self.compared.keys().copied().map(compared_key));
+    }
+
     /// Adds a stored entry. Returns `None` if it is unreadable or does not belong to a causal
     /// store.
     pub fn take(&mut self, store_key: &[u8], store_value: &[u8]) -> Option<()> {

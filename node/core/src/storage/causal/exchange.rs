@@ -29,7 +29,7 @@
 //! message until that batch is durable. A clock in a message therefore never exceeds the sender's
 //! disk.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
@@ -152,6 +152,8 @@ pub struct Exchanges {
     to_compare: NodeMap<((ActorId, u64), RangeClocks)>,
     /// The finished comparisons that an answer from the same actor has not confirmed yet.
     unconfirmed: NodeMap<((ActorId, u64), RangeClocks)>,
+    /// The peers with which this process has confirmed a full comparison.
+    verified: BTreeSet<NodeId>,
     question_next: u64,
 }
 
@@ -159,8 +161,15 @@ impl Exchanges {
     /// Creates the state with no exchanges. `incarnation` distinguishes answers to earlier
     /// processes.
     pub fn new(incarnation: u64) -> Exchanges {
-        let (running, to_ask_for_vouch, to_compare, unconfirmed) = Default::default();
-        Exchanges { running, to_ask_for_vouch, to_compare, unconfirmed, question_next: first_number(&[], incarnation) }
+        let (running, to_ask_for_vouch, to_compare, unconfirmed, verified) = Default::default();
+        Exchanges {
+            running,
+            to_ask_for_vouch,
+            to_compare,
+            unconfirmed,
+            verified,
+            question_next: first_number(&[], incarnation),
+        }
     }
 
     /// Discards all exchanges and unconfirmed comparisons, because the ring has changed.
@@ -225,7 +234,7 @@ impl Exchanges {
     ) -> Option<Reaction> {
         match message {
             ExchangeMessage::Request { question, actor, clock, compared, after } => {
-                if actor.node != from || !store.record_peer_clock(actor, &clock) {
+                if actor.node != from || !store.record_peer_clock(actor, &clock, durable) {
                     return None;
                 }
 
@@ -264,12 +273,13 @@ impl Exchanges {
                     }
                     self.running.remove(&from).expect("the entry was just looked up")
                 };
-                if !store.record_peer_clock(actor, &clock) {
+                if !store.record_peer_clock(actor, &clock, durable) {
                     return None;
                 }
 
                 if let Some(mark) = self.confirm_comparison(actor, &running, store, durable) {
                     store.record_comparison(actor, mark, durable);
+                    self.verified.insert(from);
                 }
 
                 let own = |entry_actor: &ActorId| {
@@ -289,6 +299,13 @@ impl Exchanges {
                     running.after = Some(after);
                     let send = Some(self.build_request(now, from, running, store));
                     return Some(Reaction { send, outcome: None });
+                }
+
+                // An earlier process may have had dots that this store lacks (see `rollback`).
+                let is_verified = self.verified.contains(&from) || planted!(store.planted, LogGoneUnnoticed);
+                if let Some(compared) = running.compared.filter(|_| !is_verified) {
+                    self.to_compare.insert(from, (compared, RangeClocks::default()));
+                    return Some(self.end_exchange(now, from, ExchangeOutcome::Compare, store));
                 }
 
                 claim.iter().for_each(|(entry_actor, base)| store.claim(entry_actor, base, durable));
@@ -353,7 +370,8 @@ impl Exchanges {
 impl CausalStore {
     /// Records a neighbor's clock. Returns `false` if `actor` is an earlier incarnation of that
     /// neighbor.
-    fn record_peer_clock(&mut self, actor: ActorId, clock: &NodeClock) -> bool {
+    fn record_peer_clock(&mut self, actor: ActorId, clock: &NodeClock, durable: &mut WriteBatch) -> bool {
+        self.note_own_counter(clock.highest(self.actor), durable);
         self.watermarks.hear(actor, clock)
     }
 

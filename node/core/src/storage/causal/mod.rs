@@ -16,7 +16,7 @@
 //!
 //! `store` combines these parts, and `exchange` synchronizes two stores. `ring_changes` preserves
 //! the invariants when the ring changes. `range_clocks` allows deletes to be forgotten when the
-//! node clock cannot advance.
+//! node clock cannot advance, and `rollback` handles a store that was restored from an old copy.
 //!
 //! The central invariant: *a node's clock contains a dot only if the node has accounted for it*.
 //! Either the node does not replicate the dot's key, or its container holds the dot's value, or it
@@ -32,6 +32,7 @@ mod exchange;
 mod late_values;
 mod range_clocks;
 mod ring_changes;
+mod rollback;
 mod store;
 #[cfg(test)]
 mod tests;

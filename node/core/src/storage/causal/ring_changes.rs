@@ -176,7 +176,9 @@ impl CausalStore {
 
     /// Returns the nodes that may have created dots for `key`.
     pub fn authors(&self, key: &Key) -> &[NodeId] {
-        self.changed.as_ref().map_or_else(|| self.ring.replicas(key), |changed| &changed.members.ever)
+        // A higher replication factor keeps all former replicas of a key.
+        let changed = self.changed.as_ref().filter(|changed| changed.members.view != View::INITIAL);
+        changed.map_or_else(|| self.ring.replicas(key), |changed| &changed.members.ever)
     }
 
     /// Returns the members that have not yet confirmed that they hold no hints for this node from

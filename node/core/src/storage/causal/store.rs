@@ -114,6 +114,8 @@ pub enum WriteRefused {
 #[derive(Debug)]
 pub struct CausalStore {
     pub(super) actor: ActorId,
+    /// A number that is unique to this process.
+    pub(super) incarnation: u64,
     /// The ring that lists the holders of each key.
     pub(super) ring: Arc<Ring>,
     /// Present while the ring differs from the configured ring.
@@ -166,6 +168,7 @@ impl CausalStore {
 
         let mut store = CausalStore {
             actor,
+            incarnation: life,
             planted,
             clock: content.whole_clock(),
             range_clocks: content.range_clocks,
@@ -315,6 +318,7 @@ impl CausalStore {
             return None;
         }
 
+        self.note_own_counter(container.vector().get(self.actor), durable);
         let new_dots: BTreeSet<Dot> = container.dots().chain(dots).filter(|dot| !self.clock.contains(*dot)).collect();
         if planted!(self.planted, ClockBeforeFill) {
             new_dots.iter().for_each(|dot| self.record_dot(*dot, &key, durable));
@@ -338,22 +342,20 @@ impl CausalStore {
         Some(changed)
     }
 
-    /// Returns whether a correct replica could have sent the update. It must not claim dots that
-    /// were never created.
+    /// Returns whether a correct replica could have sent the update.
     fn is_valid_update(&self, key: &Key, container: &Container, dots: &[Dot]) -> bool {
         if !(1..=Key::LENGTH_MAX).contains(&key.0.len()) || !self.owns(key) {
             return false;
         }
         let authors = self.authors(key);
-        // An unknown dot of this actor means that the disk is older than the messages that this
-        // node has sent.
-        let known_to_us = |dot: Dot| dot.actor != self.actor || dot.counter <= self.clock.base(self.actor);
+        // The planted bug keeps its actor after a rollback, and its own dots must stay in order.
+        let is_reused = |dot: Dot| dot.actor == self.actor && dot.counter > self.clock.base(self.actor);
         container.is_whole(authors)
             && container.values().iter().all(|(_, value)| value.0.len() <= Value::LENGTH_MAX)
             && dots
                 .iter()
                 .all(|dot| dot.counter > 0 && container.accounts_for(*dot) && authors.contains(&dot.actor.node))
-            && container.dots().chain(dots.iter().copied()).all(known_to_us)
+            && !(planted!(self.planted, CounterReused) && container.dots().chain(dots.iter().copied()).any(is_reused))
     }
 
     /// Strips a bounded number of containers that still have vector entries, and removes those that

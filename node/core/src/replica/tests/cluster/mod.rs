@@ -6,6 +6,7 @@
 //! already on the disk.
 
 mod inspect;
+mod operations;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::format;

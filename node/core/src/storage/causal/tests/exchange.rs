@@ -167,7 +167,6 @@ fn update_with_impossible_dots_changes_nothing() {
     let mut empty_key = update(dot(theirs, 1), none(), vec![]);
     empty_key.key = Key(vec![]);
     let bad = [
-        update(dot(mine, 1), none(), vec![]),
         update(dot(non_member, 1), none(), vec![]),
         update(dot(theirs, 1), [(non_member, 4)].into_iter().collect(), vec![]),
         update(dot(theirs, 1), none(), vec![dot(theirs, 7)]),
@@ -186,6 +185,11 @@ fn update_with_impossible_dots_changes_nothing() {
     let good = update(dot(theirs, 1), none(), vec![]);
     assert_eq!(a.store.apply(good.clone(), &mut WriteBatch::default()), Some(true));
     assert_eq!(a.store.apply(good, &mut WriteBatch::default()), Some(false), "a second time");
+
+    // An unknown dot of the store's own actor proves a rollback.
+    assert_eq!(a.store.actor(), mine);
+    assert_eq!(a.store.apply(update(dot(mine, 1), none(), vec![]), &mut WriteBatch::default()), Some(true));
+    assert_ne!(a.store.actor(), mine);
 }
 
 #[test]

@@ -485,7 +485,7 @@ pub(crate) const PLANTED: &[crate::planted::Bug] = {
 #[test]
 fn every_planted_bug_is_found() {
     for bug in PLANTED.iter().copied() {
-        let found = (0..20).find_map(|seed| {
+        let found = (0..200).find_map(|seed| {
             let found = std::panic::catch_unwind(|| Model::new(seed, 10_000, Planted(Some(bug))).run(6).err());
             found.unwrap_or_else(|_| Some("an assertion".into())).map(|error| (seed, error))
         });

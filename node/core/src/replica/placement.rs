@@ -1,0 +1,130 @@
+//! Compares the *placement* of a store with the configuration. The placement consists of the settings
+//! that assign keys to nodes: the initial members, `vnodes` and `replication`.
+//!
+//! Raising `replication` only adds replicas, which fetch their keys from the former replicas. Any other
+//! change can take a key from all nodes that store it, so it is refused unless the store has no data.
+
+use alloc::format;
+use alloc::string::String;
+
+use super::cluster::{Cluster, ring_fingerprint};
+use crate::common::hash::first_bytes;
+use crate::common::types::NodeId;
+use crate::config::{ClusterConfig, ConfigError, Conflict};
+use crate::membership::view_change::view_fingerprint;
+use crate::ring::TokenSet;
+use crate::ring::topology::{MemberMap, Topology, View};
+use crate::storage::batch::{RecoveredState, WriteBatch};
+use crate::storage::recovery;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Placement {
+    /// A hash of the initial members.
+    founders: u32,
+    vnodes: u16,
+    replication: u8,
+}
+
+impl Placement {
+    fn of(config: &ClusterConfig) -> Placement {
+        let only_members = ClusterConfig { vnodes: 0, replication: 0, ..config.clone() };
+        let founders = u32::from_be_bytes(first_bytes(&ring_fingerprint(&only_members)));
+        Placement { founders, vnodes: config.vnodes, replication: config.replication }
+    }
+
+    fn encode(self) -> u64 {
+        u64::from(self.founders) << 32 | u64::from(self.vnodes) << 8 | u64::from(self.replication)
+    }
+
+    fn decode(bits: u64) -> Placement {
+        Placement { founders: (bits >> 32) as u32, vnodes: (bits >> 8) as u16, replication: bits as u8 }
+    }
+
+    /// Finds the placement of a store from an earlier release, which recorded only the fingerprint of the
+    /// ring in which the node had caught up.
+    fn of_fingerprint(fingerprint: [u8; 32], config: &ClusterConfig, view: View) -> Option<Placement> {
+        let mut candidate = config.clone();
+        for vnodes in [config.vnodes].into_iter().chain(1..=ClusterConfig::VNODES_MAX) {
+            for replication in 1..=ClusterConfig::REPLICATION_MAX {
+                (candidate.vnodes, candidate.replication) = (vnodes, replication);
+                if view_fingerprint(&ring_fingerprint(&candidate), view) == fingerprint {
+                    return Some(Placement::of(&candidate));
+                }
+            }
+        }
+        // After a ring change, the fingerprint may belong to an earlier view instead of other members.
+        let current = Placement::of(config);
+        (view == View::INITIAL).then_some(Placement { founders: !current.founders, ..current })
+    }
+
+    /// Returns the reason why a store with this placement cannot be used with `new`.
+    fn refusal(self, new: Placement) -> Option<String> {
+        let Placement { vnodes, replication, .. } = self;
+        if self.founders != new.founders {
+            let message = "`members` lists other initial members than when the store was written\n\
+                help: restore the original list; add a node with `join`, and remove one with `hearsay ring`";
+            Some(message.into())
+        } else if vnodes != new.vnodes {
+            Some(format!(
+                "vnodes is {}, but the store was written with {vnodes}, and the change would make keys unreachable\n\
+                 help: set `vnodes: {vnodes}`; to use another value, copy the keys to a new cluster",
+                new.vnodes
+            ))
+        } else {
+            (new.replication < replication).then(|| {
+                format!(
+                    "replication is {}, but the store was written with {replication}, and lowering it can lose \
+                     writes\nhelp: set `replication: {replication}` on all nodes; to use a lower value, copy the keys \
+                     to a new cluster",
+                    new.replication
+                )
+            })
+        }
+    }
+}
+
+impl Cluster {
+    /// Returns a number that identifies the settings which assign keys to nodes. A driver stores it, and
+    /// passes it to [`Cluster::adapt_store`] at the next start.
+    pub fn placement(&self) -> u64 {
+        Placement::of(&self.config).encode()
+    }
+
+    /// Returns the changes that a store needs before `node` boots from it. `previous` is the
+    /// [`Cluster::placement`] of the last start, if it was recorded. The driver must store the changes
+    /// and the new placement atomically.
+    ///
+    /// # Errors
+    /// Returns an error if the store is unreadable, or if the new placement could lose its data.
+    pub fn adapt_store(
+        &self,
+        node: NodeId,
+        stored: &RecoveredState,
+        previous: Option<u64>,
+    ) -> Result<WriteBatch, ConfigError> {
+        let (config, current, mut changes) = (&*self.config, Placement::of(&self.config), WriteBatch::default());
+        if previous == Some(current.encode()) {
+            return Ok(changes);
+        }
+        let content = recovery::decode(stored.clone(), config.conflict)?;
+        let has_dots = content.causal.whole_clock().actors().next().is_some();
+        if content.data.is_empty() && content.hints.is_empty() && !has_dots {
+            return Ok(changes);
+        }
+
+        let members: &MemberMap = content.ring.as_ref().unwrap_or(self.topology.members());
+        let topology = |replication| Topology::new(members.clone(), &config.members, config.vnodes, replication);
+        let derived = || Placement::of_fingerprint(content.caught_up?, config, topology(config.replication).view());
+        let previous = previous.map(Placement::decode).or_else(derived).unwrap_or(current);
+        if let Some(message) = previous.refusal(current) {
+            return Err(ConfigError(message));
+        }
+
+        // The node catches up in any case, because the fingerprint of its ring has changed.
+        if previous != current && config.conflict == Conflict::Dcc {
+            let held: TokenSet = topology(previous.replication).held().owned_token_ranges(node).into_iter().collect();
+            content.causal.restrict_clock_to(&held, &mut changes);
+        }
+        Ok(changes)
+    }
+}

@@ -1,0 +1,237 @@
+//! Tests that a cluster keeps its data through restored backups and changed settings.
+
+use alloc::vec::Vec;
+use alloc::{format, vec};
+
+use super::cluster::{TestCluster, config, key};
+use crate::ring::topology::Phase;
+use crate::*;
+
+const POLICIES: [Conflict; 2] = [Conflict::Lww, Conflict::Dcc];
+const FIRST: NodeId = NodeId(1);
+const SECOND: NodeId = NodeId(2);
+
+fn keys(prefix: &str) -> impl Iterator<Item = Key> {
+    (0..20).map(move |number| key(&format!("{prefix}{number}")))
+}
+
+fn fill(cluster: &mut TestCluster, node: NodeId, prefix: &str, level: Level) {
+    for key in keys(prefix) {
+        let response = cluster.put(node, &key, prefix, level);
+        assert!(matches!(response, Some(ClientResponse::Written { .. })), "{prefix}: {response:?}");
+    }
+}
+
+fn delete(cluster: &mut TestCluster, node: NodeId, prefix: &str) {
+    for key in keys(prefix) {
+        let response = cluster.call(node, ClientRequest::Delete { key, level: Level::All });
+        assert!(matches!(response, Some(ClientResponse::Written { .. })), "{response:?}");
+    }
+}
+
+/// Counts the values that the keys of a prefix have at the level `all`.
+fn count(cluster: &mut TestCluster, prefix: &str) -> usize {
+    let values = keys(prefix).map(|key| match cluster.get(SECOND, &key, Level::All) {
+        Some(ClientResponse::Read { value, .. }) => usize::from(value.is_some()),
+        Some(ClientResponse::Siblings { values, .. }) => values.len(),
+        other => panic!("{other:?} with {:?}", cluster.config),
+    });
+    values.sum()
+}
+
+fn join(cluster: &mut TestCluster, node: NodeId) {
+    cluster.start(node);
+    cluster.run_until("it has joined", 30_000, |cluster| cluster.topology(FIRST).phase(node) == Some(Phase::Normal));
+}
+
+/// Returns a cluster and a backup of its first node, which lacks later writes and deletes through `writer`.
+fn outdated_backup(config: ClusterConfig, seed: u64, writer: NodeId) -> (TestCluster, RecoveredState) {
+    let mut cluster = TestCluster::ready(config, seed);
+    fill(&mut cluster, FIRST, "deleted", Level::All);
+    cluster.run_ms(5_000);
+    let backup = cluster.backup(FIRST);
+    fill(&mut cluster, writer, "missed", Level::All);
+    delete(&mut cluster, writer, "deleted");
+    cluster.run_ms(5_000);
+    (cluster, backup)
+}
+
+#[test]
+fn a_node_that_was_rolled_back_catches_up_and_loses_no_write() {
+    for (conflict, seed) in POLICIES.into_iter().flat_map(|conflict| (0..12).map(move |seed| (conflict, seed))) {
+        let config = ClusterConfig { conflict, ..config(3 + seed % 3, 3) };
+        let (mut cluster, backup) = outdated_backup(config, seed.into(), NodeId(1 + seed % 2));
+        cluster.restore(FIRST, backup);
+        cluster.run_ms(3_000);
+        fill(&mut cluster, FIRST, "new", Level::All);
+        cluster.run_ms(10_000);
+        let counts = ["deleted", "missed", "new"].map(|prefix| count(&mut cluster, prefix));
+        assert_eq!(counts, [0, 20, 20], "{conflict:?}, seed {seed}");
+    }
+}
+
+#[test]
+fn a_copy_accepts_writes_before_it_reaches_a_peer() {
+    let (mut cluster, mut backup) =
+        outdated_backup(ClusterConfig { conflict: Conflict::Dcc, ..config(3, 3) }, 1, FIRST);
+    let mut changes = WriteBatch::default();
+    changes.retire_actor();
+    backup.apply(&changes);
+    cluster.partition(&[FIRST]);
+    cluster.restore(FIRST, backup);
+    fill(&mut cluster, FIRST, "missed", Level::One);
+    cluster.heal();
+    cluster.run_ms(10_000);
+    assert_eq!(["deleted", "missed"].map(|prefix| count(&mut cluster, prefix)), [0, 40]);
+}
+
+#[test]
+fn a_backup_older_than_the_grace_period_restores_deleted_keys_only_under_lww() {
+    for (conflict, restored) in [(Conflict::Lww, 20), (Conflict::Dcc, 0)] {
+        let config = ClusterConfig { conflict, tombstone_grace_ms: 2_000, ..config(3, 3) };
+        let (mut cluster, backup) = outdated_backup(config, 1, FIRST);
+        cluster.restore(FIRST, backup);
+        cluster.run_ms(10_000);
+        assert_eq!(["deleted", "missed"].map(|prefix| count(&mut cluster, prefix)), [restored, 20]);
+    }
+}
+
+/// Returns a configuration for each listed value. The pattern makes the compiler demand every setting.
+macro_rules! changes {
+    ($base:ident, $($setting:ident: [$($value:expr),+],)+) => {{
+        let ClusterConfig { $($setting: _,)+ } = $base;
+        vec![$($((stringify!($setting), ClusterConfig { $setting: $value, ..$base.clone() }),)+)+]
+    }};
+}
+
+fn changes_of(base: &ClusterConfig) -> Vec<(&'static str, ClusterConfig)> {
+    changes! { base,
+        members: [config(4, 2).members, config(6, 2).members],
+        replication: [1, 3],
+        vnodes: [2, 64],
+        read_repair: [ReadRepair::None],
+        request_timeout_ms: [500],
+        repair_patience_ms: [50],
+        requests_max: [8],
+        heartbeat_interval_ms: [500],
+        heartbeat_timeout_ms: [600],
+        merkle_interval_ms: [0],
+        merkle_depth: [0, 8],
+        merkle_fan_out: [2],
+        merkle_bytes_per_s: [10_000],
+        tombstone_grace_ms: [1_000],
+        dissemination: [Some(Default::default())],
+        hints: [Hints::None],
+        sloppy: [true],
+        hint_window_ms: [0],
+        hints_bytes_max: [1],
+        hint_replay_per_s: [10],
+        speculative_delay_ms: [Some(1)],
+        speculative_percentile: [Some(50)],
+        detection: [Detection::Phi],
+        phi_threshold: [2],
+        conflict: [if base.conflict == Conflict::Dcc { Conflict::Lww } else { Conflict::Dcc }],
+        exchange_interval_ms: [0],
+        dot_log_max: [1],
+        digest_reads: [false],
+        reconciliation: [Reconciliation::Rateless],
+    }
+}
+
+#[test]
+fn every_setting_changes_without_loss_or_is_refused() {
+    for (conflict, is_recorded) in POLICIES.into_iter().flat_map(|conflict| [(conflict, true), (conflict, false)]) {
+        let base = ClusterConfig { conflict, hints: Hints::Coordinator, ..config(5, 2) };
+        let mut refused = Vec::new();
+        for (seed, (setting, changed)) in (0..).zip(changes_of(&base)) {
+            let (mut cluster, _) = outdated_backup(base.clone(), seed, SECOND);
+            // These writes exist only on one node, and most of them only as hints.
+            cluster.partition(&[FIRST]);
+            cluster.run_ms(3_000);
+            fill(&mut cluster, FIRST, "hinted", Level::Any);
+            cluster.heal();
+
+            for config in [changed, base.clone()] {
+                if let Err(error) = cluster.reconfigure(config, is_recorded) {
+                    assert!(error.0.contains(setting) && error.0.contains("help: "), "{setting}: {error}");
+                    refused.push(setting);
+                }
+                cluster.run_ms(8_000);
+                let counts = ["deleted", "missed", "hinted"].map(|prefix| count(&mut cluster, prefix));
+                assert_eq!(counts, [0, 20, 20], "{setting} under {conflict:?}");
+            }
+        }
+        assert_eq!(refused, ["members", "members", "replication", "replication", "vnodes", "vnodes", "conflict"]);
+    }
+}
+
+#[test]
+fn raising_replication_survives_ring_changes_and_crashes() {
+    for (conflict, seed) in POLICIES.into_iter().flat_map(|conflict| (0..24).map(move |seed| (conflict, seed))) {
+        let base = ClusterConfig { conflict, ..config(5, 1 + seed % 2) };
+        let (mut cluster, backup) = outdated_backup(base.clone(), seed.into(), SECOND);
+        if seed % 3 == 0 {
+            cluster.add(NodeId(6), None);
+            join(&mut cluster, NodeId(6));
+            cluster.run_ms(1_000);
+        }
+        let raised = ClusterConfig { replication: 3 + seed / 12, ..base.clone() };
+        cluster.reconfigure(raised.clone(), seed % 4 < 2).expect("the change is accepted");
+        for node in cluster.all() {
+            cluster.run_ms(u64::from(seed) * 10);
+            cluster.crash(node);
+            cluster.start(node);
+        }
+        cluster.run_ms(15_000);
+        for key in keys("missed") {
+            let copies = cluster.all().into_iter().filter(|node| cluster.has_on_disk(*node, &key)).count();
+            assert_eq!(copies, usize::from(raised.replication), "{conflict:?}, seed {seed}");
+        }
+
+        // A backup from before the change goes through the change again.
+        let (mut backup, previous) = (backup, Cluster::new(base).unwrap().placement());
+        backup.apply(&Cluster::new(raised).unwrap().adapt_store(FIRST, &backup, Some(previous)).unwrap());
+        cluster.restore(FIRST, backup);
+        cluster.run_ms(15_000);
+        fill(&mut cluster, FIRST, "new", Level::All);
+        let counts = ["deleted", "missed", "new"].map(|prefix| count(&mut cluster, prefix));
+        assert_eq!(counts, [0, 20, 20], "{conflict:?}, seed {seed}");
+    }
+}
+
+#[test]
+fn a_cluster_without_data_accepts_another_placement() {
+    for conflict in POLICIES {
+        let mut cluster = TestCluster::ready(ClusterConfig { conflict, ..config(5, 3) }, 1);
+        cluster.reconfigure(ClusterConfig { conflict, vnodes: 9, ..config(5, 2) }, true).unwrap();
+        cluster.run_ms(5_000);
+        fill(&mut cluster, FIRST, "new", Level::All);
+        assert_eq!(count(&mut cluster, "new"), 20);
+    }
+}
+
+#[test]
+fn a_node_that_replaces_a_stranger_stays_outside_until_it_is_corrected() {
+    let (mut cluster, new) = (TestCluster::ready(config(3, 3), 1), NodeId(4));
+    cluster.add(new, Some(NodeId(7)));
+    cluster.start(new);
+    cluster.run_ms(10_000);
+    assert!(cluster.members().iter().all(|node| cluster.topology(*node).phase(new).is_none()));
+    let is_reported = |event: &&Event| matches!(event, Event::Warning(text) if text.contains("knows no member n7"));
+    assert_eq!(cluster.events(new).iter().filter(is_reported).count(), 1);
+
+    cluster.crash(new);
+    cluster.set_replaces(new, None);
+    join(&mut cluster, new);
+}
+
+#[test]
+fn the_sweep_removes_a_backlog_of_tombstones_at_once() {
+    let mut cluster = TestCluster::ready(ClusterConfig { tombstone_grace_ms: 600_000, ..config(1, 1) }, 1);
+    (0..250).for_each(|batch| delete(&mut cluster, FIRST, &format!("{batch}-")));
+    cluster.crash(FIRST);
+    cluster.run_ms(600_000);
+    cluster.start(FIRST);
+    cluster.run_ms(1_500);
+    assert_eq!(cluster.counter(FIRST, "tombstones_removed"), 5_000);
+}
