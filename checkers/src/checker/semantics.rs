@@ -21,6 +21,8 @@ pub struct Semantics {
     pub clock_faults: Vec<ClockFault>,
     /// The versions that the system reported, if they define its order of writes.
     pub versions: ReportedVersions,
+    /// If versions are timestamps in nanoseconds, a lower bound on the timestamp of the start of the run.
+    pub start_version: Option<u64>,
     /// The age, by the nodes' clocks, up to which every read of a tombstone has a version.
     pub tombstone_lifetime: u64,
     /// Whether a delete is older than a value with the same version.
@@ -71,6 +73,11 @@ impl Semantics {
     pub fn latest(&self, visible_at: u64) -> u64 {
         let faults = self.clock_faults.iter().filter(|fault| fault.from <= visible_at);
         faults.map(|fault| visible_at.min(fault.to).saturating_add(fault.ahead)).fold(visible_at, u64::max)
+    }
+
+    /// Returns whether a version is known to be the timestamp of a moment before `time`.
+    pub(crate) fn is_before(&self, version: u64, time: u64) -> bool {
+        self.start_version.is_some_and(|start| version.saturating_sub(start) < time)
     }
 
     /// Returns whether every clock puts a write that had taken effect by `visible_at` before `change`.

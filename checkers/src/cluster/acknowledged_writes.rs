@@ -112,7 +112,7 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
 
 /// Completes the verdict for a final state with siblings.
 fn check_siblings(case: &Case, state: &FinalState, facts: &Facts<'_>, mut verdict: Verdict) -> Verdict {
-    let (wrong, required) = siblings::find_wrong_siblings(&case.history, state, facts);
+    let (wrong, required) = siblings::find_wrong_siblings(&case.history, state, facts, true);
     verdict.assumptions = vec![siblings::ASSUMPTION.to_owned()];
     verdict.violations = wrong.len() as u64;
     verdict.count("lost", verdict.violations);

@@ -60,7 +60,7 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
     let mut wrong_siblings = BTreeMap::new();
     if has_siblings {
         verdict.assumptions = vec![siblings::ASSUMPTION.to_owned()];
-        let (wrong, _) = siblings::find_wrong_siblings(&case.history, state, facts);
+        let (wrong, _) = siblings::find_wrong_siblings(&case.history, state, facts, false);
         wrong_siblings
             .extend(wrong.into_iter().map(|wrong| (wrong.key, (wrong.kind, vec![wrong.sentence], wrong.operations))));
     }

@@ -35,12 +35,19 @@ impl<'a> Facts<'a> {
 
     /// Returns whether the clocks put `earlier`, which had taken effect by `visible_at`, before `later`.
     pub(super) fn precedes(&self, earlier: &Operation, visible_at: u64, later: &Operation) -> bool {
-        let clock = |change: &Operation| match (&self.clocks, change.node.as_deref().and_then(node_number)) {
+        self.clock(earlier).map_or(visible_at, |clock| clock.latest(visible_at)) < self.earliest(later)
+    }
+
+    /// Returns the lowest timestamp that a correct node can have given to a change.
+    pub(super) fn earliest(&self, change: &Operation) -> u64 {
+        self.clock(change).map_or(change.invoked, |clock| clock.earliest(change.invoked, change.acknowledged()))
+    }
+
+    fn clock(&self, change: &Operation) -> Option<&Semantics> {
+        match (&self.clocks, change.node.as_deref().and_then(node_number)) {
             (Some(clocks), Some(node)) => clocks.get(&node),
             _ => Some(self.semantics),
-        };
-        clock(earlier).map_or(visible_at, |clock| clock.latest(visible_at))
-            < clock(later).map_or(later.invoked, |clock| clock.earliest(later.invoked, later.acknowledged()))
+        }
     }
 }
 

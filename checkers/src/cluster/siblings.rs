@@ -89,11 +89,13 @@ fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> BTreeMap<&'h s
 /// Returns the wrong siblings, and the number of acknowledged writes that had to survive.
 ///
 /// A value is lost if no replica holds it, and it is back if every replica holds it. It is also back
-/// if every replica that holds its final replacement holds both values.
+/// if every replica that holds its final replacement holds both values. Unless `only_acknowledged`
+/// is set, an indeterminate write that is stored must also have replaced its context.
 pub(super) fn find_wrong_siblings<'h>(
     history: &'h History,
     state: &FinalState,
     facts: &Facts<'_>,
+    only_acknowledged: bool,
 ) -> (Vec<WrongSibling<'h>>, u64) {
     let (mut holders, nobody) = (BTreeMap::<(&str, u64), BTreeSet<&str>>::new(), BTreeSet::new());
     for entry in &state.entries {
@@ -114,7 +116,7 @@ pub(super) fn find_wrong_siblings<'h>(
                 change.value.and_then(|value| replaced.get(&value).copied());
             if let Some(read) = context {
                 let values = values_read(read);
-                if change.outcome == Outcome::Ok || copies > 0 || replacement.is_some() {
+                if change.outcome == Outcome::Ok || (copies > 0 && !only_acknowledged) || replacement.is_some() {
                     replaced.extend(values.iter().map(|value| (*value, (change, read.index))));
                 }
                 maybe_replaced.extend(values);

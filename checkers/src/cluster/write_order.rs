@@ -66,9 +66,17 @@ impl<'a> WriteOrder<'a> {
         let version = |operation: &Operation| self.facts.semantics.versions.get(operation.index);
         let stamp = self.entries.iter().filter(|entry| entry.value == value).map(|entry| entry.stamp).max();
         if let Some(value) = value {
-            let Origin::Written(at) = key.origin(value, u64::MAX) else { return None };
-            let (visible_at, observer) = visibility[at as usize];
-            let (change, observer) = (key.operation(key.writes[at as usize]), key.operation(observer));
+            let (write, (visible_at, observer)) = match key.origin(value, u64::MAX) {
+                Origin::Written(at) => (key.writes[at as usize], visibility[at as usize]),
+                // A write that was wrongly reported as failed can displace an acknowledged write.
+                Origin::FailedWrite(write) => {
+                    let reads = key.reads.iter().filter(|read| key.operation(**read).value == Some(value));
+                    let ends = reads.filter_map(|read| Some((key.operation(*read).completed?, *read)));
+                    (write, ends.min().unwrap_or((u64::MAX, write)))
+                }
+                _ => return None,
+            };
+            let (change, observer) = (key.operation(write), key.operation(observer));
             let version = version(change).or(version(observer)).or(stamp);
             return Some(vec![Source { change, visible_at, observer, version }]);
         }
@@ -101,9 +109,9 @@ impl<'a> WriteOrder<'a> {
     pub(super) fn replaces(&self, later: &Operation, earlier: &Source<'_>) -> Option<Proof> {
         let semantics = self.facts.semantics;
         let versions = earlier.version.zip(semantics.versions.get(later.index));
-        // Skew does not explain two timestamps that are exactly equal.
+        // Skew does not explain a change that repeats a timestamp which its clock had passed.
         let clocks_agree = || {
-            versions.is_some_and(|(old, new)| old == new)
+            versions.is_some_and(|(old, new)| old == new && semantics.is_before(old, self.facts.earliest(later)))
                 || self.facts.precedes(earlier.change, earlier.visible_at, later)
         };
         let is_in_real_time = earlier.visible_at < later.invoked

@@ -44,21 +44,17 @@ pub(crate) struct Inversion {
 pub(crate) struct KnownOrder<'h> {
     graph: Graph<'h>,
     bounds: Vec<Bounds>,
-    deletes_lose_ties: bool,
+    semantics: &'h Semantics,
 }
 
 impl<'h> KnownOrder<'h> {
     /// Returns `None` if the reads cannot be matched to their writes.
-    pub(crate) fn new(registers: &'h Registers, semantics: &Semantics) -> Option<KnownOrder<'h>> {
+    pub(crate) fn new(registers: &'h Registers, semantics: &'h Semantics) -> Option<KnownOrder<'h>> {
         let graph = Graph::new(registers);
         if graph.duplicate_writes.is_some() || !graph.impossible.is_empty() {
             return None;
         }
-        let mut order = KnownOrder {
-            bounds: vec![Bounds::UNKNOWN; graph.nodes.len()],
-            graph,
-            deletes_lose_ties: semantics.deletes_lose_ties,
-        };
+        let mut order = KnownOrder { bounds: vec![Bounds::UNKNOWN; graph.nodes.len()], graph, semantics };
         order.bound_writes(semantics);
         order.bound_null_reads(semantics);
         order.raise_null_reads(semantics);
@@ -165,10 +161,17 @@ impl<'h> KnownOrder<'h> {
         // A `null` is as good as the newest `null` that the session knows.
         let nulls = seen.clone().filter(|seen| is_null(seen) && is_null(&later));
         let version = nulls.map(|null| self.bounds[null as usize].version.0).fold(older.version.1, u64::max);
-        let version = version.saturating_sub(u64::from(self.deletes_lose_ties && is_null(&later)));
+        let version = version.saturating_sub(u64::from(self.semantics.deletes_lose_ties && is_null(&later)));
         let is_newer = |newer: Bounds| older.is_initial || version < newer.version.0 || older.time.1 < newer.time.0;
+        // A delete must not lose a tie with a timestamp that its clock had passed.
+        let is_backdated = |seen: &u32| {
+            let newer = self.bounds[*seen as usize];
+            is_null(seen) && version == newer.version.0 && self.semantics.is_before(version, newer.time.0)
+        };
         let mut others = seen.filter(|seen| !is_null(seen) || !is_null(&later));
-        others.find(|seen| is_newer(self.bounds[*seen as usize])).map(|seen| Inversion { seen, later })
+        others
+            .find(|seen| is_newer(self.bounds[*seen as usize]) || is_backdated(seen))
+            .map(|seen| Inversion { seen, later })
     }
 
     /// Finds the reads whose reported version violates a guarantee about single keys.
@@ -294,6 +297,8 @@ impl<'h> KnownOrder<'h> {
             "it is the initial value, because no delete had begun".to_owned()
         } else if older.version.1 == 0 && second.absent {
             "it is the initial value, because the system reported no tombstone".to_owned()
+        } else if first.absent && older.version.1 == newer.version.0 && older.time.1 >= newer.time.0 {
+            "its timestamp is from before the delete began".to_owned()
         } else if older.time.1 >= newer.time.0 {
             let bound = if older.version.0 == older.version.1 { "" } else { "at most " };
             let or_greater = if newer.version.0 == newer.version.1 { "" } else { " or greater" };

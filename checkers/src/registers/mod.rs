@@ -6,6 +6,7 @@
 
 pub(crate) mod atomicity;
 pub(crate) mod causality;
+pub(crate) mod failed_deletes;
 pub(crate) mod fast_path;
 mod intervals;
 pub(crate) mod known_order;

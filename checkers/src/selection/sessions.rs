@@ -16,6 +16,7 @@ use crate::checker::{Checker, TimeOrder};
 use crate::history::recording::Process;
 use crate::history::recording::interpretation::NilReads;
 use crate::history::registers::{Registers, Sessions};
+use crate::registers::failed_deletes;
 use crate::registers::known_order::KnownOrder;
 use crate::registers::sessions::siblings::{self, Scope};
 use crate::registers::sessions::{
@@ -60,7 +61,12 @@ pub fn judge_with_semantics(
 
     let has_registers = !case.history.operations.is_empty() && !case.history.has_collections;
     if has_registers && checker.register_properties().is_some() {
-        return Ok(note_alias(check_registers(checker, case, options, semantics), model));
+        let mut verdict = check_registers(checker, case, options, semantics);
+        // A subject's client may retry a delete, and so give it a version that it does not report.
+        if verdict.judgement != Judgement::Violated && semantics.start_version.is_some() {
+            verdict = failed_deletes::check(&case.history, &semantics.versions, verdict);
+        }
+        return Ok(note_alias(verdict, model));
     }
     match with_a_process_per_session(case, semantics) {
         Some(renumbered) => {

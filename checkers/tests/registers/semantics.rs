@@ -19,11 +19,12 @@ struct Run {
 
 impl Run {
     /// Each step is an operation without its times, and step `n` starts at `100 * n` ms. The suffix ` ?` makes it
-    /// indeterminate, ` v7` gives it a version, and ` +3` adds a sibling.
+    /// indeterminate, ` !` makes it fail, ` v7` gives it a version, and ` +3` adds a sibling.
     fn new(steps: &str) -> Run {
         let steps: Vec<Vec<&str>> = steps.split("; ").map(|step| step.split(' ').collect()).collect();
         let line = |(at, words): (u64, &Vec<&str>)| match words.get(3) {
             Some(&"?") => format!("{} [{}..] info\n", words[..3].join(" "), 100 * at),
+            Some(&"!") => format!("{} [{}..{}] fail\n", words[..3].join(" "), 100 * at, 100 * at + 10),
             _ => format!("{} [{}..{}]\n", words[..3].join(" "), 100 * at, 100 * at + 10),
         };
         let mut case = dsl::case(&(0..).zip(&steps).map(line).collect::<String>()).unwrap();
@@ -256,6 +257,8 @@ fn siblings_are_compared_by_their_contexts() {
         (OWN_WRITES, false, "p0 w x=5; p1 d x; p0 r x=null; p2 r x=5"),
         (OWN_WRITES, true, "p0 w x=5; p1 d x; p2 d x; p0 r x=null; p0 w x=9; p0 r x=9 +5"),
         (OWN_WRITES, false, "p0 w x=5; p1 d x; p2 d x; p0 r x=null; p0 r x=5"),
+        (OWN_WRITES, true, "p1 d x ?; p0 w x=5; p0 r x=null; p0 w x=9; p0 r x=null"),
+        (OWN_WRITES, false, "p1 d x ?; p0 w x=5; p0 w x=9; p0 r x=null; p0 r x=null"),
         // The reader of a delete must reflect the earlier writes of its session.
         ("monotonic-writes", true, "p1 w y=9; p1 r y=9; p0 w x=5; p0 d y; p1 r y=null; p1 r x=null"),
         ("monotonic-writes", false, "p1 w y=9; p1 r y=9; p0 w x=5; p2 d y; p0 d y; p1 r y=null; p1 r x=null"),
@@ -290,6 +293,25 @@ fn a_replaced_sibling_may_not_stay_next_to_the_only_copy_of_its_replacement() {
         case.final_state.as_mut().unwrap().entries[0].content = Some(siblings.to_owned());
         let verdict = check_acknowledged_writes(&case, &CheckOptions::default(), &Facts::new(&Semantics::default()));
         assert_eq!(verdict.judgement, expected, "{siblings}");
+    }
+}
+
+#[test]
+fn a_tombstone_of_a_failed_delete_is_a_violation() {
+    for (other, is_violated) in [("v3", true), ("v7", false), ("?", false)] {
+        let run = Run::new(&format!("p0 w x=1 v1; p2 d x {other}; p3 d x !; p1 r x=null v7"));
+        assert_eq!(run.with(|it| it.start_version = Some(0)).violates(READS), is_violated, "{other}");
+    }
+}
+
+#[test]
+fn a_delete_may_lose_a_tie_only_with_a_timestamp_from_a_fast_clock() {
+    let mut fault = ClockFault::default();
+    (fault.to, fault.ahead) = (900 * MS, 900 * MS);
+    for (stamp, is_violated) in [(5 * MS, true), (500 * MS, false)] {
+        let run = Run::in_real_time(&format!("p0 w x=1 v{stamp}; p1 d x v{stamp}; p1 r x=1"))
+            .with(|it| (it.clock_faults, it.start_version) = (vec![fault], Some(0)));
+        assert_eq!(run.violates(OWN_WRITES), is_violated);
     }
 }
 

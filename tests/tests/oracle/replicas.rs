@@ -30,6 +30,9 @@ pub(super) fn convergence(truth: &Truth, order: Order) -> Vec<Anomaly> {
         if truth.get(&agreed.current).any(|write| write.outcome == Outcome::Failed) {
             return Some(Anomaly::Visible(format!("failed write: the owners hold {held}")));
         }
+        if truth.get(&agreed.current).any(|write| !write.state.past.is_disjoint(&agreed.current)) {
+            return Some(Anomaly::Visible(format!("replaced sibling: the owners hold {held}")));
+        }
         let is_older = |held: &Call, write: &Call| order(held) < order(write);
         let lost = acknowledged(truth, key).filter(|write| !reflects(truth, agreed, write, &is_older));
         lost.map(|write| loss(truth, write, agreed)).min()

@@ -64,6 +64,8 @@ struct Inferred {
     survived: BTreeMap<OpIndex, (FixedBitSet, OpIndex)>,
     /// The delete that a read observed.
     observed: BTreeMap<OpIndex, OpIndex>,
+    /// The time by which a delete had taken effect, if only that delete explains some read.
+    applied_by: BTreeMap<OpIndex, u64>,
     has_grown: bool,
 }
 
@@ -319,6 +321,11 @@ impl<'h> Replay<'h> {
             let (&only, None) = (candidates.next().ok_or(write)?, candidates.next()) else { continue };
 
             let (delete, past) = &self.changes[only];
+            let applied_by =
+                self.inferred.applied_by.entry(delete.index).or_insert(delete.completed.unwrap_or(u64::MAX));
+            if let Some(end) = read.completed.filter(|end| end < applied_by) {
+                (*applied_by, self.inferred.has_grown) = (end, true);
+            }
             absent.grow_and_insert(only);
             absent.union_with(past);
             // Otherwise the read may have observed a later change that replaced the delete.
@@ -340,7 +347,7 @@ impl<'h> Replay<'h> {
             return past.contains(write);
         }
         let write = self.changes[write].0;
-        delete.completed.is_none_or(|end| write.invoked <= end)
+        self.inferred.applied_by.get(&delete.index).copied().or(delete.completed).is_none_or(|end| write.invoked <= end)
             && self.inferred.survived.get(&write.index).is_none_or(|(deletes, _)| !deletes.contains(position))
     }
 }

@@ -29,6 +29,10 @@ pub fn semantics_of(plan: &Plan, case: &Case, records: &Records) -> Semantics {
     if plan.subject.is_none() && !records.versions.is_empty() {
         semantics.tombstone_lifetime = plan.cluster.tombstone_grace_ms.saturating_mul(1_000_000);
         semantics.deletes_lose_ties = true;
+        let starts = case.history.operations.iter().filter_map(|operation| {
+            records.versions.get(operation.index)?.checked_sub(semantics.latest(operation.acknowledged()?))
+        });
+        semantics.start_version = starts.max();
     }
     if let Some(subject) = plan.subject.as_ref().filter(|_| !semantics.real_time_writes) {
         let promised = subject.promised_models(plan.workload.name());
