@@ -25,7 +25,7 @@ pub struct Semantics {
     pub start_version: Option<u64>,
     /// The age, by the nodes' clocks, up to which every read of a tombstone has a version.
     pub tombstone_lifetime: u64,
-    /// Whether a delete is older than a value with the same version.
+    /// Whether changes with the same version are ordered by the bytes of their values, with deletes first.
     pub deletes_lose_ties: bool,
     /// The models that the system must satisfy. One order of writes has to explain all of them.
     pub promised: Vec<String>,

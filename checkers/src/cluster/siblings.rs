@@ -114,12 +114,20 @@ pub(super) fn find_wrong_siblings<'h>(
             let copies = holders(change).len() as u64;
             let replacement: Option<(&Operation, OpIndex)> =
                 change.value.and_then(|value| replaced.get(&value).copied());
+            let may_be_gone = change.value.is_none_or(|value| {
+                maybe_replaced.contains(&value)
+                    || known.written_by >= Some(change.invoked)
+                    || known.first_reads.get(&value).is_some_and(|read| known.read_by >= Some(*read))
+            });
             if let Some(read) = context {
                 let values = values_read(read);
                 if change.outcome == Outcome::Ok || (copies > 0 && !only_acknowledged) || replacement.is_some() {
                     replaced.extend(values.iter().map(|value| (*value, (change, read.index))));
                 }
-                maybe_replaced.extend(values);
+                // An indeterminate write that vanished cannot be the reason why other values did.
+                if change.outcome == Outcome::Ok || copies > 0 || may_be_gone {
+                    maybe_replaced.extend(values);
+                }
             }
 
             let Operation { process, index, value: Some(value), .. } = *change else { continue };
@@ -142,9 +150,6 @@ pub(super) fn find_wrong_siblings<'h>(
                 });
             }
 
-            let may_be_gone = maybe_replaced.contains(&value)
-                || known.written_by >= Some(change.invoked)
-                || known.first_reads.get(&value).is_some_and(|read| known.read_by >= Some(*read));
             if change.outcome != Outcome::Ok || may_be_gone {
                 continue;
             }

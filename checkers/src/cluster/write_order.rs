@@ -2,8 +2,6 @@
 //!
 //! Real time, versions and polls can each prove that. Other changes are concurrent, and either may win.
 
-use std::collections::BTreeSet;
-
 use super::facts::Facts;
 use crate::checker::case::FinalEntry;
 use crate::history::by_key::{KeyHistory, Origin};
@@ -24,6 +22,8 @@ pub(super) struct Source<'h> {
 pub(super) enum Proof {
     RealTime,
     Versions(u64, u64),
+    /// The timestamp of the older change shows when it took effect.
+    Timestamp,
     /// A clause that describes what the polls saw.
     Polls(&'static str),
 }
@@ -96,13 +96,11 @@ impl<'a> WriteOrder<'a> {
 
     /// Returns the highest version that an indeterminate delete can have, given the final tombstone.
     fn newest_indeterminate_delete(&self, key: &KeyHistory<'_>, tombstone: u64) -> u64 {
-        let version = |position: &u32| self.facts.semantics.versions.get(key.operation(*position).index);
-        let nulls = key.reads.iter().filter(|read| key.operation(**read).value.is_none());
-        let seen: BTreeSet<u64> = nulls.filter_map(version).chain([tombstone]).collect();
-        let unmatched = &seen - &key.deletes.iter().filter_map(version).collect();
-
-        let are_all_seen = unmatched.len() >= key.deletes.iter().filter(|delete| version(delete).is_none()).count();
-        unmatched.last().filter(|_| are_all_seen).map_or(tombstone, |newest| tombstone.min(*newest))
+        let versions = &self.facts.semantics.versions;
+        let nulls = key.reads.iter().map(|read| key.operation(*read)).filter(|read| read.value.is_none());
+        let seen = nulls.filter_map(|read| versions.get(read.index)).chain([tombstone]).collect();
+        let deletes: Vec<_> = key.deletes.iter().map(|delete| key.operation(*delete).index).collect();
+        versions.newest_indeterminate(&deletes, seen).map_or(tombstone, |newest| newest.min(tombstone))
     }
 
     /// Returns the proof that the acknowledged change `later` replaced `earlier`, if there is one.
@@ -110,16 +108,16 @@ impl<'a> WriteOrder<'a> {
         let semantics = self.facts.semantics;
         let versions = earlier.version.zip(semantics.versions.get(later.index));
         // Skew does not explain a change that repeats a timestamp which its clock had passed.
-        let clocks_agree = || {
-            versions.is_some_and(|(old, new)| old == new && semantics.is_before(old, self.facts.earliest(later)))
-                || self.facts.precedes(earlier.change, earlier.visible_at, later)
-        };
+        let is_before = |version, change| semantics.is_before(version, self.facts.earliest(change));
+        let repeated = versions.filter(|(old, new)| old == new && is_before(*old, later));
+        let clocks_agree = || repeated.is_some() || self.facts.precedes(earlier.change, earlier.visible_at, later);
         let is_in_real_time = earlier.visible_at < later.invoked
             && (self.requires_real_time || (semantics.real_time_writes && clocks_agree()));
 
         let proof = match versions {
             _ if later.value == earlier.change.value => return None,
             _ if is_in_real_time => Proof::RealTime,
+            _ if repeated.is_some_and(|(old, _)| !is_before(old, earlier.change)) => Proof::Timestamp,
             Some((old, new)) if old != new => (old < new).then_some(Proof::Versions(old, new))?,
             _ => Proof::Polls(self.polls?.replacement(earlier.change, later)?),
         };
@@ -142,6 +140,7 @@ impl Source<'_> {
             (Proof::RealTime, Function::Read) => format!("{name} is older: {process} had read it by {time} ({index})"),
             (Proof::RealTime, _) => format!("{name} is older: {process} had written it by {time} ({index})"),
             (Proof::Versions(old, new), _) => format!("{name} is older: its version {old} is less than {new}"),
+            (Proof::Timestamp, _) => format!("{name} is older: a node had given it its timestamp"),
             (Proof::Polls(clause), _) => format!("{name} is older: {clause}"),
         }
     }

@@ -2,7 +2,7 @@
 //! the `reported_version` fields of completions. Of two values of a key, the newer has the greater
 //! version. Unlike the revisions in the `version` field of an imported history, they need not be unique.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead};
 
 use serde::Deserialize;
@@ -68,6 +68,16 @@ impl ReportedVersions {
     /// Returns the version of an operation.
     pub fn get(&self, operation: OpIndex) -> Option<u64> {
         self.0.get(&operation).copied()
+    }
+
+    /// Returns the highest version of a key's indeterminate `deletes`, if the versions of the tombstones
+    /// that were `seen` account for all of them. Each delete must have at most one version.
+    pub(crate) fn newest_indeterminate(&self, deletes: &[OpIndex], mut seen: BTreeSet<u64>) -> Option<u64> {
+        let reported: Vec<u64> = deletes.iter().filter_map(|delete| self.get(*delete)).collect();
+        for version in &reported {
+            seen.remove(version);
+        }
+        seen.last().copied().filter(|_| seen.len() + reported.len() >= deletes.len())
     }
 
     /// Returns whether no operation has a version.

@@ -56,6 +56,10 @@ impl<'h> KnownOrder<'h> {
         }
         let mut order = KnownOrder { bounds: vec![Bounds::UNKNOWN; graph.nodes.len()], graph, semantics };
         order.bound_writes(semantics);
+        // A subject's client may retry a delete, and so give it several versions.
+        if semantics.start_version.is_some() {
+            order.bound_indeterminate_deletes(semantics);
+        }
         order.bound_null_reads(semantics);
         order.raise_null_reads(semantics);
         Some(order)
@@ -85,19 +89,52 @@ impl<'h> KnownOrder<'h> {
         }
     }
 
+    /// Bounds the deletes without a version by the versions of the tombstones that reads returned.
+    fn bound_indeterminate_deletes(&mut self, semantics: &Semantics) {
+        let ops = || (0..self.graph.nodes.len() as u32).map(|at| self.graph.op(at));
+        let mut keys = vec![(Vec::new(), BTreeSet::new()); self.graph.registers.keys.len()];
+        for op in ops().filter(|op| op.absent) {
+            let (deletes, seen) = &mut keys[op.key as usize];
+            deletes.extend((op.f == Function::Delete).then_some(op.index));
+            seen.extend(semantics.versions.get(op.index));
+        }
+        let newest = keys.into_iter().map(|(deletes, seen)| semantics.versions.newest_indeterminate(&deletes, seen));
+        let newest: Vec<Option<u64>> = newest.collect();
+
+        for (op, bounds) in ops().zip(&mut self.bounds) {
+            if op.f == Function::Delete && bounds.version.1 == u64::MAX {
+                bounds.version.1 = newest[op.key as usize].unwrap_or(u64::MAX);
+            }
+        }
+    }
+
+    /// If versions are timestamps, returns the highest timestamp that the start of the run can have.
+    fn latest_start_version(&self) -> Option<u64> {
+        let (semantics, lowest) = (self.semantics, self.semantics.start_version?);
+        let changes = (0..self.bounds.len() as u32).map(|at| self.graph.op(at)).filter(|op| op.is_change());
+        let starts = changes.filter_map(|op| {
+            let earliest = Some(semantics.earliest(op.invoked, Some(op.completed))).filter(|time| *time > 0)?;
+            semantics.versions.get(op.index)?.checked_sub(earliest)
+        });
+        starts.min().map(|start| start.max(lowest))
+    }
+
     /// Bounds each `null` read by its reported version, and by the deletes that began before it ended.
     fn bound_null_reads(&mut self, semantics: &Semantics) {
         // For each key, the start of each delete, with bounds that also cover the earlier deletes.
         let mut deletes: Vec<Vec<(u64, Bounds)>> = vec![Vec::new(); self.graph.registers.keys.len()];
         // For each key, the lowest timestamp of each delete, with the highest version up to that timestamp.
         let mut by_age: Vec<Vec<(u64, u64)>> = vec![Vec::new(); deletes.len()];
-        let mut by_version = BTreeMap::new();
+        let (mut by_version, start) = (BTreeMap::new(), self.latest_start_version());
         for at in (0..self.bounds.len() as u32).filter(|at| self.graph.op(*at).f == Function::Delete) {
             let (op, own) = (self.graph.op(at), self.bounds[at as usize]);
             let earlier = deletes[op.key as usize].last().map_or(Bounds::INITIAL, |(_, bounds)| *bounds);
             let (version, time) = ((0, own.version.1.max(earlier.version.1)), (0, own.time.1.max(earlier.time.1)));
             deletes[op.key as usize].push((op.invoked, Bounds { version, time, is_initial: false }));
-            by_age[op.key as usize].push((semantics.earliest(op.invoked, Some(op.completed)), own.version.1));
+            let stamp =
+                semantics.versions.get(op.index).zip(start).map(|(version, start)| version.saturating_sub(start));
+            let stamp = stamp.unwrap_or_else(|| semantics.earliest(op.invoked, Some(op.completed)));
+            by_age[op.key as usize].push((stamp, own.version.1));
             if let Some(version) = semantics.versions.get(op.index) {
                 by_version.entry((op.key, version)).and_modify(|only| *only = None).or_insert(Some(at));
             }
@@ -139,7 +176,7 @@ impl<'h> KnownOrder<'h> {
     /// Gives each `null` read without a version a lower bound: the oldest delete that is as new as the
     /// earlier reads of its session. Only the models that include monotonic reads use this bound.
     fn raise_null_reads(&mut self, semantics: &Semantics) {
-        let deletes = (0..self.bounds.len() as u32).map(|at| self.graph.op(at)).filter(|op| op.f == Function::Delete);
+        let deletes = (0..self.bounds.len() as u32).map(|at| self.graph.op(at)).filter(|op| op.absent);
         let deletes: BTreeSet<_> = deletes.filter_map(|op| Some((op.key, semantics.versions.get(op.index)?))).collect();
 
         let mut floors = BTreeMap::new();
@@ -170,8 +207,24 @@ impl<'h> KnownOrder<'h> {
         };
         let mut others = seen.filter(|seen| !is_null(seen) || !is_null(&later));
         others
-            .find(|seen| is_newer(self.bounds[*seen as usize]) || is_backdated(seen))
+            .find(|seen| is_newer(self.bounds[*seen as usize]) || is_backdated(seen) || self.wins_tie(*seen, later))
             .map(|seen| Inversion { seen, later })
+    }
+
+    /// Returns whether two values have the same version, and the first is the greater. The system compares
+    /// bytes, so only numbers of equal length are certain to keep their order.
+    fn wins_tie(&self, first: u32, second: u32) -> bool {
+        let (winner, loser) = (self.graph.op(first), self.graph.op(second));
+        let is_tie = self.bounds[first as usize].version.0 == self.bounds[second as usize].version.1;
+        is_tie
+            && self.semantics.deletes_lose_ties
+            && !winner.absent
+            && !loser.absent
+            && winner.value() != loser.value()
+            && {
+                let [winner, loser] = [winner, loser].map(|op| self.graph.registers.text_of(op.value()));
+                winner.len() == loser.len() && winner > loser
+            }
     }
 
     /// Finds the reads whose reported version violates a guarantee about single keys.
@@ -233,15 +286,18 @@ impl<'h> KnownOrder<'h> {
     /// Makes the verdict a violation if the sessions and the versions of several keys form a cycle.
     pub(crate) fn check_order_across_keys(&self, edges: SessionEdges, mut verdict: Verdict) -> Verdict {
         let version = |node: u32| self.bounds[node as usize].version;
+        let wins_ties = |node: u32| self.semantics.deletes_lose_ties && !self.graph.op(node).absent;
         let is_versioned = |node: &u32| self.graph.op(*node).is_change() && version(*node).1 < u64::MAX;
         let mut changes: Vec<u32> = (0..self.bounds.len() as u32).filter(is_versioned).collect();
-        changes.sort_by_cached_key(|node| (self.graph.op(*node).key, version(*node)));
+        changes.sort_by_cached_key(|node| (self.graph.op(*node).key, version(*node), wins_ties(*node)));
         let mut overwrites = Vec::new();
         for key in changes.chunk_by(|a, b| self.graph.op(*a).key == self.graph.op(*b).key) {
             // Each group is a value, or the deletes between two values.
             let groups: Vec<_> = key.chunk_by(|a, b| self.graph.op(*a).absent && self.graph.op(*b).absent).collect();
             for (&older, next) in groups.windows(2).flat_map(|pair| pair[0].iter().map(|older| (older, pair[1]))) {
-                let next = next.iter().filter(|newer| version(older).1 < version(**newer).0);
+                let next = next
+                    .iter()
+                    .filter(|newer| (version(older).1, wins_ties(older)) < (version(**newer).0, wins_ties(**newer)));
                 overwrites.extend(next.map(|&newer| Overwrite { older, newer, read: newer }));
             }
         }
@@ -257,7 +313,7 @@ impl<'h> KnownOrder<'h> {
             let EdgeKind::Overwrite(Overwrite { older, newer, .. }) = edge.kind else { continue };
             let (key, first, second) =
                 (self.graph.registers.key_of(self.graph.op(older)), self.describe(older), self.describe(newer));
-            verdict.explanation.push(format!("Key {key}: {first}, and {second} with a greater version."));
+            verdict.explanation.push(format!("Key {key}: {first}, and {second} with a newer version."));
             [older, newer].into_iter().for_each(|node| verdict.involve(self.graph.op(node).index));
         }
         verdict.violations = 1;
@@ -297,6 +353,8 @@ impl<'h> KnownOrder<'h> {
             "it is the initial value, because no delete had begun".to_owned()
         } else if older.version.1 == 0 && second.absent {
             "it is the initial value, because the system reported no tombstone".to_owned()
+        } else if self.wins_tie(seen, later) {
+            "both have the same version, and then the greater value wins".to_owned()
         } else if first.absent && older.version.1 == newer.version.0 && older.time.1 >= newer.time.0 {
             "its timestamp is from before the delete began".to_owned()
         } else if older.time.1 >= newer.time.0 {

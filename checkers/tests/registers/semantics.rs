@@ -188,6 +188,10 @@ fn reported_versions_decide_the_order() {
         let absent = Run::new("p0 w x=1 v5; p2 d x v9; p1 r x=1; p1 r x=null");
         assert_eq!(absent.with(|it| it.tombstone_lifetime = lifetime_ms * MS).violates(READS), is_violated);
     }
+    for (reads, is_violated) in [("p1 r x=2; p1 r x=1", true), ("p1 r x=1; p1 r x=2", false)] {
+        let run = Run::new(&format!("p0 w x=1 v5; p2 w x=2 v5; {reads}"));
+        assert_eq!(run.with(|it| it.deletes_lose_ties = true).violates(READS), is_violated);
+    }
     let tie = Run::new("p0 w x=1 v5; p0 d x v5");
     assert!(
         !tie.violates("monotonic-writes") && tie.with(|it| it.deletes_lose_ties = true).violates("monotonic-writes")
@@ -259,6 +263,7 @@ fn siblings_are_compared_by_their_contexts() {
         (OWN_WRITES, false, "p0 w x=5; p1 d x; p2 d x; p0 r x=null; p0 r x=5"),
         (OWN_WRITES, true, "p1 d x ?; p0 w x=5; p0 r x=null; p0 w x=9; p0 r x=null"),
         (OWN_WRITES, false, "p1 d x ?; p0 w x=5; p0 w x=9; p0 r x=null; p0 r x=null"),
+        (READS, true, "p0 w x=5; p1 r x=5; p2 d x; p1 r x=null; p1 w x=9; p3 r x=9; p3 r x=9 +5"),
         // The reader of a delete must reflect the earlier writes of its session.
         ("monotonic-writes", true, "p1 w y=9; p1 r y=9; p0 w x=5; p0 d y; p1 r y=null; p1 r x=null"),
         ("monotonic-writes", false, "p1 w y=9; p1 r y=9; p0 w x=5; p2 d y; p0 d y; p1 r y=null; p1 r x=null"),
@@ -300,6 +305,14 @@ fn a_replaced_sibling_may_not_stay_next_to_the_only_copy_of_its_replacement() {
 fn a_tombstone_of_a_failed_delete_is_a_violation() {
     for (other, is_violated) in [("v3", true), ("v7", false), ("?", false)] {
         let run = Run::new(&format!("p0 w x=1 v1; p2 d x {other}; p3 d x !; p1 r x=null v7"));
+        assert_eq!(run.with(|it| it.start_version = Some(0)).violates(READS), is_violated, "{other}");
+    }
+}
+
+#[test]
+fn an_indeterminate_delete_with_a_known_version_explains_no_later_null() {
+    for (other, is_violated) in [("r y", true), ("d x", false)] {
+        let run = Run::new(&format!("p2 d x ?; p4 {other} ?; p3 r x=null v3; p0 w x=1 v5; p1 r x=1; p1 r x=null"));
         assert_eq!(run.with(|it| it.start_version = Some(0)).violates(READS), is_violated, "{other}");
     }
 }

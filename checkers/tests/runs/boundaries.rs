@@ -192,6 +192,8 @@ fn a_sibling_may_vanish_only_after_a_delete_or_a_write_that_follows_its_read() {
         ("", "1 siblings: [2]", "lost-sibling"),
         ("p2 r x=1 [25..40]", "1 siblings: [2]", "holds"),
         ("p2 r x=1 [25..41]", "1 siblings: [2]", "lost-sibling"),
+        ("p2 r x=1 [60..61]\np2 w x=3 [62..] info", "1 siblings: [2]", "lost-sibling"),
+        ("p2 r x=1 [60..61]\np2 w x=3 [62..] info", "2 siblings: [2, 3]", "holds"),
         ("p2 d x [0..10]", "1 siblings: [2]", "holds"),
         ("p2 d x [0..9]", "1 siblings: [2]", "lost-sibling"),
         ("p2 d x [0..9] info", "1 siblings: [2]", "holds"),

@@ -109,14 +109,14 @@ fn a_tombstone_that_was_dropped_early_is_not_a_lost_write() {
 }
 
 #[test]
-fn final_states_with_ties_and_unacknowledged_writes_agree_with_the_truth() {
+fn rare_runs_with_ties_and_unacknowledged_writes_agree_with_the_truth() {
     require!(python);
     let (store, mut survey) = (TestDirectory::new(), Survey::new());
-    ["7676+1", "8298+1", "8909+1"]
+    ["7676+1", "8298+1", "8909+1", "11439+1", "12217+1", "15382+1", "19170+1", "20872+1", "24698+1"]
         .into_iter()
         .flat_map(plans)
         .for_each(|plan| compare(&plan, store.path(), &mut survey));
-    for model in ["acknowledged-writes", "convergence"] {
+    for model in ["acknowledged-writes", "convergence", "monotonic-reads", "writes-follow-reads"] {
         for run in &survey[&(Evidence::Complete, model.to_owned())] {
             assert_eq!(run.judgement == Judgement::Violated, run.anomalies > 0, "{model}");
         }

@@ -64,15 +64,23 @@ pub(super) fn acknowledged_writes(truth: &Truth, order: Order) -> Vec<Anomaly> {
 fn reflects(truth: &Truth, state: &State, write: &Call, is_older: &dyn Fn(&Call, &Call) -> bool) -> bool {
     let mut others = truth.writes_of(&write.key).filter(|other| other.took_effect && other.outcome != Outcome::Failed);
     if truth.has_siblings {
-        let is_kept = write.value.is_none() || state.current.contains(&write.id);
-        return write.state.past.is_disjoint(&state.current)
-            && (is_kept || others.any(|other| other.state.current.contains(&write.id)));
+        return write.state.past.is_disjoint(&state.current) && is_kept_or_replaced(truth, state, write);
     }
     match values(truth, state).first() {
         Some(&held) => !is_older(&truth.calls[held], write),
         // All deletes of a key have the same effect.
         None => others.any(|other| other.value.is_none() && !is_older(other, write)),
     }
+}
+
+/// Under `dcc`, follows the replacements of a write to a delete, a stored value or an acknowledged write,
+/// whose loss would be an anomaly of its own.
+fn is_kept_or_replaced(truth: &Truth, state: &State, write: &Call) -> bool {
+    let others = truth.writes_of(&write.key).filter(|other| other.took_effect && other.outcome != Outcome::Failed);
+    let mut replacements = others.filter(|other| other.state.current.contains(&write.id));
+    write.value.is_none()
+        || state.current.contains(&write.id)
+        || replacements.any(|other| other.outcome == Outcome::Ok || is_kept_or_replaced(truth, state, other))
 }
 
 fn loss(truth: &Truth, write: &Call, state: &State) -> Anomaly {

@@ -100,7 +100,9 @@ fn read_siblings<'a>(truth: &Truth, read: &Call, required: &[&'a Call]) -> (Writ
     let state = &read.state;
     let missed = required.iter().copied().filter(|write| {
         let is_live = write.value.is_some() && !required.iter().any(|other| other.state.past.contains(&write.id));
-        (is_live && !state.past.contains(&write.id)) || !write.state.past.is_disjoint(&state.current)
+        let replaces = |other: &Call| other.outcome != Outcome::Failed && other.state.current.contains(&write.id);
+        let is_reflected = state.current.contains(&write.id) || truth.get(&state.past).any(replaces);
+        (is_live && !is_reflected) || !write.state.past.is_disjoint(&state.current)
     });
     let missed = missed.min_by_key(|write| truth.looks_deleted(write, state, read.completed));
 
@@ -124,7 +126,7 @@ fn misordered_writes(truth: &Truth, follows: &[Writes], order: Order) -> Vec<Ano
         return found;
     }
 
-    let precedes = |a: &Call, b: &Call| is_older(a, b) || (follows[b.id].contains(&a.id) && !are_alike(a, b));
+    let precedes = |a: &Call, b: &Call| is_older(a, b) || follows[b.id].contains(&a.id);
     while let Some(first) = writes.iter().position(|b| !writes.iter().any(|a| precedes(a, b))) {
         writes.remove(first);
     }

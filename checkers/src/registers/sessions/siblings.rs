@@ -279,6 +279,10 @@ impl<'h> Replay<'h> {
                 known.replaced.difference_with(&context.returned);
                 known.replaced.union_with(&replaced);
                 self.all_reads.add(known);
+                // The session's previous read returned these values, so this replica has seen their removal.
+                if scope == Scope::OwnReads {
+                    context.past.union_with(&absent);
+                }
                 context.absent = absent;
             }
             Err(write) => {

@@ -71,9 +71,10 @@ fn group(plan: &Plan, case: &Case, per_node: bool, ends: impl Fn(&Step<'_>) -> E
     // The clients that were waiting for a shared program when it ended, and have not continued yet.
     let mut interrupted = BTreeSet::new();
     for step in &steps {
-        // Each round of final reads has new clients.
+        // Each round of final reads has new clients, which matters if they can hold a session token.
         let slot = step.process % slots;
-        let client = if slot < u64::from(plan.workload.load().clients) { slot } else { step.process };
+        let client =
+            if plan.subject.is_none() || slot < u64::from(plan.workload.load().clients) { slot } else { step.process };
         if !interrupted.is_empty() {
             open.clear();
             interrupted.remove(&client);
