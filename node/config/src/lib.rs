@@ -200,7 +200,8 @@ impl NodeConfig {
             (None, Some(join)) => join.address,
             (None, None) => {
                 return Err(format!(
-                    "node: {} is not among the members\nhelp: add it to `members`, or add `join: {{address: ...}}`",
+                    "node: {} is not among the members\nhelp: add `join: {{address: ...}}`, or add it to `members` \
+                     if the cluster is new",
                     self.node.0
                 ));
             }

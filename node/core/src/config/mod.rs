@@ -300,8 +300,8 @@ impl ClusterConfig {
         within("replication", replication.into(), 1, Self::REPLICATION_MAX.into())?;
         check(usize::from(replication) <= members, &|| {
             format!(
-                "replication is {replication}, but the cluster has {members} members\n\
-                 help: lower replication or add members"
+                "replication is {replication}, but the cluster has {members} initial members\n\
+                 help: lower replication; nodes that joined later do not count"
             )
         })?;
         within("vnodes", self.vnodes, 1, Self::VNODES_MAX)?;
@@ -434,7 +434,7 @@ mod tests {
             (|c| c.members.push(NodeId(3)), "lists n3 twice"),
             (|c| c.replication = 0, "from 1 to 9"),
             (|c| c.replication = 10, "from 1 to 9"),
-            (|c| c.replication = 6, "lower replication or add members"),
+            (|c| c.replication = 6, "lower replication; nodes that joined later do not count"),
             (|c| c.vnodes = 0, "from 1 to 256"),
             (|c| c.merkle_depth = 17, "from 0 to 16"),
             (|c| c.merkle_fan_out = 3, "choose 2, 4, 8 or 16"),

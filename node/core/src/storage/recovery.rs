@@ -60,8 +60,7 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
         let policy_mismatch = |policy: &str| {
             ConfigError(format!(
                 "the store was written under the conflict policy {policy}\n\
-                 help: set conflict: {policy}, or move the data directory away so that the node starts empty and \
-                 catches up from the other replicas"
+                 help: set conflict: {policy}; to use the other policy, copy the keys to a new cluster"
             ))
         };
 

@@ -68,7 +68,7 @@ const SETTINGS_KEYS: &[KeySpec] = &[
         "The numbers of the initial members. Only a joining node needs it, in order to list later members in the \
          top-level `members` too."),
     key!("replication", Shape::Integer(1, ClusterConfig::REPLICATION_MAX as u64), default "3",
-        "The number of replicas of each key (N). It cannot exceed the number of members."),
+        "The number of replicas of each key (N). It cannot exceed the number of initial members."),
     key!("vnodes", Shape::Integer(1, ClusterConfig::VNODES_MAX as u64), default "8",
         "The number of ring tokens (virtual nodes) per node."),
     key!("read_repair", Shape::Word(&["blocking", "async", "none"]), default "blocking",
