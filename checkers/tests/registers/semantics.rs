@@ -264,6 +264,8 @@ fn siblings_are_compared_by_their_contexts() {
         (OWN_WRITES, true, "p1 d x ?; p0 w x=5; p0 r x=null; p0 w x=9; p0 r x=null"),
         (OWN_WRITES, false, "p1 d x ?; p0 w x=5; p0 w x=9; p0 r x=null; p0 r x=null"),
         (READS, true, "p0 w x=5; p1 r x=5; p2 d x; p1 r x=null; p1 w x=9; p3 r x=9; p3 r x=9 +5"),
+        (OWN_WRITES, true, "p1 d x ?; p2 d x ?; p0 w x=5; p0 r x=null; p0 w x=7; p0 r x=null; p0 w x=9; p0 r x=null"),
+        (OWN_WRITES, false, "p1 d x ?; p2 d x ?; p0 w x=5; p0 r x=null; p0 w x=7; p0 r x=null"),
         // The reader of a delete must reflect the earlier writes of its session.
         ("monotonic-writes", true, "p1 w y=9; p1 r y=9; p0 w x=5; p0 d y; p1 r y=null; p1 r x=null"),
         ("monotonic-writes", false, "p1 w y=9; p1 r y=9; p0 w x=5; p2 d y; p0 d y; p1 r y=null; p1 r x=null"),

@@ -6,9 +6,10 @@
 //!
 //! A delete without a context is *blind*: it removes the values that one replica has, and the history
 //! does not list them. A read that must reflect such a delete proves that the returned values survived
-//! it. That can refute an earlier read, so the check repeats until it infers nothing new.
+//! it. That can refute an earlier read, so the check repeats until it infers nothing new. If several
+//! deletes can explain a missing value, a bounded search then tries each of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use fixedbitset::FixedBitSet;
 
@@ -19,6 +20,9 @@ use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+
+/// The number of steps that the search among deletes may replay in one check.
+const SEARCH_STEPS_MAX: usize = 200_000;
 
 /// The earlier operations that a read must reflect.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -58,8 +62,10 @@ struct Context {
 }
 
 /// The facts about deletes that hold unless some read is stale.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Inferred {
+    /// The delete that the search assumes as the reason why a read lacks a write.
+    assumed: BTreeMap<(OpIndex, usize), usize>,
     /// For each write, the blind deletes that did not remove it, and the latest read that proved so.
     survived: BTreeMap<OpIndex, (FixedBitSet, OpIndex)>,
     /// The delete that a read observed.
@@ -115,9 +121,13 @@ struct Replay<'h> {
     sessions: BTreeMap<ProcessId, Session>,
     all_reads: Knowledge,
     possibly_stale: u64,
-    /// The kind, the operations and the explanation of each violation.
-    found: Vec<(&'static str, Vec<OpIndex>, String)>,
+    /// The first read and missing write that several deletes can explain, with those deletes.
+    choice: Option<((OpIndex, usize), Vec<usize>)>,
+    found: Vec<Violation>,
 }
+
+/// The kind, the operations and the explanation of a violation.
+type Violation = (&'static str, Vec<OpIndex>, String);
 
 /// Checks a history of registers with siblings.
 pub(crate) fn check(
@@ -144,22 +154,36 @@ pub(crate) fn check(
     let mut keys: BTreeMap<&str, Vec<&Step<'_>>> = BTreeMap::new();
     steps.iter().for_each(|step| keys.entry(&step.operation.key).or_default().push(step));
 
-    let (mut possibly_stale, mut found) = (0, Vec::new());
+    let steps_of =
+        |key| if matches!(scope, Scope::WritesOfWriters | Scope::ReadsOfWriters) { &all } else { &keys[key] };
+    let replay_key = |key, inferred| {
+        let mut replay = Replay { inferred, ..Replay::default() };
+        steps_of(key).iter().for_each(|step| replay.apply(key, step, scope, semantics));
+        replay
+    };
+
+    let (mut possibly_stale, mut found, mut ambiguous) = (0, Vec::new(), Vec::new());
     let mut inferred = Inferred { has_grown: true, ..Inferred::default() };
     while found.is_empty() && std::mem::take(&mut inferred.has_grown) {
-        possibly_stale = 0;
-        for (key, own) in &keys {
+        (possibly_stale, ambiguous) = (0, Vec::new());
+        for (&key, own) in &keys {
             let changes = own.iter().filter(|step| step.operation.f != Function::Read).count() as u64;
-            let steps = if matches!(scope, Scope::WritesOfWriters | Scope::ReadsOfWriters) { &all } else { own };
-            if steps.len() as u64 * changes / 4 > options.budget.memory_bytes_max {
+            if steps_of(key).len() as u64 * changes / 4 > options.budget.memory_bytes_max {
                 return verdict.unknown(Reason::Memory, format!("Key {key} has too many writes for the memory limit."));
             }
-            let mut replay = Replay { inferred, ..Replay::default() };
-            steps.iter().for_each(|step| replay.apply(key, step, scope, semantics));
+            let mut replay = replay_key(key, inferred);
+            ambiguous.extend(replay.choice.map(|_| key));
             possibly_stale += replay.possibly_stale;
             found.append(&mut replay.found);
             inferred = replay.inferred;
         }
+    }
+
+    if found.is_empty() {
+        let facts = inferred.survived.len() + inferred.applied_by.len();
+        let passes = |key| SEARCH_STEPS_MAX / ambiguous.len() / (steps_of(key).len() + facts);
+        let search = |&key| refute_all_deletes(&inferred, passes(key), |inferred| replay_key(key, inferred));
+        found.extend(ambiguous.iter().filter_map(search));
     }
 
     let reads = (steps.len() - history.operations.len()) as u64;
@@ -181,6 +205,35 @@ pub(crate) fn check(
             format!("Checked {reads}: {possibly_stale} could have been stale, and none was."),
         ),
     }
+}
+
+/// Returns a violation if at most `passes` replays of a key refute every choice of deletes.
+fn refute_all_deletes<'h>(
+    inferred: &Inferred,
+    passes: usize,
+    replay_key: impl Fn(Inferred) -> Replay<'h>,
+) -> Option<Violation> {
+    let (mut open, mut operations) = (Vec::new(), BTreeSet::new());
+    for pass in 0..passes {
+        let Replay { mut inferred, choice, found, .. } = replay_key(open.pop().unwrap_or_else(|| inferred.clone()));
+        if let Some((kind, involved, sentence)) = found.into_iter().next() {
+            operations.extend(involved.into_iter().chain(inferred.assumed.keys().map(|(read, _)| *read)));
+            if open.is_empty() {
+                let claim =
+                    "Whichever deletes removed the siblings that reads lack, some read is stale. This is one case";
+                return Some((kind, operations.into_iter().collect(), format!("{claim}. {sentence}")));
+            }
+        } else if std::mem::take(&mut inferred.has_grown) {
+            open.push(inferred);
+        } else {
+            let (missing, deletes) = choice.filter(|(_, deletes)| pass + open.len() + deletes.len() < passes)?;
+            for delete in deletes.into_iter().rev() {
+                inferred.assumed.insert(missing, delete);
+                open.push(inferred.clone());
+            }
+        }
+    }
+    None
 }
 
 impl<'h> Replay<'h> {
@@ -321,8 +374,16 @@ impl<'h> Replay<'h> {
             // A read that returns a value has not seen the deletes of that value.
             let is_candidate =
                 |delete: &&usize| self.may_remove(**delete, write) && self.changes[**delete].1.is_disjoint(returned);
-            let mut candidates = self.deletes.iter().rev().filter(is_candidate);
-            let (&only, None) = (candidates.next().ok_or(write)?, candidates.next()) else { continue };
+            let assumed = self.inferred.assumed.get(&(read.index, write));
+            let deletes = assumed.map_or(&self.deletes[..], std::slice::from_ref);
+            let mut candidates = deletes.iter().rev().filter(is_candidate).copied();
+            let only = candidates.next().ok_or(write)?;
+            if let Some(other) = candidates.next() {
+                if self.choice.is_none() {
+                    self.choice = Some(((read.index, write), [only, other].into_iter().chain(candidates).collect()));
+                }
+                continue;
+            }
 
             let (delete, past) = &self.changes[only];
             let applied_by =
@@ -333,7 +394,8 @@ impl<'h> Replay<'h> {
             absent.grow_and_insert(only);
             absent.union_with(past);
             // Otherwise the read may have observed a later change that replaced the delete.
-            if self.deletes.last() == Some(&only) && returned.maximum() < Some(only) {
+            if self.inferred.assumed.is_empty() && self.deletes.last() == Some(&only) && returned.maximum() < Some(only)
+            {
                 self.inferred.has_grown |= self.inferred.observed.insert(read.index, delete.index).is_none();
             }
         }
