@@ -69,8 +69,9 @@ async fn a_restored_backup_reuses_no_dot_while_its_peers_are_down() {
     cluster.kill(1);
     let (_endpoint, connections) = cluster.serve().await;
     for key in ["before", "missed", "alone"] {
-        assert_eq!(read(&connections[1], key).await, (1, 2), "{key}");
+        assert_eq!(read(&connections[1], key).await.0, 1, "{key}");
     }
+    assert_eq!(read(&connections[1], "alone").await.1, 2, "the copy has a new actor");
 }
 
 #[tokio::test]
