@@ -39,7 +39,7 @@ use crate::common::types::{Key, NodeId, Time};
 use crate::config::Detection;
 use crate::context::NodeContext;
 use crate::ring::topology::{Phase, Topology, View};
-use crate::ring::{Ring, Token};
+use crate::ring::{RangeId, Ring, Token};
 use crate::storage::disk_format;
 
 /// The maximum number of members that a node monitors on behalf of failed nodes.
@@ -62,6 +62,8 @@ pub(crate) struct Membership {
     catching_up_from: BTreeSet<NodeId>,
     /// This node's progress in the current view, including its unsynced ranges.
     change: RingChange,
+    /// The ranges whose second round of comparisons has begun. `None` stands for catching up.
+    second_rounds: BTreeSet<Option<RangeId>>,
     /// A hash of the current ring. It is stored on the disk when the node has caught up, so that a
     /// restarted node can tell whether it caught up in this ring.
     ring_fingerprint: [u8; 32],
@@ -119,6 +121,7 @@ impl Membership {
             ring_fingerprint: view_fingerprint(&initial_fingerprint, topology.view()),
             initial_fingerprint,
             seeds: Vec::new(),
+            second_rounds: BTreeSet::new(),
             topology,
         }
     }
@@ -197,10 +200,39 @@ impl Membership {
         peers
     }
 
-    /// Records that a comparison with `peer` has finished.
-    pub(crate) fn on_compared(&mut self, peer: NodeId) {
-        self.catching_up_from.remove(&peer);
-        self.change.on_compared(peer);
+    /// Records that a comparison with `peer` has finished, and returns the peers to compare with again.
+    /// `was_requested` means that the comparison began after the latest request for it.
+    ///
+    /// Under `dcc`, a delete leaves no record, so a peer reveals it only to a node that has the deleted
+    /// value. A node that `has_causal_values` may have fetched such a value from one source after it had
+    /// compared itself with the others. It therefore compares itself with all sources a second time.
+    pub(crate) fn on_compared(
+        &mut self,
+        peer: NodeId,
+        was_requested: bool,
+        has_causal_values: bool,
+    ) -> BTreeSet<NodeId> {
+        let (mut again, identity, topology) = (BTreeSet::new(), self.identity, &self.topology);
+        if !was_requested && !self.second_rounds.is_empty() {
+            return again;
+        }
+        let mut second_round = |range: Option<RangeId>| {
+            if !has_causal_values || !self.second_rounds.insert(range) {
+                return BTreeSet::new();
+            }
+            let sources: BTreeSet<NodeId> = match range.and_then(|range| topology.held().range(range)) {
+                Some(range) => topology.sources(identity, range),
+                None => topology.held().neighbours(identity).into_iter().collect(),
+            };
+            again.extend(&sources);
+            sources
+        };
+
+        if self.catching_up_from.remove(&peer) && self.catching_up_from.is_empty() {
+            self.catching_up_from = second_round(None);
+        }
+        self.change.on_compared(peer, |range| second_round(Some(range)));
+        again
     }
 
     /// Returns this node's lifecycle phase, such as joining, normal or leaving.

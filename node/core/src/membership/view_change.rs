@@ -114,11 +114,14 @@ impl RingChange {
         self.unsynced_ranges.values().flatten().chain(&self.fill_sources).copied().collect()
     }
 
-    /// Records a finished comparison with `peer`. A range is synced when no peer remains for it.
-    pub(super) fn on_compared(&mut self, peer: NodeId) {
+    /// Records a finished comparison with `peer`. A range is synced when no peer remains for it, and
+    /// `second_round` names no peers to compare it with again.
+    pub(super) fn on_compared(&mut self, peer: NodeId, mut second_round: impl FnMut(RangeId) -> BTreeSet<NodeId>) {
         self.fill_sources.remove(&peer);
-        self.unsynced_ranges.retain(|_, sources| {
-            sources.remove(&peer);
+        self.unsynced_ranges.retain(|range, sources| {
+            if sources.remove(&peer) && sources.is_empty() {
+                *sources = second_round(*range);
+            }
             !sources.is_empty()
         });
     }
@@ -194,6 +197,7 @@ impl Membership {
             }
         }
         self.change.unsynced_ranges = unsynced_ranges;
+        self.second_rounds.clear();
         self.change.begin_view(&self.topology, identity);
 
         self.ring = self.topology.natural().clone();

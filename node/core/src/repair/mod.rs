@@ -191,8 +191,10 @@ impl Repair {
     /// and the clients' repair requests. Records when this node has caught up as a result.
     fn process_finished_sessions(&mut self, cx: &mut Context<'_>) {
         let was_ready = cx.membership.is_ready();
+        let mut again = Vec::new();
         for report in self.merkle.take_finished() {
-            cx.membership.on_compared(report.peer);
+            let has_causal_values = cx.storage.is_dcc() && !cx.storage.causal().table_ref().is_empty();
+            again.extend(cx.membership.on_compared(report.peer, report.requested, has_causal_values));
             if report.requested {
                 if let Some(vector) = &mut self.vector {
                     vector.exchanges.on_compared(report.peer);
@@ -204,5 +206,6 @@ impl Repair {
         if !was_ready && cx.membership.is_ready() {
             cx.membership.record_caught_up(cx.node);
         }
+        again.into_iter().for_each(|peer| self.request_fresh_session(cx, peer));
     }
 }

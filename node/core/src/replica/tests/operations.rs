@@ -96,6 +96,35 @@ fn a_backup_older_than_the_grace_period_restores_deleted_keys_only_under_lww() {
     }
 }
 
+#[test]
+fn a_node_that_has_caught_up_holds_no_value_that_a_source_has_deleted() {
+    let (stale, mut caught_up) = (NodeId(3), FIRST);
+    for is_replaced in [false, true] {
+        let config =
+            ClusterConfig { conflict: Conflict::Dcc, merkle_interval_ms: 0, exchange_interval_ms: 0, ..config(3, 3) };
+        let mut cluster = TestCluster::ready(config, 1);
+        fill(&mut cluster, FIRST, "deleted", Level::All);
+        cluster.crash(stale);
+        for key in keys("deleted") {
+            cluster.call(FIRST, ClientRequest::Delete { key, level: Level::Quorum });
+        }
+        cluster.crash(FIRST);
+        cluster.wipe(FIRST);
+        if is_replaced {
+            caught_up = NodeId(4);
+            cluster.add(caught_up, Some(FIRST));
+        }
+
+        // The node meets the replica that missed the deletes last.
+        cluster.start(caught_up);
+        cluster.run_ms(5_000);
+        cluster.cut_both(SECOND, stale);
+        cluster.start(stale);
+        cluster.run_until("it has caught up", 30_000, |cluster| cluster.is_ready(caught_up));
+        assert!(cluster.causal_store(caught_up).unwrap().table_ref().is_empty(), "{caught_up}");
+    }
+}
+
 /// Returns a configuration for each listed value. The pattern makes the compiler demand every setting.
 macro_rules! changes {
     ($base:ident, $($setting:ident: [$($value:expr),+],)+) => {{
