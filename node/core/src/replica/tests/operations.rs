@@ -102,7 +102,8 @@ fn a_node_that_has_caught_up_holds_no_value_that_a_source_has_deleted() {
     for is_replaced in [false, true] {
         let config =
             ClusterConfig { conflict: Conflict::Dcc, merkle_interval_ms: 0, exchange_interval_ms: 0, ..config(3, 3) };
-        let mut cluster = TestCluster::ready(config, 1);
+        // A longer dot log would deliver the deletes without a comparison.
+        let mut cluster = TestCluster::ready(ClusterConfig { dot_log_max: 1, ..config }, 1);
         fill(&mut cluster, FIRST, "deleted", Level::All);
         cluster.crash(stale);
         for key in keys("deleted") {
