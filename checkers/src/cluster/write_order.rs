@@ -140,7 +140,7 @@ impl Source<'_> {
             (Proof::RealTime, Function::Read) => format!("{name} is older: {process} had read it by {time} ({index})"),
             (Proof::RealTime, _) => format!("{name} is older: {process} had written it by {time} ({index})"),
             (Proof::Versions(old, new), _) => format!("{name} is older: its version {old} is less than {new}"),
-            (Proof::Timestamp, _) => format!("{name} is older: a node had given it its timestamp"),
+            (Proof::Timestamp, _) => format!("{name} is older: its timestamp shows that it had been written"),
             (Proof::Polls(clause), _) => format!("{name} is older: {clause}"),
         }
     }

@@ -62,6 +62,7 @@ impl<'h> KnownOrder<'h> {
         }
         order.bound_null_reads(semantics);
         order.raise_null_reads(semantics);
+        order.bound_expired_tombstones(semantics);
         Some(order)
     }
 
@@ -189,6 +190,19 @@ impl<'h> KnownOrder<'h> {
                     deletes.range((op.key, *floor)..=(op.key, *highest)).next().map_or(0, |(_, version)| *version);
             }
             *floor = (*floor).max(*lowest);
+        }
+    }
+
+    /// Bounds each `null` read that found no entry. Whichever delete it observed, that delete was old
+    /// enough for its tombstone to have expired.
+    fn bound_expired_tombstones(&mut self, semantics: &Semantics) {
+        let Some(start) = self.latest_start_version() else { return };
+        for (at, bounds) in (0..).zip(&mut self.bounds) {
+            let op = self.graph.op(at);
+            if op.is_read() && op.absent && bounds.version.1 == u64::MAX {
+                let now = start.saturating_add(semantics.latest(op.completed));
+                bounds.version.1 = now.saturating_sub(semantics.tombstone_lifetime);
+            }
         }
     }
 

@@ -320,6 +320,15 @@ fn an_indeterminate_delete_with_a_known_version_explains_no_later_null() {
 }
 
 #[test]
+fn an_expired_tombstone_cannot_be_newer_than_a_recent_write() {
+    let steps = format!("p2 d x ?; p3 w y=8; p3 w y=9; p1 w x=1 v{}; p1 r x=null", 305 * MS);
+    for (lifetime_ms, is_violated) in [(100, false), (200, true)] {
+        let run = Run::new(&steps).with(|it| (it.start_version, it.tombstone_lifetime) = (Some(0), lifetime_ms * MS));
+        assert_eq!(run.violates(OWN_WRITES), is_violated, "{lifetime_ms}");
+    }
+}
+
+#[test]
 fn a_delete_may_lose_a_tie_only_with_a_timestamp_from_a_fast_clock() {
     let mut fault = ClockFault::default();
     (fault.to, fault.ahead) = (900 * MS, 900 * MS);

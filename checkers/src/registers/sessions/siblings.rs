@@ -219,8 +219,7 @@ fn refute_all_deletes<'h>(
         if let Some((kind, involved, sentence)) = found.into_iter().next() {
             operations.extend(involved.into_iter().chain(inferred.assumed.keys().map(|(read, _)| *read)));
             if open.is_empty() {
-                let claim =
-                    "Whichever deletes removed the siblings that reads lack, some read is stale. This is one case";
+                let claim = "Several deletes could explain a missing sibling, but each choice makes a read stale";
                 return Some((kind, operations.into_iter().collect(), format!("{claim}. {sentence}")));
             }
         } else if std::mem::take(&mut inferred.has_grown) {
