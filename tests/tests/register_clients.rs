@@ -16,7 +16,7 @@ for line in sys.stdin:
     elif op == "read":
         text = open(path).read() if os.path.exists(path) else ""
         answer["ok"] = int(text) if text.isdigit() else text or None
-    elif op == "accept-all" or (op, request["op"]) == ("lose", "delete"):
+    elif op == "accept-all" or (op.startswith("lose") and request["op"] == "delete"):
         pass
     elif op == "hang":
         time.sleep(600)  # // the case itself
@@ -24,8 +24,9 @@ for line in sys.stdin:
         sys.exit(1)
     else:
         answer = {"fail": "unknown operation"}
-        if op == "kill-server" and os.path.exists("alive"):
+        if op.endswith("kill-server") and os.path.exists("alive"):
             os.remove("alive")
+            time.sleep(1)  # // the case itself
     print(json.dumps({"id": request["id"], **answer}), flush=True)
 "#;
 
@@ -60,6 +61,9 @@ fn a_delete_that_is_implemented_but_has_no_effect_is_a_violation() {
     require!(python);
 
     run("lose, 'null'", "").expect_code(1);
+    let output = run("lose-and-kill-server, 'null'", "");
+    output.expect_code(1);
+    assert!(!output.stdout.contains("Not tested: deletes"), "{}", output.stdout);
 }
 
 #[test]

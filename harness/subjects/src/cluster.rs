@@ -33,6 +33,7 @@ use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
 
 use crate::Endpoints;
+use crate::client::deletes::Support;
 use crate::client::{ClientFactory, Probes, SubjectClient};
 use crate::clients;
 use crate::inspect::Inspector;
@@ -242,12 +243,14 @@ impl Cluster {
         let running = self.nodes.running();
         let allow_exits = |may| running.iter().for_each(|&node| drop(self.nodes.may_end(node, may)));
         allow_exits(true);
-        self.factory.probe_deletes(open(), servers).await;
+        let support = self.factory.probe_deletes(open(), servers).await;
         allow_exits(false);
 
         let exited: Vec<_> = running.iter().filter(|node| self.nodes.pid(**node).is_none()).collect();
         for &&node in &exited {
-            self.factory.disable_deletes(&format!("{node} exited after a test delete"));
+            if support != Some(Support::Acknowledged) {
+                self.factory.disable_deletes(&format!("{node} exited after a test delete"));
+            }
             // The run reports a node that does not come back.
             let _ = self.nodes.start(node);
         }

@@ -40,13 +40,21 @@ pub(super) fn declared_obstacle(plan: &Plan) -> Option<String> {
         .then(|| "the subject has `deletes: unsupported`".to_owned())
 }
 
+/// The reason why a run can use deletes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Support {
+    Effective,
+    /// The delete had no effect. The probe then sent an undefined operation, which may have ended a node.
+    Acknowledged,
+}
+
 /// Writes and deletes a register. The error is the reason why the run cannot use deletes.
 pub(super) async fn probe(
     session: &mut dyn Session,
     nodes: &[NodeId],
     workload: &WorkloadSpec,
     reads_replicas: bool,
-) -> Result<(), String> {
+) -> Result<Support, String> {
     let timeout = START_WITHIN + Duration::from_millis(workload.client_timeout_ms());
     let mut probe = Probe { session, timeout };
     let key = || "hearsay-delete".to_owned();
@@ -65,17 +73,23 @@ pub(super) async fn probe(
         if let Err(result) = probe.repeat(node, &read, is_absent).await {
             let is_broken = matches!(probe.ask(node, &read).await, Some(Answer::Ok(value)) if is_written(&value))
                 && probe.distinguishes(node, delete, &reply).await;
-            return if is_broken { Ok(()) } else { Err(format!("a read after a test delete {result}")) };
+            return if is_broken {
+                Ok(Support::Acknowledged)
+            } else {
+                Err(format!("a read after a test delete {result}"))
+            };
         }
 
         if !reads_replicas {
-            return Ok(());
+            return Ok(Support::Effective);
         }
 
         // A replica that has stored the null as a value may be unable to report it.
         let is_valid = |result: &Value| is_absent(result) || is_written(result) || *result == NOT_A_REPLICA;
         let local = probe.repeat(node, &Request { f: "read-local", ..read }, is_valid).await;
-        return local.map(drop).map_err(|result| format!("`read-local` after a test delete {result}"));
+        return local
+            .map(|_| Support::Effective)
+            .map_err(|result| format!("`read-local` after a test delete {result}"));
     }
     Err("no node returned the value of a test write".to_owned())
 }

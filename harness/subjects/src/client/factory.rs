@@ -85,11 +85,10 @@ impl ClientFactory {
     }
 
     /// Replaces the planned deletes with reads if the client program cannot delete.
-    pub(crate) async fn probe_deletes(&self, session: Box<dyn Session>, nodes: &[NodeId]) {
+    pub(crate) async fn probe_deletes(&self, session: Box<dyn Session>, nodes: &[NodeId]) -> Option<deletes::Support> {
         let mut session = padded(session, self.workload.load().value_bytes);
-        if let Err(reason) = deletes::probe(session.as_mut(), nodes, &self.workload, self.reads_replicas).await {
-            self.disable_deletes(&reason);
-        }
+        let support = deletes::probe(session.as_mut(), nodes, &self.workload, self.reads_replicas).await;
+        support.inspect_err(|reason| self.disable_deletes(reason)).ok()
     }
 
     pub(crate) fn disable_deletes(&self, reason: &str) {

@@ -1,7 +1,7 @@
 //! The clients of a run on a subject. They turn planned operations into requests to a
 //! [`Session`](crate::Session), and the answers into history records.
 
-mod deletes;
+pub(crate) mod deletes;
 mod factory;
 mod log;
 pub(crate) mod padding;
