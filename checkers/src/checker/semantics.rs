@@ -23,6 +23,8 @@ pub struct Semantics {
     pub versions: ReportedVersions,
     /// If versions are timestamps in nanoseconds, a lower bound on the timestamp of the start of the run.
     pub start_version: Option<u64>,
+    /// If versions are timestamps, the lowest version that a correct node can have given to each change.
+    pub lowest_versions: BTreeMap<OpIndex, u64>,
     /// The age, by the nodes' clocks, up to which every read of a tombstone has a version.
     pub tombstone_lifetime: u64,
     /// Whether changes with the same version are ordered by the bytes of their values, with deletes first.
@@ -75,9 +77,12 @@ impl Semantics {
         faults.map(|fault| visible_at.min(fault.to).saturating_add(fault.ahead)).fold(visible_at, u64::max)
     }
 
-    /// Returns whether a version is known to be the timestamp of a moment before `time`.
-    pub(crate) fn is_before(&self, version: u64, time: u64) -> bool {
-        self.start_version.is_some_and(|start| version.saturating_sub(start) < time)
+    /// Returns whether a correct node can have given `version` to the change `earlier`, and would have given a
+    /// higher version to `later`. A backdated timestamp therefore does not excuse the loss of `later`.
+    pub(crate) fn is_stamped_before(&self, earlier: OpIndex, version: u64, later: OpIndex) -> bool {
+        let lowest = |change| self.lowest_versions.get(&change);
+        lowest(later).is_some_and(|lowest| version < *lowest)
+            && lowest(earlier).is_some_and(|lowest| *lowest <= version)
     }
 
     /// Returns whether every clock puts a write that had taken effect by `visible_at` before `change`.

@@ -39,7 +39,7 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns the lowest timestamp that a correct node can have given to a change.
-    pub(super) fn earliest(&self, change: &Operation) -> u64 {
+    fn earliest(&self, change: &Operation) -> u64 {
         self.clock(change).map_or(change.invoked, |clock| clock.earliest(change.invoked, change.acknowledged()))
     }
 

@@ -107,18 +107,17 @@ impl<'a> WriteOrder<'a> {
     pub(super) fn replaces(&self, later: &Operation, earlier: &Source<'_>) -> Option<Proof> {
         let semantics = self.facts.semantics;
         let versions = earlier.version.zip(semantics.versions.get(later.index));
-        // Skew does not explain a change that repeats a timestamp which its clock had passed.
-        let is_before = |version, change| semantics.is_before(version, self.facts.earliest(change));
-        let repeated = versions.filter(|(old, new)| old == new && is_before(*old, later));
-        let clocks_agree = || repeated.is_some() || self.facts.precedes(earlier.change, earlier.visible_at, later);
+        let is_stamped_before = |version| semantics.is_stamped_before(earlier.change.index, version, later.index);
+        let clocks_agree = || self.facts.precedes(earlier.change, earlier.visible_at, later);
         let is_in_real_time = earlier.visible_at < later.invoked
             && (self.requires_real_time || (semantics.real_time_writes && clocks_agree()));
 
         let proof = match versions {
             _ if later.value == earlier.change.value => return None,
             _ if is_in_real_time => Proof::RealTime,
-            _ if repeated.is_some_and(|(old, _)| !is_before(old, earlier.change)) => Proof::Timestamp,
-            Some((old, new)) if old != new => (old < new).then_some(Proof::Versions(old, new))?,
+            Some((old, new)) if old < new => Proof::Versions(old, new),
+            Some((old, _)) if is_stamped_before(old) => Proof::Timestamp,
+            Some((old, new)) if old > new => return None,
             _ => Proof::Polls(self.polls?.replacement(earlier.change, later)?),
         };
         Some(proof)

@@ -214,15 +214,23 @@ impl<'h> KnownOrder<'h> {
         let version = nulls.map(|null| self.bounds[null as usize].version.0).fold(older.version.1, u64::max);
         let version = version.saturating_sub(u64::from(self.semantics.deletes_lose_ties && is_null(&later)));
         let is_newer = |newer: Bounds| older.is_initial || version < newer.version.0 || older.time.1 < newer.time.0;
-        // A delete must not lose a tie with a timestamp that its clock had passed.
-        let is_backdated = |seen: &u32| {
-            let newer = self.bounds[*seen as usize];
-            is_null(seen) && version == newer.version.0 && self.semantics.is_before(version, newer.time.0)
-        };
         let mut others = seen.filter(|seen| !is_null(seen) || !is_null(&later));
         others
-            .find(|seen| is_newer(self.bounds[*seen as usize]) || is_backdated(seen) || self.wins_tie(*seen, later))
+            .find(|seen| {
+                is_newer(self.bounds[*seen as usize]) || self.is_backdated(*seen, later) || self.wins_tie(*seen, later)
+            })
             .map(|seen| Inversion { seen, later })
+    }
+
+    /// Returns whether the version of `first` would be newer than that of `second` if its timestamp were correct.
+    fn is_backdated(&self, first: u32, second: u32) -> bool {
+        let change = |node: u32| {
+            let change = self.graph.nodes[node as usize].version;
+            (![INITIAL, UNKNOWN].contains(&change)).then(|| self.graph.op(change).index)
+        };
+        let (newer, older) = (self.bounds[first as usize].version, self.bounds[second as usize].version);
+        let is_reversed = |(first, second)| self.semantics.is_stamped_before(second, older.1, first);
+        newer.1 <= older.1 && change(first).zip(change(second)).is_some_and(is_reversed)
     }
 
     /// Returns whether two values have the same version, and the first is the greater. The system compares
@@ -369,8 +377,8 @@ impl<'h> KnownOrder<'h> {
             "it is the initial value, because the system reported no tombstone".to_owned()
         } else if self.wins_tie(seen, later) {
             "both have the same version, and then the greater value wins".to_owned()
-        } else if first.absent && older.version.1 == newer.version.0 && older.time.1 >= newer.time.0 {
-            "its timestamp is from before the delete began".to_owned()
+        } else if self.is_backdated(seen, later) && older.time.1 >= newer.time.0 {
+            "its timestamp is lower than any correct timestamp of the first value".to_owned()
         } else if older.time.1 >= newer.time.0 {
             let bound = if older.version.0 == older.version.1 { "" } else { "at most " };
             let or_greater = if newer.version.0 == newer.version.1 { "" } else { " or greater" };

@@ -229,6 +229,20 @@ fn an_exhausted_search_for_deletes_is_not_a_pass() {
 }
 
 #[test]
+fn too_few_deletes_for_the_missing_siblings_are_never_a_pass() {
+    let judgement = |deletes: u64, rounds: u64| {
+        let rounds = (1..=rounds).map(|n| format!("p0 w x={n}; p0 r x=null"));
+        let steps: Vec<_> = (1..=deletes).map(|n| format!("p{n}2 d x ?")).chain(rounds).collect();
+        let mut run = Run::new(&steps.join("; "));
+        (run.options.siblings, run.options.budget.steps_max) = (true, 100_000_000);
+        run.verdict(OWN_WRITES).judgement
+    };
+    assert_eq!(judgement(8, 9), Judgement::Violated);
+    assert_eq!(judgement(200, 200), Judgement::Holds);
+    assert_eq!(judgement(200, 201), Judgement::Unknown);
+}
+
+#[test]
 fn a_null_without_a_version_is_as_new_as_the_oldest_delete_that_explains_it() {
     for (other_delete, is_violated) in [("v3", true), ("v6", false), ("v8", true), ("?", false)] {
         let changes = format!("p0 w x=1 v5; p2 w x=2 v7; p3 d x v9; p4 d x {other_delete}");
@@ -332,9 +346,10 @@ fn an_expired_tombstone_cannot_be_newer_than_a_recent_write() {
 fn a_delete_may_lose_a_tie_only_with_a_timestamp_from_a_fast_clock() {
     let mut fault = ClockFault::default();
     (fault.to, fault.ahead) = (900 * MS, 900 * MS);
+    let lowest = [(hearsay_checkers::OpIndex(0), 0), (hearsay_checkers::OpIndex(2), 100 * MS)];
     for (stamp, is_violated) in [(5 * MS, true), (500 * MS, false)] {
         let run = Run::in_real_time(&format!("p0 w x=1 v{stamp}; p1 d x v{stamp}; p1 r x=1"))
-            .with(|it| (it.clock_faults, it.start_version) = (vec![fault], Some(0)));
+            .with(|it| (it.clock_faults, it.lowest_versions) = (vec![fault], lowest.into()));
         assert_eq!(run.violates(OWN_WRITES), is_violated);
     }
 }

@@ -7,22 +7,22 @@
 //! A delete without a context is *blind*: it removes the values that one replica has, and the history
 //! does not list them. A read that must reflect such a delete proves that the returned values survived
 //! it. That can refute an earlier read, so the check repeats until it infers nothing new. If several
-//! deletes can explain a missing value, a bounded search then tries each of them.
+//! deletes can explain a missing value, the read then gets a *placeholder*: an unknown blind delete, for which
+//! the same rules collect the survivors. `delete_choice` replaces the placeholders with real deletes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use fixedbitset::FixedBitSet;
 
+use super::delete_choice;
 use crate::checker::semantics::Semantics;
 use crate::history::event::{Function, History, OpIndex, Operation, Outcome, ProcessId};
 use crate::history::siblings::values_read;
 use crate::util::text::counted;
+use crate::verdict::budget::Budget;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Reason;
+use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
-
-/// The number of steps that the search among deletes may replay in one check.
-const SEARCH_STEPS_MAX: usize = 200_000;
 
 /// The earlier operations that a read must reflect.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,10 +62,8 @@ struct Context {
 }
 
 /// The facts about deletes that hold unless some read is stale.
-#[derive(Clone, Default)]
+#[derive(Default)]
 struct Inferred {
-    /// The delete that the search assumes as the reason why a read lacks a write.
-    assumed: BTreeMap<(OpIndex, usize), usize>,
     /// For each write, the blind deletes that did not remove it, and the latest read that proved so.
     survived: BTreeMap<OpIndex, (FixedBitSet, OpIndex)>,
     /// The delete that a read observed.
@@ -106,6 +104,14 @@ struct Step<'h> {
     values: Option<Vec<u64>>,
 }
 
+/// A write that a read lacks, with the deletes that can have removed it.
+struct Gap<'h> {
+    read: &'h Operation,
+    placeholder: usize,
+    write: &'h Operation,
+    deletes: Vec<usize>,
+}
+
 /// One pass over one key.
 #[derive(Default)]
 struct Replay<'h> {
@@ -121,8 +127,11 @@ struct Replay<'h> {
     sessions: BTreeMap<ProcessId, Session>,
     all_reads: Knowledge,
     possibly_stale: u64,
-    /// The first read and missing write that several deletes can explain, with those deletes.
-    choice: Option<((OpIndex, usize), Vec<usize>)>,
+    /// Whether several deletes can explain some missing write.
+    is_ambiguous: bool,
+    /// The position of the next placeholder, if this pass collects `gaps`. It is beyond all changes.
+    placeholder: Option<usize>,
+    gaps: Vec<Gap<'h>>,
     found: Vec<Violation>,
 }
 
@@ -156,8 +165,8 @@ pub(crate) fn check(
 
     let steps_of =
         |key| if matches!(scope, Scope::WritesOfWriters | Scope::ReadsOfWriters) { &all } else { &keys[key] };
-    let replay_key = |key, inferred| {
-        let mut replay = Replay { inferred, ..Replay::default() };
+    let replay_key = |key, inferred, placeholder| {
+        let mut replay = Replay { inferred, placeholder, ..Replay::default() };
         steps_of(key).iter().for_each(|step| replay.apply(key, step, scope, semantics));
         replay
     };
@@ -171,19 +180,26 @@ pub(crate) fn check(
             if steps_of(key).len() as u64 * changes / 4 > options.budget.memory_bytes_max {
                 return verdict.unknown(Reason::Memory, format!("Key {key} has too many writes for the memory limit."));
             }
-            let mut replay = replay_key(key, inferred);
-            ambiguous.extend(replay.choice.map(|_| key));
+            let mut replay = replay_key(key, inferred, None);
+            ambiguous.extend(replay.is_ambiguous.then_some((key, replay.changes.len())));
             possibly_stale += replay.possibly_stale;
             found.append(&mut replay.found);
             inferred = replay.inferred;
         }
     }
 
-    if found.is_empty() {
-        let facts = inferred.survived.len() + inferred.applied_by.len();
-        let passes = |key| SEARCH_STEPS_MAX / ambiguous.len() / (steps_of(key).len() + facts);
-        let search = |&key| refute_all_deletes(&inferred, passes(key), |inferred| replay_key(key, inferred));
-        found.extend(ambiguous.iter().filter_map(search));
+    let (mut undecided, mut search_steps) = (None, 0);
+    ambiguous.retain(|_| found.is_empty());
+    for (key, changes) in ambiguous {
+        let mut replay = replay_key(key, inferred, Some(changes));
+        while std::mem::take(&mut replay.inferred.has_grown) {
+            replay = replay_key(key, replay.inferred, Some(changes));
+        }
+        match replay.choose_deletes(&options.budget, &mut search_steps) {
+            Ok(violation) => found.extend(violation),
+            Err(limit) => undecided = Some(limit),
+        }
+        inferred = replay.inferred;
     }
 
     let reads = (steps.len() - history.operations.len()) as u64;
@@ -197,6 +213,7 @@ pub(crate) fn check(
     let reads = counted(reads, "read");
     match found.into_iter().next() {
         Some((_, operations, sentence)) => Verdict { operations, ..verdict }.because(Judgement::Violated, sentence),
+        None if let Some(Inconclusive { reason, message }) = undecided => verdict.unknown(reason, message),
         None if possibly_stale == 0 => {
             verdict.unknown(Reason::NothingToJudge, format!("No read could have been stale ({reads} checked)."))
         }
@@ -205,34 +222,6 @@ pub(crate) fn check(
             format!("Checked {reads}: {possibly_stale} could have been stale, and none was."),
         ),
     }
-}
-
-/// Returns a violation if at most `passes` replays of a key refute every choice of deletes.
-fn refute_all_deletes<'h>(
-    inferred: &Inferred,
-    passes: usize,
-    replay_key: impl Fn(Inferred) -> Replay<'h>,
-) -> Option<Violation> {
-    let (mut open, mut operations) = (Vec::new(), BTreeSet::new());
-    for pass in 0..passes {
-        let Replay { mut inferred, choice, found, .. } = replay_key(open.pop().unwrap_or_else(|| inferred.clone()));
-        if let Some((kind, involved, sentence)) = found.into_iter().next() {
-            operations.extend(involved.into_iter().chain(inferred.assumed.keys().map(|(read, _)| *read)));
-            if open.is_empty() {
-                let claim = "Several deletes could explain a missing sibling, but each choice makes a read stale";
-                return Some((kind, operations.into_iter().collect(), format!("{claim}. {sentence}")));
-            }
-        } else if std::mem::take(&mut inferred.has_grown) {
-            open.push(inferred);
-        } else {
-            let (missing, deletes) = choice.filter(|(_, deletes)| pass + open.len() + deletes.len() < passes)?;
-            for delete in deletes.into_iter().rev() {
-                inferred.assumed.insert(missing, delete);
-                open.push(inferred.clone());
-            }
-        }
-    }
-    None
 }
 
 impl<'h> Replay<'h> {
@@ -306,7 +295,7 @@ impl<'h> Replay<'h> {
         self.changes.push((change, past));
     }
 
-    fn read(&mut self, read: &Operation, values: &[u64], scope: Scope, session: &mut Session) {
+    fn read(&mut self, read: &'h Operation, values: &[u64], scope: Scope, session: &mut Session) {
         let claim = || format!("Key {}: {} read {values:?} ({})", read.key, read.process, read.index);
         let (mut returned, mut replaced) = (FixedBitSet::new(), FixedBitSet::new());
         for value in values {
@@ -321,7 +310,7 @@ impl<'h> Replay<'h> {
         let mut context = Context { past: &returned | &replaced, returned, absent: FixedBitSet::new() };
 
         let known = if scope == Scope::OwnWrites { &session.from_writes } else { &session.from_reads };
-        self.possibly_stale += u64::from(known.written.ones().any(|change| self.changes[change].0.value.is_some()));
+        self.possibly_stale += u64::from(known.written.ones().any(|change| self.is_write(change)));
         match self.explain(read, &context, known) {
             Ok(absent) => {
                 let known = &mut session.from_reads;
@@ -359,7 +348,7 @@ impl<'h> Replay<'h> {
 
     /// Returns the known values that a read lacks, and the deletes that it must therefore reflect. The
     /// error is a write that the read wrongly returns or lacks.
-    fn explain(&mut self, read: &Operation, context: &Context, known: &Knowledge) -> Result<FixedBitSet, usize> {
+    fn explain(&mut self, read: &'h Operation, context: &Context, known: &Knowledge) -> Result<FixedBitSet, usize> {
         let returned = &context.returned;
         if let Some(back) = returned.intersection(&known.replaced).next() {
             return Err(back);
@@ -369,18 +358,29 @@ impl<'h> Replay<'h> {
         missing.difference_with(&context.past);
 
         let mut absent = missing.clone();
-        for write in missing.ones().rev().filter(|change| self.changes[*change].0.value.is_some()) {
+        let writes: Vec<usize> = missing.ones().rev().filter(|change| self.is_write(*change)).collect();
+        let placeholder = self.placeholder.filter(|_| !writes.is_empty());
+        if let Some(placeholder) = placeholder {
+            self.placeholder = Some(placeholder + 1);
+            self.blind.grow_and_insert(placeholder);
+            absent.grow_and_insert(placeholder);
+        }
+
+        for write in writes {
             // A read that returns a value has not seen the deletes of that value.
             let is_candidate =
                 |delete: &&usize| self.may_remove(**delete, write) && self.changes[**delete].1.is_disjoint(returned);
-            let assumed = self.inferred.assumed.get(&(read.index, write));
-            let deletes = assumed.map_or(&self.deletes[..], std::slice::from_ref);
-            let mut candidates = deletes.iter().rev().filter(is_candidate).copied();
-            let only = candidates.next().ok_or(write)?;
-            if let Some(other) = candidates.next() {
-                if self.choice.is_none() {
-                    self.choice = Some(((read.index, write), [only, other].into_iter().chain(candidates).collect()));
-                }
+            let candidates = self.deletes.iter().rev().filter(is_candidate).copied();
+            let deletes: Vec<usize> = candidates.take(if placeholder.is_some() { usize::MAX } else { 2 }).collect();
+            let (only, is_ambiguous) = (*deletes.first().ok_or(write)?, deletes.len() > 1);
+            self.gaps.extend(placeholder.map(|placeholder| Gap {
+                read,
+                placeholder,
+                write: self.changes[write].0,
+                deletes,
+            }));
+            if is_ambiguous {
+                self.is_ambiguous = true;
                 continue;
             }
 
@@ -393,8 +393,7 @@ impl<'h> Replay<'h> {
             absent.grow_and_insert(only);
             absent.union_with(past);
             // Otherwise the read may have observed a later change that replaced the delete.
-            if self.inferred.assumed.is_empty() && self.deletes.last() == Some(&only) && returned.maximum() < Some(only)
-            {
+            if self.deletes.last() == Some(&only) && returned.maximum() < Some(only) {
                 self.inferred.has_grown |= self.inferred.observed.insert(read.index, delete.index).is_none();
             }
         }
@@ -406,13 +405,56 @@ impl<'h> Replay<'h> {
         Ok(absent)
     }
 
+    fn is_write(&self, position: usize) -> bool {
+        self.changes.get(position).is_some_and(|(change, _)| change.value.is_some())
+    }
+
+    /// Returns whether a write survived the deletes that explain the read of `gap`.
+    fn survived(&self, write: &Operation, gap: &Gap<'_>) -> bool {
+        gap.read.completed.is_some_and(|end| end < write.invoked)
+            || self.inferred.survived.get(&write.index).is_some_and(|(deletes, _)| deletes.contains(gap.placeholder))
+    }
+
+    /// Returns a violation if no choice of deletes explains all gaps.
+    fn choose_deletes(&mut self, budget: &Budget, steps: &mut u64) -> Result<Option<Violation>, Inconclusive> {
+        let mut gaps = std::mem::take(&mut self.gaps);
+        // A delete with a context removes known values, so choosing it restricts no other gap.
+        gaps.retain(|gap| {
+            let is_removed = |change| !self.is_write(change) || !self.survived(self.changes[change].0, gap);
+            !gap.deletes
+                .iter()
+                .any(|&delete| !self.blind.contains(delete) && self.changes[delete].1.ones().all(is_removed))
+        });
+        for Gap { deletes, .. } in &mut gaps {
+            deletes.retain(|delete| self.blind.contains(*delete));
+            // The delete that ends first is of the least use to later gaps.
+            deletes.sort_by_key(|delete| (self.changes[*delete].0.completed.unwrap_or(u64::MAX), *delete));
+        }
+
+        let deletes: Vec<&[usize]> = gaps.iter().map(|gap| &gap.deletes[..]).collect();
+        let excludes = |a: usize, b: usize| self.survived(gaps[a].write, &gaps[b]);
+        let refuted = delete_choice::refute(&deletes, |a, b| excludes(a, b) || excludes(b, a), budget, steps)?;
+        Ok(refuted.and_then(|refuted| {
+            let Gap { read, write, .. } = gaps[*refuted.last()?];
+            let operations: BTreeSet<_> = refuted.iter().flat_map(|gap| [gaps[*gap].write.index, gaps[*gap].read.index]).collect();
+            let (Operation { key, process, index, .. }, value) = (read, write.value?);
+            let sentence = format!(
+                "Key {key}: a read by {process} ({index}) lacks the sibling {value} ({}), which it must reflect. Several \
+                 deletes could have removed it, but each choice makes another read stale.",
+                write.index
+            );
+            Some(("stale-read", operations.into_iter().collect(), sentence))
+        }))
+    }
+
     fn may_remove(&self, position: usize, write: usize) -> bool {
         let (delete, past) = &self.changes[position];
         if !self.blind.contains(position) {
             return past.contains(write);
         }
         let write = self.changes[write].0;
-        self.inferred.applied_by.get(&delete.index).copied().or(delete.completed).is_none_or(|end| write.invoked <= end)
+        delete.completed.is_none_or(|end| write.invoked <= end)
+            && self.inferred.applied_by.get(&delete.index).is_none_or(|end| write.invoked <= *end)
             && self.inferred.survived.get(&write.index).is_none_or(|(deletes, _)| !deletes.contains(position))
     }
 }

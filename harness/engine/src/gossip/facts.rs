@@ -11,6 +11,7 @@ use hearsay_plan::{Plan, Subject, topology_at_end};
 
 use super::NS_PER_MS;
 use crate::load::{Load, keys_of};
+use crate::semantics::clocks_by_node;
 
 /// The shipped CouchDB client. Released subject files that run it have no `deletes` key.
 const COUCHDB_CLIENT: &str = "{scripts}/couchdb.py";
@@ -37,16 +38,7 @@ pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, semantics: &'a Semantics) -
     if plan.subject.is_none() && !skipped.values().any(|fault| fault.changes_ring()) {
         facts.owners = owners(plan, case);
     }
-    if plan.subject.is_none() && !case.phases.is_empty() {
-        // `semantics` lists the injected clock faults in the order of the plan.
-        let injected = plan.faults.iter().filter(|planned| !skipped.contains_key(&planned.id));
-        let skews = injected
-            .filter_map(|planned| if let Fault::Clock { clocks } = &planned.fault { Some(clocks) } else { None });
-        let by_node = facts.clocks.insert(BTreeMap::new());
-        for (skews, fault) in skews.zip(&semantics.clock_faults) {
-            skews.iter().for_each(|skew| by_node.entry(skew.node.0).or_default().clock_faults.push(*fault));
-        }
-    }
+    facts.clocks = clocks_by_node(plan, case, semantics);
     facts
 }
 

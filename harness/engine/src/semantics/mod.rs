@@ -9,7 +9,7 @@ use hearsay_checkers::{Case, CheckOptions, Judgement, Reason, Semantics, Verdict
 use hearsay_plan::Plan;
 use hearsay_plan::subject::WriteOrder;
 
-pub(crate) use self::write_order::orders_writes_by_time;
+pub(crate) use self::write_order::{clocks_by_node, orders_writes_by_time};
 use crate::evidence::add_note;
 use crate::records::Records;
 
@@ -33,6 +33,7 @@ pub fn semantics_of(plan: &Plan, case: &Case, records: &Records) -> Semantics {
             records.versions.get(operation.index)?.checked_sub(semantics.latest(operation.acknowledged()?))
         });
         semantics.start_version = starts.max();
+        semantics.lowest_versions = write_order::lowest_versions(plan, case, &semantics).unwrap_or_default();
     }
     if let Some(subject) = plan.subject.as_ref().filter(|_| !semantics.real_time_writes) {
         let promised = subject.promised_models(plan.workload.name());

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::gossip::Item;
-use hearsay_checkers::{Case, ClockFault, Function, Outcome, implies};
+use hearsay_checkers::{Case, ClockFault, Function, OpIndex, Operation, Outcome, Semantics, implies};
 use hearsay_core::Conflict;
 use hearsay_faults::{ActiveFaults, Fault};
 use hearsay_plan::subject::WriteOrder;
@@ -66,6 +66,55 @@ pub(super) fn clock_faults(plan: &Plan, case: &Case) -> Vec<ClockFault> {
         Some(fault)
     };
     plan.faults.iter().filter_map(clock_fault).collect()
+}
+
+/// Returns the clock faults of each Hearsay node that had any, if the run has stored their times.
+pub(crate) fn clocks_by_node(plan: &Plan, case: &Case, semantics: &Semantics) -> Option<BTreeMap<u16, Semantics>> {
+    if plan.subject.is_some() || case.phases.is_empty() {
+        return None;
+    }
+    // `semantics` lists the injected clock faults in the order of the plan.
+    let injected: BTreeSet<_> = case.faults.iter().map(|window| &window.id).collect();
+    let skews = plan.faults.iter().filter_map(|planned| match &planned.fault {
+        Fault::Clock { clocks } if injected.contains(&planned.id) => Some(clocks),
+        _ => None,
+    });
+
+    let mut by_node = BTreeMap::<u16, Semantics>::new();
+    for (skews, fault) in skews.zip(&semantics.clock_faults) {
+        skews.iter().for_each(|skew| by_node.entry(skew.node.0).or_default().clock_faults.push(*fault));
+    }
+    Some(by_node)
+}
+
+/// Returns the lowest timestamp that a correct Hearsay node can have given to each write and delete.
+pub(super) fn lowest_versions(plan: &Plan, case: &Case, semantics: &Semantics) -> Option<BTreeMap<OpIndex, u64>> {
+    let (start, clocks) = (semantics.start_version?, clocks_by_node(plan, case, semantics)?);
+    let restarts: BTreeSet<_> =
+        plan.faults.iter().filter(|planned| planned.fault.restarts()).map(|planned| &planned.id).collect();
+    let has_restart = |from, to| {
+        case.faults.iter().any(|window| restarts.contains(&window.id) && from <= window.to && window.from <= to)
+    };
+
+    let mut first_uses = BTreeMap::new();
+    let lowest = |change: &Operation| {
+        let (node, end) = (change.node.as_deref()?.strip_prefix('n')?.parse().ok()?, change.acknowledged());
+        let time = clocks.get(&node).map_or(change.invoked, |clock| clock.earliest(change.invoked, end));
+        // The time 0 stands for every time before the run.
+        let mut lowest = if time == 0 { 0 } else { start.saturating_add(time) };
+
+        // One process never uses a timestamp twice.
+        if let Some((version, end)) = semantics.versions.get(change.index).zip(end) {
+            let (began, ended) = *first_uses.entry((node, version)).or_insert((change.invoked, end));
+            if ended < change.invoked && !has_restart(began, end) {
+                lowest = lowest.max(version.saturating_add(1));
+            }
+        }
+        Some((change.index, lowest))
+    };
+    let changes =
+        case.history.operations.iter().filter(|change| matches!(change.f, Function::Write | Function::Delete));
+    Some(changes.filter_map(lowest).collect())
 }
 
 /// Returns the values that a replica replaced between two polls. A node that restarted in between may
