@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_core::ClusterConfig;
-use hearsay_core::dissemination::log::{HELD_MAX, HELD_MS};
+use hearsay_core::dissemination::log::HELD_MAX;
 use hearsay_faults::{Fault, RingChange, Variant};
 use hearsay_workloads::{Expectation, WorkloadSpec, stream};
 
@@ -89,7 +89,7 @@ fn promised(
         // The digest exchange repairs only the broadcasts that the nodes still retain.
         let count = phases.load_ms() * u64::from(workload.rate_per_s()) / 1000;
         let exchanges = cluster.dissemination.as_ref().is_some_and(|layer| layer.exchange.interval_ms > 0);
-        scenario.configuration.compares &= exchanges && phases.load_ms() < HELD_MS && count < HELD_MAX as u64;
+        scenario.configuration.compares &= exchanges && count < HELD_MAX as u64;
     }
     scenario.promises().into_iter().filter(|promise| promise.standing != Standing::NotPromised).collect()
 }

@@ -37,7 +37,8 @@ impl ClusterConfig {
             let names: Vec<&str> = ClusterConfig::OPTIONS.iter().map(|(option, _)| *option).collect();
             return Err(ConfigError(format!(
                 "unknown option `{name}`\n\
-                 help: the allowed options are {}, and names that begin with `schema.` or `keyspace.`",
+                 help: the allowed options are broadcast_retention_kib, {}, and \
+                 names that begin with `schema.` or `keyspace.`",
                 names.join(", ")
             )));
         };

@@ -78,15 +78,20 @@ impl BroadcastService {
         // Configured contacts show that the operator wants the nodes to join through them.
         let prefers_linked = config.is_large() && dissemination.hyparview.contacts.is_empty();
         let linked = if prefers_linked { ring.neighbours(identity) } else { Vec::new() };
-        let (layer, effects) =
+        let (mut layer, effects) =
             Dissemination::unstarted(dissemination, planted, identity, incarnation, members, seed, now.time)
                 .start(linked, now.time);
+        layer.set_transient_tag(METADATA);
         let (inbox, announced) = (VecDeque::new(), Vec::new());
         Some((Box::new(BroadcastService { layer, inbox, bytes: 0, count: 0, announced, malformed: 0 }), effects))
     }
 
     pub(super) fn layer(&self) -> &Dissemination {
         &self.layer
+    }
+
+    pub(super) fn set_retention(&mut self, kib: usize) {
+        self.layer.set_retention(kib);
     }
 
     /// Moves the delivered broadcasts from `effects` to the inbox or to `announced`, depending on

@@ -189,6 +189,15 @@ impl Dissemination {
         self.protocol.links()
     }
 
+    /// Limits the age of the archived broadcasts whose payload begins with `tag`.
+    pub(in crate::gossip) fn set_transient_tag(&mut self, tag: u8) {
+        self.log.transient_tag = Some(tag);
+    }
+
+    pub(in crate::gossip) fn set_retention(&mut self, kib: usize) {
+        self.log.set_retention(kib);
+    }
+
     /// Returns the log of received broadcasts.
     pub fn log(&self) -> &MessageLog {
         &self.log

@@ -3,9 +3,12 @@
 //! A broadcast's ID consists of its *origin* (the node that published it), the *incarnation* that
 //! identifies the origin's process, and a sequence number. For each origin and incarnation, a
 //! sliding *window* tracks which sequence numbers were received. The payloads are held in an
-//! *archive* that is bounded in count, bytes and age.
+//! *archive* that is bounded in size. *Transient* broadcasts also leave it after [`HELD_MS`], because another
+//! protocol spreads their content.
 
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::api::peer::dissemination::{Message, MessageId, Payload};
@@ -16,12 +19,26 @@ use crate::common::types::{NodeId, Time};
 pub const WINDOWS_MAX: usize = 16_384;
 /// The width of a window in sequence numbers. Gaps that fall further behind are abandoned.
 pub const SPAN: u64 = 4_096;
-/// The maximum number of broadcasts in the archive.
+/// The maximum number of broadcasts in an archive of the default size.
 pub const HELD_MAX: usize = 4_096;
-/// The maximum number of payload bytes in the archive.
+/// The default size of the archive, in bytes.
 pub const HELD_BYTES_MAX: usize = 4 << 20;
-/// How long a broadcast stays in the archive, in milliseconds.
+/// How long after its arrival a broadcast is part of every digest exchange, in milliseconds.
 pub const HELD_MS: u64 = 60_000;
+/// The number of hops after which a node no longer offers a transient broadcast. Each restarted node fetches
+/// such a broadcast and holds it for another [`HELD_MS`], so frequent restarts would keep it alive forever.
+const TRANSIENT_HOPS_MAX: u16 = 8;
+/// The cluster option that sets the size of the archive, in KiB. It holds at most one broadcast per KiB.
+pub(crate) const RETENTION_OPTION: &str = "broadcast_retention_kib";
+/// The largest value of [`RETENTION_OPTION`].
+const RETENTION_KIB_MAX: usize = 65_536;
+
+/// Parses a value of [`RETENTION_OPTION`]. The error is a message for the operator.
+pub(crate) fn parse_retention(value: &str) -> Result<usize, String> {
+    value.parse().ok().filter(|kib| (1..=RETENTION_KIB_MAX).contains(kib)).ok_or_else(|| {
+        format!("invalid value `{value}` for {RETENTION_OPTION}\nhelp: allowed values: 1 to {RETENTION_KIB_MAX}")
+    })
+}
 
 /// The received sequence numbers of one origin and incarnation.
 #[derive(Debug, Default)]
@@ -60,9 +77,15 @@ pub struct MessageLog {
     order: VecDeque<(Time, MessageId)>,
     /// The total size of the archived payloads.
     bytes: usize,
+    /// The size of the archive, unless it has the default size.
+    retention_kib: Option<usize>,
+    /// The first byte of the payloads of transient broadcasts.
+    pub(super) transient_tag: Option<u8>,
+    /// The entries of `order` that are transient.
+    transient: VecDeque<(Time, MessageId)>,
     /// The number of abandoned broadcasts.
     pub(super) given_up: u64,
-    /// The number of broadcasts evicted early from the archive.
+    /// The number of broadcasts evicted from the archive.
     pub(super) overflows: u64,
 }
 
@@ -82,12 +105,21 @@ impl MessageLog {
         let length = message.payload.0.len();
         self.held.insert(message.id, Held { payload: message.payload.clone(), round, from, at: now });
         self.order.push_back((now, message.id));
-        self.bytes += length;
-        while self.held.len() > HELD_MAX || self.bytes > HELD_BYTES_MAX {
-            self.drop_oldest();
-            self.overflows += 1;
+        if self.is_transient(&message.payload) {
+            self.transient.push_back((now, message.id));
         }
+        self.bytes += length;
+        self.enforce_retention();
         true
+    }
+
+    fn is_transient(&self, payload: &Payload) -> bool {
+        self.transient_tag.is_some_and(|tag| payload.0.first() == Some(&tag))
+    }
+
+    /// Returns whether this node offers a broadcast to the peers that have missed it.
+    pub(super) fn is_offered(&self, id: MessageId) -> bool {
+        self.held(id).is_some_and(|held| held.round < TRANSIENT_HOPS_MAX || !self.is_transient(&held.payload))
     }
 
     /// Records an ID in its window. Returns whether it was new.
@@ -108,8 +140,8 @@ impl MessageLog {
         let Err(position) = window.above.binary_search(&id.sequence) else { return false };
         window.above.insert(position, id.sequence);
 
-        // Slide the window so that it spans at most `SPAN` numbers, and abandon older gaps.
-        let lowest = id.sequence.saturating_sub(SPAN - 1);
+        // Slide the window so that it spans at most `SPAN` numbers or a larger archive, and abandon older gaps.
+        let lowest = id.sequence.saturating_sub(SPAN.max(self.retention_kib.unwrap_or(0) as u64) - 1);
         if lowest > window.base {
             let passed = window.above.partition_point(|sequence| *sequence < lowest);
             self.given_up += lowest - window.base - passed as u64;
@@ -155,21 +187,40 @@ impl MessageLog {
         self.order.iter().rev().take_while(move |(at, _)| *at >= since).take(count).map(|(_, id)| *id)
     }
 
-    /// Removes expired broadcasts from the archive.
-    pub(super) fn expire(&mut self, now: Time) {
-        while self.order.front().is_some_and(|(at, _)| now.since_ms(*at) >= HELD_MS) {
-            self.drop_oldest();
+    /// Sets the size of the archive.
+    pub(super) fn set_retention(&mut self, kib: usize) {
+        self.retention_kib = Some(kib);
+        self.enforce_retention();
+    }
+
+    fn enforce_retention(&mut self) {
+        let kib = self.retention_kib.unwrap_or(HELD_MAX);
+        // The newest broadcast stays, because it may not have been forwarded yet.
+        while self.held.len() > kib || (self.bytes > kib << 10 && self.held.len() > 1) {
+            self.remove(0);
+            self.overflows += 1;
         }
     }
 
-    /// Returns the time at which the oldest broadcast expires.
-    pub(super) fn next_expiry(&self) -> Option<Time> {
-        self.order.front().map(|(at, _)| at.plus_ms(HELD_MS))
+    /// Removes the transient broadcasts that have expired.
+    pub(super) fn expire(&mut self, now: Time) {
+        while let Some(&oldest) = self.transient.front().filter(|(at, _)| now.since_ms(*at) >= HELD_MS) {
+            let start = self.order.partition_point(|(at, _)| *at < oldest.0);
+            let offset = self.order.range(start..).position(|entry| *entry == oldest);
+            self.remove(start + offset.expect("every transient broadcast is archived"));
+        }
     }
 
-    fn drop_oldest(&mut self) {
-        let (_, id) = self.order.pop_front().expect("every archived broadcast is in the expiry order");
-        let held = self.held.remove(&id).expect("every broadcast in the expiry order is archived");
+    /// Returns the time at which the oldest transient broadcast expires.
+    pub(super) fn next_expiry(&self) -> Option<Time> {
+        self.transient.front().map(|(at, _)| at.plus_ms(HELD_MS))
+    }
+
+    /// Removes the broadcast at this position in the order of arrival. No transient broadcast may precede it.
+    fn remove(&mut self, position: usize) {
+        let (_, id) = self.order.remove(position).expect("the position is in the archive");
+        self.transient.pop_front_if(|(_, oldest)| *oldest == id);
+        let held = self.held.remove(&id).expect("every broadcast in the order of arrival is archived");
         self.bytes -= held.payload.0.len();
     }
 
@@ -243,7 +294,7 @@ mod tests {
         }
         assert!(log.size().1 <= HELD_BYTES_MAX);
         assert!(log.overflows > 0);
-        log.expire(Time(2).plus_ms(HELD_MS));
-        assert_eq!((log.size(), log.next_expiry()), ((0, 0), None));
+        log.set_retention(1);
+        assert_eq!(log.size(), (1, Payload::LENGTH_MAX));
     }
 }

@@ -28,6 +28,7 @@ use crate::config::ClusterConfig;
 use crate::context::NodeContext;
 use crate::context::timers::Timer;
 use crate::gossip::dissemination::DisseminationInput;
+use crate::gossip::dissemination::log::{RETENTION_OPTION, parse_retention};
 use crate::gossip::{Context, Gossip};
 use crate::membership::failure_detector::Liveness;
 use crate::planted;
@@ -170,7 +171,8 @@ impl Gossip {
             }
         }
 
-        if effects.changed.iter().any(|name| matches!(name, Name::Option(name) if ClusterConfig::is_option(name))) {
+        let is_setting = |name: &str| ClusterConfig::is_option(name) || name == RETENTION_OPTION;
+        if effects.changed.iter().any(|name| matches!(name, Name::Option(name) if is_setting(name))) {
             self.apply_options(cx);
         }
         self.on_members_changed(cx, &effects.changed);
@@ -182,6 +184,13 @@ impl Gossip {
     /// Applies the current cluster options on top of the initial configuration.
     fn apply_options(&mut self, cx: &mut Context<'_>) {
         let Some(service) = &self.metadata else { return };
+        let retention = service.plane.map().options().find(|(name, _)| *name == RETENTION_OPTION);
+        if let (Some(Ok(kib)), Some(broadcast)) =
+            (retention.map(|(_, option)| parse_retention(&option.value)), &mut self.broadcast)
+        {
+            broadcast.set_retention(kib);
+        }
+
         let options = service.plane.map().options().map(|(name, option)| (name, option.value.as_str()));
         let (config, errors) = service.base.with_options(options);
         for message in errors {
@@ -359,7 +368,11 @@ impl Gossip {
             Some(service) => service.base.clone(),
         };
         // Options that belong to applications (foreign names) are not checked against the settings.
-        if !OptionRecord::is_foreign_name(name)
+        if name == RETENTION_OPTION {
+            if let Err(message) = parse_retention(value) {
+                return cx.node.counters.refusal(message);
+            }
+        } else if !OptionRecord::is_foreign_name(name)
             && let Err(error) = base.with_option(name, value)
         {
             return cx.node.counters.refusal(error.0);

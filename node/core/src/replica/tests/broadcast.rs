@@ -131,6 +131,36 @@ fn an_isolated_node_receives_missed_broadcasts_later() {
 }
 
 #[test]
+fn the_size_of_the_archive_and_not_its_age_limits_the_missed_broadcasts() {
+    for (retention, expected) in [(None, 300), (Some("100"), 100)] {
+        let mut network = Network::new(3, Some(DisseminationConfig::default()));
+        if let Some(kib) = retention {
+            network.ask(1, ClientRequest::SetOption { name: "broadcast_retention_kib".into(), value: kib.into() });
+        }
+        network.wait_ms(10_000);
+        network.cut_off = Some(NodeId(3));
+        (0..300).for_each(|_| drop(network.ask(1, publish("news"))));
+        network.wait_ms(300_000);
+        network.cut_off = None;
+        network.wait_ms(10_000);
+        assert_eq!(network.texts(3).len(), expected);
+    }
+}
+
+#[test]
+fn an_invalid_size_of_the_archive_is_refused() {
+    let mut network = Network::new(3, Some(DisseminationConfig::default()));
+    for value in ["0", "65537", "4MiB"] {
+        let response =
+            network.ask(1, ClientRequest::SetOption { name: "broadcast_retention_kib".into(), value: value.into() });
+        assert!(
+            matches!(&response, ClientResponse::Failed(error) if error.message.contains("1 to 65536")),
+            "{response:?}"
+        );
+    }
+}
+
+#[test]
 fn a_node_reports_its_place_in_the_overlay() {
     let mut network = Network::new(20, Some(DisseminationConfig::default()));
     network.wait_ms(5_000);

@@ -239,6 +239,20 @@ fn an_option_is_applied_on_every_node_and_again_at_its_start() {
 }
 
 #[test]
+fn restarts_do_not_keep_announcements_alive() {
+    let mut cluster = cluster(Planted::NONE);
+    let mut fetched = Vec::new();
+    for node in cluster.members().into_iter().cycle().take(100) {
+        cluster.crash(node);
+        cluster.start(node);
+        cluster.run_ms(20_000);
+        fetched.push(cluster.counter(node, "dissemination_delivered"));
+    }
+    let [early, late] = [&fetched[30..50], &fetched[80..]].map(|counts| counts.iter().sum::<u64>());
+    assert!(0 < late && late < early * 3 / 2, "{fetched:?}");
+}
+
+#[test]
 fn a_wiped_node_exceeds_its_earlier_incarnations() {
     let mut cluster = cluster(Planted::NONE);
     for _ in 0..3 {

@@ -397,7 +397,8 @@ impl Broadcast for Plumtree {
             return;
         }
         let since = self.recent_since(context.now);
-        let recent: Vec<MessageId> = context.log.recent(since, crate::api::peer::dissemination::IDS_MAX).collect();
+        let recent = context.log.recent(since, crate::api::peer::dissemination::IDS_MAX);
+        let recent: Vec<MessageId> = recent.filter(|id| context.log.is_offered(*id)).collect();
         for id in recent {
             self.announce(context, peer, id);
         }

@@ -54,12 +54,14 @@ fn the_links_of_plumtree_follow_the_members() {
 }
 
 #[test]
-fn a_broadcast_is_held_for_a_minute_though_nothing_else_happens() {
+fn only_a_transient_broadcast_expires_after_a_minute() {
     let mut node = node_seven(&full(BroadcastKind::Direct));
     node.gossip(2, 0, 1);
+    node.layer.set_transient_tag(node.layer.log().held(id(0)).expect("it is archived").payload.0[0]);
+    node.gossip(2, 1, 1);
     for (ms, is_held) in [(59_999, true), (2, false)] {
         node.wait_ms(ms);
-        assert_eq!(node.layer.log().held(id(0)).is_some(), is_held);
+        assert_eq!([0, 1].map(|sequence| node.layer.log().held(id(sequence)).is_some()), [true, is_held]);
     }
 }
 
