@@ -99,6 +99,7 @@ CHOICES: dict[str, list[Any]] = {
     "max_concurrent": [1, 2, 3],
     "jitter": [True, False],
     "warmup": ["500ms"],
+    "restarts": [0],
 }
 REGISTERS: dict[str, list[Any]] = {"data": [("lww", WRITES), ("lww", DELETES)]}
 EXPIRY: dict[str, list[Any]] = {
@@ -152,6 +153,14 @@ BOUNDARIES: dict[str, dict[str, list[Any]]] = {
     "lost disks": {"fault": ["wipe", "replace"], "replication": [2, 3, 3, 5]},
     "ring changes": {"fault": ["join", "retire"], "other_nodes": [1, 2]},
     "returning nodes": {"fault": ["replace-and-return"], "data": CHOICES["data"] + [("dcc", REMOVALS)] * 6, "replication": [2, 3, 3]},
+    # Nodes retire their actors only after many restarts, and at most every 16 s.
+    "retired actors": {
+        "data": [data for data in CHOICES["data"] if data[0] == "dcc"],
+        "restarts": [30],
+        "anti_entropy_ms": [300, 1000],
+        "fault": [None, *CHURN],
+        "skew_ms": [0, 0, 0, 600_000],
+    },
 }
 
 ANOMALY_MODELS = [
@@ -291,6 +300,9 @@ def promise_faults(rng: random.Random, choice: SimpleNamespace, nodes: int) -> t
         offset = {"fast": f"{skew}ms", "slow": f"-{skew}ms", "both": [f"-{skew // 2}ms", f"{skew // 2}ms"]}[choice.clocks]
         chosen["clock"], lengths["clock"] = {"nodes": rng.choice(["one", "majority"]), "offset": offset}, 3000
     phase_ms = max(4000, sum(length + 200 for length in lengths.values()) + 200 + 2000 * ("wipe" in chosen))
+    if choice.restarts:
+        chosen["crash"], lengths["crash"] = {"nodes": ["one", "majority"], "at_least": choice.restarts}, 1000
+        phase_ms += 1500 * choice.restarts
     if choice.jitter:
         chosen["links"], lengths["links"] = {"jitter": "40ms", "loss": rng.choice(["0%", "3%"])}, phase_ms - 500
 

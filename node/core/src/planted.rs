@@ -202,7 +202,7 @@ bugs! {
     StripWithoutFill = "strip-without-fill",
     /// a dot is added to the node clock before the stored container is filled from that clock
     ClockBeforeFill = "clock-before-fill",
-    /// a node that lost its disk keeps its actor ID and restarts its dot counter at 1
+    /// a node whose disk was lost or restored keeps its actor ID and repeats its dots
     CounterReused = "counter-reused",
     /// a write overwrites all siblings, including those that its client has not seen
     SiblingsDropped = "siblings-dropped",

@@ -5,32 +5,27 @@
 //! |---|---|---|
 //! | `cluster` | The name of the cluster | The node refuses to start |
 //! | `placement` | The settings that assign keys to nodes | [`Cluster::adapt_store`] decides |
-//! | `origin` | The table's file, and the machine's current boot | The store may be an old copy |
-
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
-use std::time::UNIX_EPOCH;
 
 use hearsay_core::{Cluster, ConfigError, NodeId, RecoveredState, WriteBatch};
 
 use crate::storage::store::{Store, StoreError};
 
-const NAMES: [&str; 3] = ["cluster", "placement", "origin"];
+const NAMES: [&str; 2] = ["cluster", "placement"];
 
 /// The stored and the current labels, and the changes to the store that their difference requires.
 pub(crate) struct Relabeling {
-    stored: [Option<u64>; 3],
-    current: [u64; 3],
+    stored: [Option<u64>; 2],
+    current: [u64; 2],
     changes: WriteBatch,
 }
 
 impl Relabeling {
     /// Reads the labels of a store that should belong to the cluster `name`.
     pub(crate) fn read(store: &Store, name: &str, cluster: &Cluster) -> Result<Relabeling, StoreError> {
-        let [name_hash, placement, stored_origin] = NAMES.map(|label| store.label(label));
+        let [name_hash, placement] = NAMES.map(|label| store.label(label));
         Ok(Relabeling {
-            stored: [name_hash?, placement?, stored_origin?],
-            current: [hash(name), cluster.placement(), origin(store.path())],
+            stored: [name_hash?, placement?],
+            current: [hash(name), cluster.placement()],
             changes: WriteBatch::default(),
         })
     }
@@ -42,16 +37,13 @@ impl Relabeling {
         node: NodeId,
         contents: &mut RecoveredState,
     ) -> Result<(), ConfigError> {
-        let ([stored_name, placement, stored_origin], [name, _, origin]) = (self.stored, self.current);
+        let ([stored_name, placement], [name, _]) = (self.stored, self.current);
         if stored_name.is_some_and(|stored| stored != name) {
             let message = "the store belongs to a cluster with another name\n\
                 help: set `data` to this node's own directory or to an empty one";
             return Err(ConfigError(message.to_owned()));
         }
         self.changes = cluster.adapt_store(node, contents, placement)?;
-        if stored_origin != Some(origin) {
-            self.changes.retire_actor();
-        }
         contents.apply(&self.changes);
         Ok(())
     }
@@ -63,15 +55,6 @@ impl Relabeling {
         }
         store.relabel(&Vec::from_iter(NAMES.into_iter().zip(self.current)), &self.changes)
     }
-}
-
-/// A copy has another inode or time of creation, and a machine that was reverted to a disk snapshot has
-/// booted again. A fact that the system does not provide is omitted.
-fn origin(table: &Path) -> u64 {
-    let file = table.metadata().ok();
-    let created = file.as_ref().and_then(|file| file.created().ok()?.duration_since(UNIX_EPOCH).ok());
-    let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-    hash(&format!("{} {} {boot}", file.map_or(0, |file| file.ino()), created.unwrap_or_default().as_nanos()))
 }
 
 fn hash(text: &str) -> u64 {

@@ -247,11 +247,6 @@ impl Store {
         Ok((store, RecoveredState { entries: contents.entries.into_iter().collect() }))
     }
 
-    /// Returns the path of the table.
-    pub(crate) fn path(&self) -> &Path {
-        &self.files.path
-    }
-
     /// Returns a label. A new store and a store of an earlier release have none.
     pub(crate) fn label(&self, name: &str) -> Result<Option<u64>, StoreError> {
         if !lock(&self.segments).has_table {

@@ -8,7 +8,7 @@
 //! | `replica` | the replica's key | checksum, value |
 //! | `meta` | `next` | checksum, number of the first group that is not in the table |
 //! | `meta` | `lap` | checksum, number of the segment that starts with that group |
-//! | `meta` | `cluster`, `placement`, `origin` | checksum, a [label](crate::storage::labels); earlier releases ignore them |
+//! | `meta` | `cluster`, `placement` | checksum, a [label](crate::storage::labels); earlier releases ignore them |
 //!
 //! redb detects a partly written commit and falls back to the previous one. Later corruption is
 //! detected when the table is read, by checksums and by counting the entries.

@@ -314,7 +314,7 @@ impl Coordinator {
     pub(crate) fn abandon_causal_writes(&mut self, cx: &mut Context<'_>) {
         let writes = self.siblings.operations.iter().filter(|(_, operation)| matches!(operation.work, Work::Write(_)));
         for id in writes.map(|(id, _)| *id).collect::<Vec<_>>() {
-            let message = "this node left the cluster during the write (it may still take effect)".into();
+            let message = "this node lost its place on the ring during the write (it may still take effect)".into();
             let error = ClientError { kind: ClientErrorKind::Timeout, message };
             self.finish::<Siblings>(cx, id, ClientResponse::Failed(error));
         }

@@ -5,9 +5,10 @@
 //! | [`handoff`] | Hinted handoff: delivers the writes that a replica missed while it was down |
 //! | [`merkle_exchange`] | Finds differing keys by comparing Merkle trees or rateless coded symbols |
 //! | [`vector_exchange`] | Schedules the version-vector exchanges under `dcc` |
+//! | [`retirement`] | Removes former actors from the clocks under `dcc` |
 //! | [`on_demand`] | Runs the repairs that clients request |
 //!
-//! [`Repair`] owns the state of the last three modules. Hinted handoff has its own type, because
+//! [`Repair`] owns the state of the last four modules. Hinted handoff has its own type, because
 //! the coordination layer borrows it.
 //!
 //! The cluster's conflict policy is either `lww` (last write wins) or `dcc` (dotted causal
@@ -17,6 +18,7 @@
 pub(crate) mod handoff;
 pub mod merkle_exchange;
 mod on_demand;
+mod retirement;
 mod store_adapter;
 mod vector_exchange;
 
@@ -137,6 +139,9 @@ impl Repair {
 
     /// Handles a link that came up or went down. A node that is catching up uses a new link at once.
     pub(crate) fn on_link(&mut self, cx: &mut Context<'_>, peer: NodeId, state: Link) {
+        if let Some(vector) = self.vector.as_mut().filter(|_| state == Link::Up) {
+            vector.retirement.on_contact(cx, peer);
+        }
         if state == Link::Up && cx.membership.catching_up_from().contains(&peer) {
             return self.request_session(cx, peer);
         }
@@ -165,6 +170,7 @@ impl Repair {
     pub(crate) fn on_view_change(&mut self, cx: &NodeContext, topology: &Topology) {
         if let Some(vector) = &mut self.vector {
             vector.exchanges.on_ring();
+            vector.retirement.on_view_change(|node| topology.is_member(node));
         }
         self.merkle.on_ring(cx.now.time, topology.held(), cx.identity);
     }
@@ -175,6 +181,7 @@ impl Repair {
         if let Some(vector) = &mut self.vector
             && cx.membership.topology().held().neighbours(cx.node.identity).contains(&peer)
         {
+            vector.retirement.on_contact(cx, peer);
             vector.start(cx, peer);
         }
     }
@@ -199,6 +206,7 @@ impl Repair {
                 if let Some(vector) = &mut self.vector {
                     vector.exchanges.on_compared(report.peer);
                     vector.start(cx, report.peer);
+                    again.extend(vector.retirement.on_compared(cx, report.peer));
                 }
                 self.note_repaired(cx, &report);
             }

@@ -10,6 +10,7 @@
 //! (undelivered writes) for this node. `CausalStore::keepers` lists the members that have not
 //! confirmed that they hold none.
 
+use super::retirement::{Report, Retirement};
 use super::{Context, Repair};
 use crate::api::io::Lane;
 use crate::api::peer::causal::CausalMessage;
@@ -24,13 +25,18 @@ use crate::storage::causal::{ExchangeMessage, ExchangeOutcome, Exchanges};
 #[derive(Debug)]
 pub(super) struct VectorExchange {
     pub(super) exchanges: Exchanges,
+    pub(super) retirement: Retirement,
     /// The neighbor that the round-robin schedule chose last.
     last_peer: NodeId,
 }
 
 impl VectorExchange {
     pub(super) fn new(incarnation: u64) -> VectorExchange {
-        VectorExchange { exchanges: Exchanges::new(incarnation), last_peer: NodeId(0) }
+        VectorExchange {
+            exchanges: Exchanges::new(incarnation),
+            retirement: Retirement::default(),
+            last_peer: NodeId(0),
+        }
     }
 
     /// Starts an exchange with `peer`, unless one is running.
@@ -50,7 +56,7 @@ impl Repair {
         neighbors.retain(|node| cx.membership.liveness(*node, now) == Liveness::Alive);
 
         let vector = self.vector.as_mut().expect("only called under the policy dcc");
-        let VectorExchange { exchanges, last_peer } = &mut **vector;
+        let VectorExchange { exchanges, last_peer, .. } = &mut **vector;
         exchanges.expire(now);
 
         // Round robin: first the neighbors after the last peer, then the others.
@@ -75,7 +81,13 @@ impl Repair {
     /// Handles an exchange message. Returns whether a Merkle session with the sender is needed,
     /// because the dot log cannot repair the difference.
     pub(crate) fn on_exchange_message(&mut self, cx: &mut Context<'_>, from: NodeId, message: ExchangeMessage) -> bool {
-        let exchanges = &mut self.vector.as_mut().expect("only called under the policy dcc").exchanges;
+        let VectorExchange { exchanges, retirement, .. } =
+            &mut **self.vector.as_mut().expect("only called under the policy dcc");
+        if let Some(report) = Report::decode(&message) {
+            retirement.on_report(cx, from, &report);
+            return false;
+        }
+
         let (store, durable) = (cx.storage.causal_mut(), &mut cx.node.output.durable);
         let Some(reaction) = exchanges.on_message(cx.node.now.time, from, message, store, durable) else {
             cx.node.counters.messages_invalid += 1;
@@ -119,6 +131,6 @@ impl Repair {
     }
 }
 
-fn send(cx: &mut Context<'_>, to: NodeId, message: ExchangeMessage) {
+pub(super) fn send(cx: &mut Context<'_>, to: NodeId, message: ExchangeMessage) {
     cx.membership.send(cx.node, to, Lane::Bulk, PeerMessage::Causal(CausalMessage::Exchange(message)));
 }

@@ -136,6 +136,8 @@ impl Replica {
             let causal =
                 CausalConfig { merkle_depth: config.merkle_depth, log_max: config.dot_log_max as usize, planted };
             storage.open_causal(causal, &topology, identity, incarnation, content.causal, &mut node.output.durable);
+            storage.causal_mut().start_writing(content.epoch, now.wall);
+            storage.causal_mut().set_late_dots(content.late_dots);
         }
         if config.reconciliation == Reconciliation::Rateless {
             storage.enable_symbols(config.vnodes);

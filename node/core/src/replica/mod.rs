@@ -31,6 +31,7 @@ pub(crate) mod cluster;
 mod eviction;
 #[cfg(feature = "planted-bugs")]
 mod inspect;
+mod outdated_ring;
 mod placement;
 mod routing;
 mod status;

@@ -212,7 +212,7 @@ impl Replica {
             self.membership.on_ring_link(&mut self.node, peer);
             self.handoff.on_linked(&mut self.node, peer);
             if self.storage.is_dcc() {
-                self.storage.causal_mut().set_linked(true);
+                self.storage.causal_mut().on_linked(peer);
             }
         }
     }
@@ -237,6 +237,8 @@ impl Replica {
                 self.send_heartbeats();
                 self.membership.on_ring_tick(&mut self.node);
                 self.with_repair(|repair, cx| repair.query_hint_holders(cx));
+                let Replica { node, membership, storage, repair, handoff, .. } = self;
+                repair.retire_actors(&mut crate::repair::Context { node, membership, storage }, handoff.queues());
                 self.advance_ring_change();
                 self.node.set_timer(self.node.config.heartbeats_ms().0, Timer::Heartbeat);
             }

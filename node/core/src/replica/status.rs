@@ -85,6 +85,7 @@ impl Replica {
                 counters.extend(store.counters().by_name().map(|(name, count)| (name.into(), count)));
                 counters.insert("causal_dots_logged".into(), store.log().len() as u64);
                 counters.insert("causal_bare_containers".into(), store.bare_len() as u64);
+                counters.insert("causal_clock_entries".into(), store.clock().actors().count() as u64);
                 counters.insert("causal_clock_words".into(), store.clock().words() as u64);
                 counters.extend(store.keepers().iter().map(|member| (format!("causal_awaits_{member}"), 1)));
                 (store.table_ref().len(), store.table_ref().state_digest())

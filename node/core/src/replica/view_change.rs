@@ -21,6 +21,8 @@ impl Replica {
         let (change, identity) = (self.membership.begin_view_change(&mut self.node, members), self.node.identity);
         if is_from_peer && change.former.is_member(identity) && !self.membership.topology().is_member(identity) {
             self.on_evicted();
+        } else if is_from_peer {
+            self.hand_over_moved_ranges(&change.former);
         }
 
         let topology = self.membership.topology();

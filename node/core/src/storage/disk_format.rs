@@ -9,6 +9,8 @@
 //! |---|---|
 //! | `m` `identity` | the node this store belongs to, 2 bytes big endian |
 //! | `m` `caught_up` | fingerprint of the ring (32 bytes) for which this node has compared itself with every other replica |
+//! | `m` `epoch` | under `dcc`, the lowest epoch of new dots, 8 bytes big endian; absent until actors are first retired |
+//! | `m` `late_dots` | under `dcc`, the dots of the values recovered from evicted nodes, postcard; absent if none |
 //! | `g` name | a record of the cluster metadata; both in the encoding of messages |
 //! | `m` `ring` | format byte, then the members of the ring (postcard); absent while they are those of the configuration |
 //! | `d` key bytes | format byte, stamp (8 bytes big endian), tag (0 tombstone, 1 value), value bytes |
@@ -35,6 +37,8 @@ pub(super) const HINT: u8 = b'h';
 pub(super) const METADATA: u8 = b'g';
 pub(super) const IDENTITY: &[u8] = b"midentity";
 pub(super) const CAUGHT_UP: &[u8] = b"mcaught_up";
+pub(super) const EPOCH: &[u8] = b"mepoch";
+pub(super) const LATE_DOTS: &[u8] = b"mlate_dots";
 pub(super) const RING: &[u8] = b"mring";
 
 pub(crate) fn identity_entry(identity: NodeId) -> (Vec<u8>, Vec<u8>) {

@@ -8,8 +8,10 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use super::batch::RecoveredState;
-use super::causal::CausalContent;
-use super::disk_format::{CAUGHT_UP, DATA, FORMAT, HINT, IDENTITY, META, METADATA, RING, decode_value, decode_version};
+use super::causal::{CausalContent, NodeClock};
+use super::disk_format::{
+    CAUGHT_UP, DATA, EPOCH, FORMAT, HINT, IDENTITY, LATE_DOTS, META, METADATA, RING, decode_value, decode_version,
+};
 use super::hints::codec::decode_held;
 use super::hints::content::HintContent;
 use super::hints::queue::StoredHint;
@@ -32,6 +34,10 @@ pub(crate) struct StoreContent {
     pub(crate) data: Vec<(Key, Version)>,
     /// The state under the policy `dcc`.
     pub(crate) causal: CausalContent,
+    /// The epoch that the node has entered under `dcc`.
+    pub(crate) epoch: u64,
+    /// The dots of the values that were recovered from evicted nodes under `dcc`.
+    pub(crate) late_dots: NodeClock,
     /// The hints for other nodes, in disk order.
     pub(crate) hints: Vec<(NodeId, Key, StoredHint)>,
     /// Cluster metadata, in the order of the store.
@@ -94,6 +100,12 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
             }
             Some((&META, _)) if store_key == CAUGHT_UP => {
                 content.caught_up = Some(<[u8; 32]>::try_from(store_value.as_slice()).map_err(|_| unreadable())?);
+            }
+            Some((&META, _)) if store_key == EPOCH => {
+                content.epoch = u64::from_be_bytes(store_value.as_slice().try_into().map_err(|_| unreadable())?);
+            }
+            Some((&META, _)) if store_key == LATE_DOTS => {
+                content.late_dots = postcard::from_bytes(&store_value).map_err(|_| unreadable())?;
             }
             Some((&META, _)) if store_key == RING => {
                 content.ring = Some(decode_value(&store_value).ok_or_else(unreadable)?);

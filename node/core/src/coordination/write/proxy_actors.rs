@@ -20,9 +20,8 @@
 //! acknowledgement from an owner retires the actors of that owner's lists. A ring change retires
 //! all actors, because it changes which keys a list holds.
 //!
-//! Limitations: a proxy actor cannot see the replicas' siblings, so several outages can exceed the
-//! usual sibling limit. Each retired actor stays in the clocks of its list, like the actor of a
-//! lost disk.
+//! Limitation: a proxy actor cannot see the replicas' siblings, so several outages can exceed the
+//! usual sibling limit.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -33,15 +32,14 @@ use crate::api::client::ClientResponse;
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::common::coverage::CoverageProbe;
 use crate::common::hash::hash_of;
-use crate::common::types::{NodeId, Value, WallTime};
+use crate::common::types::{Key, NodeId, Value, WallTime};
 use crate::config::Hints;
 use crate::coordination::admission::AdmittedWrite;
 use crate::coordination::context::Context;
 use crate::coordination::{Coordinator, StartResult};
 use crate::planted;
-use crate::ring::topology::View;
-use crate::storage::causal::{ActorId, Dot, SIBLINGS_MAX};
-use crate::storage::hints::content::HintContent;
+use crate::storage::causal::{ActorId, Dot, SIBLINGS_MAX, VersionVector};
+use crate::storage::hints::content::{ContainerUpdate, HintContent};
 use crate::storage::hints::queue::{HintKind, HintOutcome};
 use crate::storage::joinable::Siblings;
 
@@ -61,14 +59,18 @@ pub(in crate::coordination) struct ProxyActors {
 impl ProxyActors {
     /// Returns the next dot for a preference list. The dot is used up only by
     /// [`ProxyActors::commit`].
-    fn next(&mut self, preference_list: &[NodeId], identity: NodeId, incarnation: u64, view: View) -> Dot {
-        if let Some(last) = self.last_dots.get(preference_list) {
+    fn next(&mut self, cx: &Context<'_>, preference_list: &[NodeId]) -> Dot {
+        let (identity, incarnation, store) = (cx.node.identity, cx.node.incarnation, cx.storage.causal());
+        if let Some(last) =
+            self.last_dots.get(preference_list).filter(|last| last.actor.epoch() >= store.entered_epoch())
+        {
             return Dot { counter: last.counter + 1, ..*last };
         }
         self.count += 1;
         let actor_key = [incarnation, self.count].map(u64::to_be_bytes);
         let hash = hash_of(&[b"hearsay guest", &identity.0.to_be_bytes(), actor_key.as_flattened()]);
-        Dot { actor: ActorId::proxy(preference_list[0], view, u64::from_be_bytes(hash)), counter: 1 }
+        let epoch = store.epoch_for_new_actor(cx.node.now.wall);
+        Dot { actor: ActorId::in_epoch(preference_list[0], epoch, u64::from_be_bytes(hash)), counter: 1 }
     }
 
     /// Records that `dot` was used for a write.
@@ -88,6 +90,30 @@ impl ProxyActors {
 }
 
 impl Coordinator {
+    /// Stores hints for keys that this node wrote in an outdated ring. Its values get new dots, because
+    /// the current replicas claim its own dots without expecting them on these keys.
+    pub(crate) fn rewrite_by_proxy(&mut self, cx: &mut Context<'_>, keys: Vec<Key>) {
+        self.abandon_causal_writes(cx);
+        self.proxy_actors.retire_all();
+
+        let (store, mut hints) = (cx.storage.causal(), Vec::new());
+        for key in keys {
+            let (owners, stored) = (cx.membership.topology().heirs(&key), store.get(&key));
+            let own = stored.values().iter().filter(|(dot, _)| dot.actor == store.actor());
+            let replaced = VersionVector::from_iter(own.clone().map(|(dot, _)| (dot.actor, dot.counter)));
+            let mut update = ContainerUpdate { container: stored.clone(), dots: Vec::new() };
+            // The last dot has no value, and stands for the deletes of the key.
+            for value in own.map(|(_, value)| Some(value.clone())).chain([None]) {
+                let dot = self.proxy_actors.next(cx, &owners);
+                self.proxy_actors.commit(&owners, dot);
+                update.container.write(&replaced, dot, value);
+                update.add_valueless_dots([dot].into());
+            }
+            hints.push((owners, key, update.into()));
+        }
+        cx.handoff.store_unconditionally(cx.node, hints);
+    }
+
     /// Coordinates a write for which no replica is reachable. Fails unless a hint can be stored.
     pub(in crate::coordination) fn write_by_proxy(
         &mut self,
@@ -114,8 +140,7 @@ impl Coordinator {
             ));
         }
 
-        let (identity, incarnation, view) = (cx.node.identity, cx.node.incarnation, cx.membership.topology().view());
-        let dot = self.proxy_actors.next(&preference_list, identity, incarnation, view);
+        let dot = self.proxy_actors.next(cx, &preference_list);
         let former: Vec<Dot> = update.container.dots().chain([dot]).collect();
         update.container.write(&seen, dot, value);
         update.add_valueless_dots(former);

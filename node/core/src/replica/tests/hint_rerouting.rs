@@ -96,14 +96,16 @@ pub(super) fn a_leaving_node_delivers_its_hints(planted: Planted) -> bool {
     })
 }
 
-/// A node joins while hints are pending. The holder's first write is delivered last, after all
-/// later writes.
+/// A node joins and the first replica leaves while hints are pending. The holder's first write is
+/// delivered last, after all later writes.
 pub(super) fn a_joining_node_waits_for_pending_hints(planted: Planted) -> bool {
     let hint_holder = NodeId(1);
     let mut cluster = TestCluster::ready_planted(settings(5, Conflict::Dcc), 1, planted);
-    let (keys, _) = keys_of_one_list(&cluster.config, hint_holder);
+    let (keys, list) = keys_of_one_list(&cluster.config, hint_holder);
     write_as_hints_only(&mut cluster, hint_holder, &keys);
     join(&mut cluster, NodeId(6));
+    cluster.call(list[0], ClientRequest::Leave);
+    cluster.run_until("it has left", 60_000, |cluster| cluster.has_left(list[0]));
     assert!(cluster.pending() > 0, "the hints were delivered too early for this test");
     cluster.run_until("all is handed over", 2_000_000, |cluster| cluster.pending() == 0);
     cluster.run_ms(10_000);

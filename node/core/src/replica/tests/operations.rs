@@ -72,17 +72,99 @@ fn a_node_that_was_rolled_back_catches_up_and_loses_no_write() {
 
 #[test]
 fn a_copy_accepts_writes_before_it_reaches_a_peer() {
-    let (mut cluster, mut backup) =
-        outdated_backup(ClusterConfig { conflict: Conflict::Dcc, ..config(3, 3) }, 1, FIRST);
-    let mut changes = WriteBatch::default();
-    changes.retire_actor();
-    backup.apply(&changes);
+    let (mut cluster, backup) = outdated_backup(ClusterConfig { conflict: Conflict::Dcc, ..config(3, 3) }, 1, FIRST);
     cluster.partition(&[FIRST]);
     cluster.restore(FIRST, backup);
     fill(&mut cluster, FIRST, "missed", Level::One);
     cluster.heal();
     cluster.run_ms(10_000);
     assert_eq!(["deleted", "missed"].map(|prefix| count(&mut cluster, prefix)), [0, 40]);
+}
+
+/// Restarts a node and writes through it, so that the clocks get as many new actors.
+fn restart_often(cluster: &mut TestCluster, node: NodeId, count: u32) {
+    for _ in 0..count {
+        cluster.crash(node);
+        cluster.start(node);
+        cluster.run_ms(2_000);
+        let key =
+            (0..1_000).map(|number| key(&format!("scratch{number}"))).find(|key| cluster.replicas(key).contains(&node));
+        cluster.call(node, ClientRequest::Delete { key: key.expect("the node has a range"), level: Level::One });
+    }
+}
+
+fn floors(cluster: &TestCluster) -> Vec<u64> {
+    cluster.all().into_iter().filter_map(|node| Some(cluster.causal_store(node)?.clock().floor())).collect()
+}
+
+#[test]
+fn clocks_do_not_grow_with_restarts() {
+    for (nodes, replication) in [(1, 1), (3, 1), (5, 3)] {
+        let mut cluster =
+            TestCluster::ready(ClusterConfig { conflict: Conflict::Dcc, ..config(nodes, replication) }, 1);
+        restart_often(&mut cluster, FIRST, 50);
+        let (entries, stored) = (cluster.counter(FIRST, "causal_clock_entries"), cluster.backup(FIRST).entries);
+        let stored = stored.iter().filter(|(key, _)| key[0] == b'c').count();
+        assert!(entries < 25 && stored < 25, "{nodes} nodes: {entries} in memory, {stored} on the disk");
+    }
+}
+
+#[test]
+fn a_backup_from_before_a_retirement_neither_loses_nor_restores_values() {
+    for skew_ms in [0, -3_000_000, -1_000_000_000_000] {
+        let (mut cluster, backup) =
+            outdated_backup(ClusterConfig { conflict: Conflict::Dcc, ..config(3, 3) }, 1, FIRST);
+        restart_often(&mut cluster, SECOND, 30);
+        assert!(!floors(&cluster).contains(&0));
+
+        cluster.partition(&[FIRST]);
+        cluster.set_skew_ms(FIRST, skew_ms);
+        cluster.restore(FIRST, backup);
+        fill(&mut cluster, FIRST, "missed", Level::One);
+        cluster.heal();
+        cluster.run_ms(10_000);
+        assert_eq!(["deleted", "missed"].map(|prefix| count(&mut cluster, prefix)), [0, 40], "{skew_ms}");
+    }
+}
+
+#[test]
+fn a_retirement_waits_for_hints_and_for_values_that_one_replica_has() {
+    for replication in [1, 2] {
+        let config = ClusterConfig { conflict: Conflict::Dcc, hints: Hints::Coordinator, ..config(4, replication) };
+        let mut cluster = TestCluster::ready(config, 1);
+        cluster.run_ms(1_000);
+        // The progress still reaches all nodes through the others.
+        cluster.cut_both(FIRST, SECOND);
+        cluster.run_ms(3_000);
+        fill(&mut cluster, FIRST, "hinted", Level::Any);
+        restart_often(&mut cluster, NodeId(3), 20);
+
+        cluster.heal();
+        cluster.run_ms(30_000);
+        assert!(!floors(&cluster).contains(&0), "replication {replication}");
+        assert_eq!(count(&mut cluster, "hinted"), 20);
+    }
+}
+
+#[test]
+fn a_backup_from_before_a_join_hands_over_the_writes_that_it_accepts() {
+    for (conflict, seed) in POLICIES.into_iter().flat_map(|conflict| (0..6).map(move |seed| (conflict, seed))) {
+        let hints = [Hints::None, Hints::Coordinator][seed as usize % 2];
+        let (mut cluster, backup) = outdated_backup(ClusterConfig { conflict, hints, ..config(3, 3) }, seed, FIRST);
+        for node in [NodeId(4), NodeId(5)] {
+            cluster.add(node, None);
+            join(&mut cluster, node);
+        }
+        cluster.run_ms(5_000);
+
+        (2..=5).for_each(|node| cluster.cut_both(FIRST, NodeId(node)));
+        cluster.restore(FIRST, backup);
+        fill(&mut cluster, FIRST, "new", Level::One);
+        cluster.heal();
+        cluster.run_ms(15_000);
+        let counts = ["deleted", "missed", "new"].map(|prefix| count(&mut cluster, prefix));
+        assert_eq!(counts, [0, 20, 20], "{conflict:?}, seed {seed}");
+    }
 }
 
 #[test]

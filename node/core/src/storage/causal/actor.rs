@@ -9,24 +9,44 @@ use serde::{Deserialize, Serialize};
 use crate::common::types::NodeId;
 use crate::ring::topology::View;
 
-/// One incarnation of a node's store, from an empty disk until the loss of that disk. A node that
-/// lost its disk becomes a new actor, because it no longer knows its last counter and reusing a
-/// counter would silently drop a write.
+/// The creator of a sequence of dots. A node becomes a new actor at each start, because its disk may
+/// have forgotten its last counter, and reusing a counter would silently drop a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ActorId {
     /// The node.
     pub node: NodeId,
-    /// Identifies the incarnation of the store. It is chosen when the store is created.
+    /// Distinguishes the actors of the node.
     pub life: u64,
 }
 
-/// The bit of `life` that marks a proxy actor.
+/// The number of low bits of `life` that are random. The bits above them hold the epoch.
+const DRAWN_BITS: u32 = 35;
+/// The epoch of the actors that are never retired.
+pub(super) const EPOCH_MAX: u64 = !PROXY >> DRAWN_BITS;
+/// The bit of `life` with which earlier releases mark a proxy actor.
 const PROXY: u64 = 1 << 63;
 /// The number of low bits of `life` that identify a proxy actor. The bits above them identify its
 /// view.
 const PROXY_BITS: u32 = 48;
 
 impl ActorId {
+    /// The entry of a clock or vector that covers all dots of the actors whose epoch is below its counter.
+    pub(crate) const FLOOR: ActorId = ActorId { node: NodeId(0), life: 0 };
+
+    pub(crate) fn in_epoch(node: NodeId, epoch: u64, drawn: u64) -> ActorId {
+        ActorId { node, life: epoch.min(EPOCH_MAX) << DRAWN_BITS | drawn & ((1 << DRAWN_BITS) - 1) }
+    }
+
+    /// Any result is safe for an actor of an earlier release, because it has stopped before the first floor.
+    pub(crate) fn epoch(self) -> u64 {
+        if self.is_proxy() { 0 } else { self.life >> DRAWN_BITS }
+    }
+
+    /// Returns whether a floor covers this actor.
+    pub(crate) fn is_below(self, floor: u64) -> bool {
+        self.epoch() < floor.min(EPOCH_MAX) && self != ActorId::FLOOR
+    }
+
     /// Returns the actor of a node's store. `life` must not have been used before.
     pub fn of_store(node: NodeId, life: u64) -> ActorId {
         ActorId { node, life: life & !PROXY }
@@ -38,7 +58,7 @@ impl ActorId {
         ActorId { node, life: PROXY | ActorId::view_bits(view) | (drawn & ((1 << PROXY_BITS) - 1)) }
     }
 
-    /// Returns whether this is a proxy actor rather than a node's store.
+    /// Returns whether this actor comes from [`ActorId::proxy`].
     pub fn is_proxy(self) -> bool {
         self.life & PROXY != 0
     }

@@ -78,12 +78,22 @@ pub struct NodeClock(BTreeMap<ActorId, Entry>);
 impl NodeClock {
     /// Whether the dot is accounted for. No actor makes a dot 0.
     pub fn contains(&self, dot: Dot) -> bool {
-        dot.counter > 0 && self.0.get(&dot.actor).is_some_and(|entry| entry.contains(dot.counter))
+        dot.counter > 0
+            && self
+                .0
+                .get(&dot.actor)
+                .map_or_else(|| dot.actor.is_below(self.floor()), |entry| entry.contains(dot.counter))
     }
 
-    /// The counter up to which every dot of the actor is accounted for.
+    /// Returns the epoch below which all actors are retired. They have no entries.
+    pub(crate) fn floor(&self) -> u64 {
+        self.0.get(&ActorId::FLOOR).map_or(0, |entry| entry.base)
+    }
+
+    /// The counter up to which every dot of the actor is accounted for. It is `u64::MAX` for a
+    /// retired actor.
     pub fn base(&self, actor: ActorId) -> u64 {
-        self.0.get(&actor).map_or(0, |entry| entry.base)
+        if actor.is_below(self.floor()) { u64::MAX } else { self.0.get(&actor).map_or(0, |entry| entry.base) }
     }
 
     /// Returns the highest counter of the actor that is accounted for.
@@ -103,19 +113,23 @@ impl NodeClock {
 
     /// Accounts for every dot of the actor up to `base`.
     pub fn raise(&mut self, actor: ActorId, base: u64) {
-        if base > 0 {
+        if base > self.base(actor) {
             self.0.entry(actor).or_default().raise(base);
+            if actor == ActorId::FLOOR {
+                self.0.retain(|actor, _| !actor.is_below(base));
+            }
         }
     }
 
     /// Accounts for the dots of another clock's entry.
     pub fn join_entry(&mut self, actor: ActorId, other: &NodeClock) {
-        if let Some(theirs) = other.0.get(&actor) {
+        if let Some(theirs) = other.0.get(&actor).filter(|_| !actor.is_below(self.floor())) {
+            self.raise(actor, theirs.base);
             let mine = self.0.entry(actor).or_default();
             for (index, word) in &theirs.words {
                 *mine.words.entry(*index).or_default() |= word;
             }
-            mine.raise(theirs.base);
+            mine.normalize();
         }
     }
 
@@ -169,7 +183,8 @@ impl From<Vec<(ActorId, Entry)>> for NodeClock {
             entry.words.retain(|index, word| *word != 0 && *index < u64::MAX / WORD);
             entry.normalize();
         }
-        clock.0.retain(|_, entry| entry.base > 0 || !entry.words.is_empty());
+        let floor = clock.floor();
+        clock.0.retain(|actor, entry| (entry.base > 0 || !entry.words.is_empty()) && !actor.is_below(floor));
         clock
     }
 }

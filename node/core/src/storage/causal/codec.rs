@@ -7,7 +7,7 @@
 //!
 //! | store key | store value |
 //! |---|---|
-//! | `m` `life` | the `life` of this node's actor, 8 bytes big endian |
+//! | `m` `life` | the `life` that identifies this store, 8 bytes big endian |
 //! | `m` `log_mark` | drops of the dot log so far, 8 bytes big endian |
 //! | `m` `spoken_for` | the tokens for which the clock is valid, postcard; absent if all are |
 //! | `m` `range_clocks` | postcard; absent until some are adopted |
@@ -124,6 +124,9 @@ pub(super) fn put(durable: &mut WriteBatch, key: Vec<u8>, value: &impl serde::Se
 }
 
 pub(super) fn put_clock(durable: &mut WriteBatch, actor: ActorId, clock: &NodeClock) {
+    if actor.is_below(clock.floor()) {
+        return durable.deletes.push(actor_key(CLOCK, actor));
+    }
     put(durable, actor_key(CLOCK, actor), &clock.entry(actor));
 }
 

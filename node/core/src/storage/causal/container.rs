@@ -114,9 +114,9 @@ impl Container {
     }
 
     /// Returns the part of the container that `vector` covers, and the remaining values.
-    pub(super) fn split(&self, vector: VersionVector) -> (Container, Vec<Value>) {
+    pub(super) fn split(&self, vector: VersionVector) -> (Container, Vec<(Dot, Value)>) {
         let (values, rest): (Vec<_>, Vec<_>) = self.values.iter().cloned().partition(|(dot, _)| vector.contains(*dot));
-        (Container { values, vector }, rest.into_iter().map(|(_, value)| value).collect())
+        (Container { values, vector }, rest)
     }
 
     /// Removes the vector entries that the bases of the node clock cover.
@@ -136,7 +136,7 @@ impl Container {
 
     pub(super) fn fill_by(&mut self, bases: impl Iterator<Item = (ActorId, u64)>, replicas: &[NodeId]) {
         bases
-            .filter(|(actor, _)| replicas.contains(&actor.node))
+            .filter(|(actor, _)| *actor == ActorId::FLOOR || replicas.contains(&actor.node))
             .for_each(|(actor, base)| self.vector.raise(actor, base));
     }
 
@@ -150,7 +150,8 @@ impl Container {
     /// its actors belong to `replicas`.
     pub fn is_whole(&self, replicas: &[NodeId]) -> bool {
         let is_replica_actor = |actor: ActorId| replicas.contains(&actor.node);
-        self.dots().all(|dot| self.vector.contains(dot)) && self.vector.iter().all(|(actor, _)| is_replica_actor(actor))
+        self.dots().all(|dot| self.vector.contains(dot) && is_replica_actor(dot.actor))
+            && self.vector.iter().all(|(actor, _)| actor == ActorId::FLOOR || is_replica_actor(actor))
     }
 }
 

@@ -8,7 +8,7 @@
 use alloc::collections::BTreeMap;
 use core::ops::Bound;
 
-use super::{Dot, NodeClock, VersionVector};
+use super::{ActorId, Dot, NodeClock, VersionVector};
 use crate::common::types::Key;
 
 /// A dot log.
@@ -61,6 +61,13 @@ impl DotLog {
         self.dropped.raise(dot.actor, dot.counter);
         self.mark += 1;
         Some(dot)
+    }
+
+    /// Forgets the retired actors among the dropped dots. Only a clock with this floor covers them.
+    pub(super) fn raise_floor(&mut self, floor: u64) {
+        if self.dropped.iter().any(|(actor, _)| actor.is_below(floor)) {
+            self.dropped.raise(ActorId::FLOOR, floor);
+        }
     }
 
     /// Returns whether a node with `clock` lacks none of the dropped dots. `compared` is the mark

@@ -12,7 +12,7 @@
 //! B -> A  Page: B's clock, and the stripped containers of A's keys for the logged dots that A
 //!         lacks. A fills them with B's clock, joins them and stores them.
 //! ...     While more remain, the next request names the position to resume from.
-//!         At the end, A claims the dots of B and of B's proxy actors that B had at the first
+//!         At the end, A claims the dots of all of B's actors that B had at the first
 //!         page. It claims no other entry of B's clock, because B knows the dots of other nodes
 //!         only for its own keys.
 //! B -> A  CompareFirst, instead of a page, if B's log no longer has the dots that A lacks.
@@ -137,7 +137,7 @@ struct RunningExchange {
     compared: Option<(ActorId, u64)>,
     /// The dot after which the next page starts.
     after: Option<Dot>,
-    /// The responder's actor, and the bases of its own and its proxies' dots at the first page.
+    /// The responder's actor, and the bases of all actors of its node at the first page.
     claim: Option<(ActorId, VersionVector)>,
 }
 
@@ -234,7 +234,7 @@ impl Exchanges {
     ) -> Option<Reaction> {
         match message {
             ExchangeMessage::Request { question, actor, clock, compared, after } => {
-                if actor.node != from || !store.record_peer_clock(actor, &clock, durable) {
+                if actor.node != from || !store.record_peer_clock(actor, &clock) {
                     return None;
                 }
 
@@ -273,7 +273,7 @@ impl Exchanges {
                     }
                     self.running.remove(&from).expect("the entry was just looked up")
                 };
-                if !store.record_peer_clock(actor, &clock, durable) {
+                if !store.record_peer_clock(actor, &clock) {
                     return None;
                 }
 
@@ -282,9 +282,7 @@ impl Exchanges {
                     self.verified.insert(from);
                 }
 
-                let own = |entry_actor: &ActorId| {
-                    *entry_actor == actor || (entry_actor.node == from && entry_actor.is_proxy())
-                };
+                let own = |entry_actor: &ActorId| entry_actor.node == from;
                 let own_bases =
                     || clock.actors().filter(own).map(|entry_actor| (entry_actor, clock.base(entry_actor))).collect();
                 let (_, claim) = running.claim.get_or_insert_with(|| (actor, own_bases())).clone();
@@ -301,7 +299,7 @@ impl Exchanges {
                     return Some(Reaction { send, outcome: None });
                 }
 
-                // An earlier process may have had dots that this store lacks (see `rollback`).
+                // A restored backup lacks dots that the peer has pruned from its log.
                 let is_verified = self.verified.contains(&from) || planted!(store.planted, LogGoneUnnoticed);
                 if let Some(compared) = running.compared.filter(|_| !is_verified) {
                     self.to_compare.insert(from, (compared, RangeClocks::default()));
@@ -370,8 +368,8 @@ impl Exchanges {
 impl CausalStore {
     /// Records a neighbor's clock. Returns `false` if `actor` is an earlier incarnation of that
     /// neighbor.
-    fn record_peer_clock(&mut self, actor: ActorId, clock: &NodeClock, durable: &mut WriteBatch) -> bool {
-        self.note_own_counter(clock.highest(self.actor), durable);
+    fn record_peer_clock(&mut self, actor: ActorId, clock: &NodeClock) -> bool {
+        self.note_own_counter(clock.highest(self.writer), clock.floor());
         self.watermarks.hear(actor, clock)
     }
 
@@ -443,7 +441,7 @@ impl CausalStore {
 
     /// Claims every base of another clock. Only a planted bug calls this.
     fn claim_all(&mut self, theirs: &NodeClock, durable: &mut WriteBatch) {
-        for actor in theirs.actors().collect::<Vec<ActorId>>() {
+        for actor in theirs.actors().filter(|actor| *actor != ActorId::FLOOR).collect::<Vec<ActorId>>() {
             self.claim(actor, theirs.base(actor), durable);
         }
     }

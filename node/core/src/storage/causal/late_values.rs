@@ -12,19 +12,22 @@
 //! Limitations:
 //! - A value that was written in isolation and overwritten through a member returns as a sibling.
 //! - A value from before the isolation or the last restart is not recovered if the members have heard of a
-//!   later dot of its actor.
+//!   later dot of its actor, or have retired that actor.
+//! - A value is written twice if its acknowledgment is lost, and its recipient then loses the key or its disk.
+//! - A hint from a proxy actor is lost if the members retire its epoch before the evicted node delivers it.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use super::{ActorId, CausalStore, Container, Dot, VersionVector};
-use crate::common::types::{Key, Value};
+use super::{ActorId, CausalStore, Container, Dot, NodeClock, VersionVector, codec};
+use crate::common::types::{Key, NodeId, Value};
 use crate::storage::batch::WriteBatch;
+use crate::storage::disk_format;
 
 impl CausalStore {
     /// Records that the members may have heard of every dot that this store has created so far.
     pub(crate) fn note_contact(&mut self) {
-        self.counter_at_contact = self.clock.base(self.actor);
+        self.counter_at_contact = self.clock.base(self.writer);
     }
 
     /// Returns the filled containers that an evicted node hands over. The dot log names the deleted keys.
@@ -33,9 +36,28 @@ impl CausalStore {
         let keys: BTreeSet<&Key> =
             self.table.scan(None).map(|(key, _)| key).chain(self.bare.keys()).chain(logged).collect();
 
-        let last_shared = Dot { actor: self.actor, counter: self.counter_at_contact };
-        let alias = ActorId::of_store(self.actor.node, !self.actor.life);
+        let last_shared = Dot { actor: self.writer, counter: self.counter_at_contact };
+        let alias = ActorId::in_epoch(self.writer.node, u64::MAX, !self.writer.life);
         keys.into_iter().map(move |key| (key, self.get(key).rename_dots_after(last_shared, alias)))
+    }
+
+    /// Returns the keys with a change by the current actor that some replica may lack.
+    pub(crate) fn keys_written_here(&self) -> BTreeSet<&Key> {
+        let logged = self.log.iter_after(None).filter(|(dot, _)| dot.actor == self.writer).map(|(_, key)| key);
+        let stored =
+            self.table.scan(None).filter(|(_, container)| container.dots().any(|dot| dot.actor == self.writer));
+        logged.chain(stored.map(|(key, _)| key)).collect()
+    }
+
+    /// Restores the stored list of the late values that this store has written again.
+    pub(crate) fn set_late_dots(&mut self, dots: NodeClock) {
+        self.late_dots = dots;
+    }
+
+    /// Handles a new link to a member.
+    pub(crate) fn on_linked(&mut self, peer: NodeId) {
+        self.was_linked = true;
+        self.watermarks.forget(peer);
     }
 
     /// Records whether this process has had a link to any member.
@@ -50,8 +72,8 @@ impl CausalStore {
     pub(super) fn credible_context(&self, context: &VersionVector, own: &Container) -> VersionVector {
         let mut credible = self.without_late_dots(context, own);
         if !self.was_linked && context.iter().any(|(actor, counter)| counter > own.vector().get(actor)) {
-            credible.retain(|actor, _| actor != self.actor);
-            credible.raise(self.actor, context.get(self.actor).min(self.counter_at_contact));
+            credible.retain(|actor, _| actor != self.writer);
+            credible.raise(self.writer, context.get(self.writer).min(self.counter_at_contact));
         }
         credible
     }
@@ -65,14 +87,20 @@ impl CausalStore {
     /// Merges the valid container of an evicted node. The store must be settled and replicate `key`.
     pub(crate) fn merge_late(&mut self, key: &Key, late: &Container, durable: &mut WriteBatch) {
         let own = self.get(key);
-        let (known, late_values) = late.split(self.without_late_dots(late.vector(), &own));
+        let (known, mut late_values) = late.split(self.without_late_dots(late.vector(), &own));
         self.apply(super::Update { key: key.clone(), container: known, dots: Vec::new() }, durable);
 
-        // An equal value is present if an acknowledgment was lost and the container arrives again.
+        // The container arrives again if an acknowledgment was lost, even after a client has deleted the value.
+        late_values.retain(|(dot, _)| self.late_dots.add(*dot));
+        if !late_values.is_empty() {
+            codec::put(durable, disk_format::LATE_DOTS.into(), &self.late_dots);
+        }
+
+        // An equal value is present if it reached a member before it moved to another actor.
         let merged = self.get(key);
         let is_new = |value: &Value| merged.values().iter().all(|(_, present)| present != value);
         let nothing = VersionVector::default();
-        for value in late_values.into_iter().filter(is_new) {
+        for value in late_values.into_iter().map(|(_, value)| value).filter(is_new) {
             self.write(key, Some(value), &nothing, durable);
         }
 

@@ -16,7 +16,7 @@
 //!
 //! `store` combines these parts, and `exchange` synchronizes two stores. `ring_changes` preserves
 //! the invariants when the ring changes. `range_clocks` allows deletes to be forgotten when the
-//! node clock cannot advance, and `rollback` handles a store that was restored from an old copy.
+//! node clock cannot advance, and `epochs` creates and retires actors.
 //!
 //! The central invariant: *a node's clock contains a dot only if the node has accounted for it*.
 //! Either the node does not replicate the dot's key, or its container holds the dot's value, or it
@@ -28,11 +28,11 @@ pub(crate) mod codec;
 mod container;
 mod context;
 mod dot_log;
+mod epochs;
 mod exchange;
 mod late_values;
 mod range_clocks;
 mod ring_changes;
-mod rollback;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -45,6 +45,7 @@ pub use codec::CausalContent;
 pub use container::Container;
 pub use context::{CausalContext, ContextError};
 pub use dot_log::DotLog;
+pub(crate) use epochs::epoch_at;
 pub use exchange::{ANSWER_TIMEOUT_MS, CLOCK_WORDS_MAX, ExchangeMessage, ExchangeOutcome, Exchanges, Reaction};
 pub use range_clocks::RangeClocks;
 pub use ring_changes::Members;

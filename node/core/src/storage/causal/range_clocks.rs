@@ -36,6 +36,15 @@ const ENTRIES_MAX: usize = 16_384;
 pub struct RangeClocks(Vec<(u64, VersionVector)>);
 
 impl RangeClocks {
+    /// Returns the clocks in which one vector applies to all tokens.
+    pub(crate) fn uniform(vector: VersionVector) -> RangeClocks {
+        RangeClocks([(0, vector)].into())
+    }
+
+    pub(crate) fn as_uniform(&self) -> Option<&VersionVector> {
+        if let [(0, vector)] = &self.0[..] { Some(vector) } else { None }
+    }
+
     /// Returns the vector that applies to `token`.
     fn vector_at(&self, token: Token) -> Option<&VersionVector> {
         self.0[..self.0.partition_point(|(first, _)| *first <= token.0)].last().map(|(_, vector)| vector)
@@ -72,13 +81,25 @@ impl CausalStore {
         let is_missing = |(actor, counter)| !self.is_settled() || self.clock.base(actor) < counter;
         let is_behind = self.awaited.iter().any(is_missing);
         self.awaited = self.bare.values().take(super::store::STEP).flat_map(|bare| bare.vector().iter()).collect();
+        self.epochs.is_stalled = is_behind && self.is_settled();
         is_behind
+    }
+
+    /// Removes the entries that the node clock covers. That clock must be valid for all held tokens.
+    pub(super) fn strip_range_clocks(&mut self, durable: &mut WriteBatch) {
+        let pieces = &mut self.range_clocks.0;
+        pieces.iter_mut().for_each(|(_, vector)| vector.retain(|actor, counter| counter > self.clock.base(actor)));
+        pieces.dedup_by(|a, b| a.1 == b.1);
+        if pieces.first().is_some_and(|(_, vector)| vector.is_empty()) {
+            pieces.remove(0);
+        }
+        codec::put(durable, codec::RANGE_CLOCKS.into(), &self.range_clocks);
     }
 
     /// Returns the dots that this store accounts for in the token ranges that it shares with
     /// `peer`.
     pub(super) fn vouch(&self, peer: NodeId) -> RangeClocks {
-        let bases = RangeClocks([(0, self.clock.bases())].into());
+        let bases = RangeClocks::uniform(self.clock.bases());
         let own = bases.join_within(&bases, &self.spoken_for());
         let mut vouched =
             own.join_within(&self.range_clocks, &self.ring.owned_token_ranges(peer).into_iter().collect());

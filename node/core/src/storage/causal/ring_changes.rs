@@ -242,7 +242,7 @@ impl CausalStore {
     pub(super) fn claims_dots_of(&self, actor: ActorId) -> bool {
         let Some(changed) = self.changed.as_ref().filter(|changed| changed.settled) else { return false };
         let shares_a_range = actor.node == self.actor.node || changed.neighbours.contains(&actor.node);
-        !shares_a_range || actor.is_proxy_of_the_past(changed.members.view)
+        (!shares_a_range && actor != ActorId::FLOOR) || actor.is_proxy_of_the_past(changed.members.view)
     }
 
     /// Returns whether no hints are awaited and every neighbor was fully compared in this view.

@@ -19,15 +19,13 @@
 //! - Containers without values are not in the table or its Merkle trees, so a replica that has
 //!   forgotten a delete compares equal to one that has not.
 //! - Every change is in the write batch of the same call.
-//!
-//! Limitation: the clock entries of actors that lost their disk are never removed, so each disk
-//! loss leaves an entry on every node.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::codec::CausalContent;
+use super::epochs::Epochs;
 use super::ring_changes::ChangedRing;
 use super::{ActorId, Container, Dot, DotLog, NodeClock, RangeClocks, VersionVector, Watermarks, codec};
 use crate::common::counters::counters;
@@ -113,7 +111,11 @@ pub enum WriteRefused {
 /// The causal store of one replica.
 #[derive(Debug)]
 pub struct CausalStore {
+    /// Identifies this store in exchanges, until its disk is lost.
     pub(super) actor: ActorId,
+    /// The actor that creates dots.
+    pub(super) writer: ActorId,
+    pub(super) epochs: Epochs,
     /// A number that is unique to this process.
     pub(super) incarnation: u64,
     /// The ring that lists the holders of each key.
@@ -143,6 +145,8 @@ pub struct CausalStore {
     pub(super) prune_after: Option<Dot>,
     /// The actor's counter when the process started or last heard from a peer in its view.
     pub(super) counter_at_contact: u64,
+    /// The dots of evicted nodes whose values this store has written again.
+    pub(super) late_dots: NodeClock,
     /// Whether this process has had a link to any member.
     pub(super) was_linked: bool,
     pub(super) counters: CausalCounters,
@@ -168,6 +172,8 @@ impl CausalStore {
 
         let mut store = CausalStore {
             actor,
+            writer: actor,
+            epochs: Epochs::default(),
             incarnation: life,
             planted,
             clock: content.whole_clock(),
@@ -184,6 +190,7 @@ impl CausalStore {
             prune_after: None,
             counters: CausalCounters::default(),
             counter_at_contact: 0,
+            late_dots: NodeClock::default(),
             was_linked: true,
             changed: None,
             ring,
@@ -203,7 +210,7 @@ impl CausalStore {
 
     /// Returns the actor that creates this store's dots.
     pub fn actor(&self) -> ActorId {
-        self.actor
+        self.writer
     }
 
     /// The node clock.
@@ -282,7 +289,6 @@ impl CausalStore {
     ) -> Update {
         assert!(self.owns(key) && self.speaks_for(key), "a dot for a key outside the owned ranges");
         let mut container = self.get(key);
-        let dot = Dot { actor: self.actor, counter: self.clock.base(self.actor) + 1 };
 
         let mut seen = if planted!(self.planted, ContextIgnored) {
             VersionVector::default()
@@ -293,10 +299,12 @@ impl CausalStore {
             seen.join(container.vector());
         }
 
+        self.note_own_counter(seen.get(self.writer), seen.floor());
+        let dot = Dot { actor: self.writer, counter: self.clock.base(self.writer) + 1 };
         let has_value = value.is_some();
         container.write(&seen, dot, value);
         self.record_dot(dot, key, durable);
-        assert_eq!(self.clock.base(self.actor), dot.counter, "own dots are made in order");
+        assert_eq!(self.clock.base(self.writer), dot.counter, "own dots are made in order");
         self.counters.dots_made += 1;
 
         let update = Update {
@@ -318,7 +326,7 @@ impl CausalStore {
             return None;
         }
 
-        self.note_own_counter(container.vector().get(self.actor), durable);
+        self.note_own_counter(container.vector().get(self.writer), container.vector().floor());
         let new_dots: BTreeSet<Dot> = container.dots().chain(dots).filter(|dot| !self.clock.contains(*dot)).collect();
         if planted!(self.planted, ClockBeforeFill) {
             new_dots.iter().for_each(|dot| self.record_dot(*dot, &key, durable));
@@ -349,7 +357,7 @@ impl CausalStore {
         }
         let authors = self.authors(key);
         // The planted bug keeps its actor after a rollback, and its own dots must stay in order.
-        let is_reused = |dot: Dot| dot.actor == self.actor && dot.counter > self.clock.base(self.actor);
+        let is_reused = |dot: Dot| dot.actor == self.writer && dot.counter > self.clock.base(self.writer);
         container.is_whole(authors)
             && container.values().iter().all(|(_, value)| value.0.len() <= Value::LENGTH_MAX)
             && dots
@@ -396,7 +404,7 @@ impl CausalStore {
     /// Accounts for every dot of `actor` up to `base`, after the neighbor has sent all updates for
     /// them. This has no effect until the store is settled.
     pub(super) fn claim(&mut self, actor: ActorId, base: u64, durable: &mut WriteBatch) {
-        if self.is_settled() && base > self.clock.base(actor) && actor != self.actor {
+        if self.is_settled() && base > self.clock.base(actor) && actor != self.writer {
             self.clock.raise(actor, base);
             codec::put_clock(durable, actor, &self.clock);
         }

@@ -27,9 +27,15 @@ impl VersionVector {
         self.0.len()
     }
 
-    /// The counter up to which the actor's dots are covered, 0 for none.
+    /// The counter up to which the actor's dots are covered, 0 for none. It is `u64::MAX` for a
+    /// retired actor.
     pub fn get(&self, actor: ActorId) -> u64 {
-        self.index(actor).map_or(0, |index| self.0[index].1)
+        if actor.is_below(self.floor()) { u64::MAX } else { self.index(actor).map_or(0, |index| self.0[index].1) }
+    }
+
+    /// Returns the epoch below which all actors are retired.
+    pub(super) fn floor(&self) -> u64 {
+        if let Some((ActorId::FLOOR, floor)) = self.0.first() { *floor } else { 0 }
     }
 
     /// Whether it covers the dot.
@@ -41,8 +47,11 @@ impl VersionVector {
     pub fn raise(&mut self, actor: ActorId, counter: u64) {
         match self.index(actor) {
             Ok(index) => self.0[index].1 = self.0[index].1.max(counter),
-            Err(index) if counter > 0 => self.0.insert(index, (actor, counter)),
+            Err(index) if counter > 0 && !actor.is_below(self.floor()) => self.0.insert(index, (actor, counter)),
             Err(_) => {}
+        }
+        if actor == ActorId::FLOOR {
+            self.0.retain(|(actor, _)| !actor.is_below(counter));
         }
     }
 

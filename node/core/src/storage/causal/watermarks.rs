@@ -38,6 +38,12 @@ impl Watermarks {
         true
     }
 
+    /// Forgets the reports of a neighbor that may have restarted from a backup, even of an earlier store.
+    pub(super) fn forget(&mut self, node: NodeId) {
+        self.rows.get_mut(&node).into_iter().for_each(|(_, clock)| *clock = NodeClock::default());
+        self.retired.retain(|actor| actor.node != node);
+    }
+
     /// Clears all clocks after a ring change, because they referred to other keys.
     pub fn forget_clocks(&mut self) {
         self.rows.iter_mut().for_each(|(_, (_, clock))| *clock = NodeClock::default());

@@ -228,6 +228,15 @@ impl HintQueues {
         self.queues.values().any(|queue| !queue.former.is_empty() && queue.earlier_view_holders.contains(&holder))
     }
 
+    /// Returns whether any record has a write or a delete by an actor below this epoch.
+    pub(crate) fn has_dot_below(&self, epoch: u64) -> bool {
+        let held = self.queues.values().flat_map(|queue| queue.held.values());
+        let updates = held.filter_map(|held| held.content.container_update());
+        updates
+            .flat_map(|update| update.container.dots().chain(update.dots.iter().copied()))
+            .any(|dot| dot.actor.is_below(epoch))
+    }
+
     /// Stores a record durably for `owner`. The hint window does not apply to fallback copies,
     /// because a coordinator requested them.
     #[allow(clippy::too_many_arguments)] // The arguments are the record, the time, and the destinations of the effects.

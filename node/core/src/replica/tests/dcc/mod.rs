@@ -143,11 +143,7 @@ fn a_node_that_lost_its_disk_is_another_actor_and_catches_up() {
 
     cluster.crash(NodeId(1));
     cluster.start(NodeId(1));
-    assert_eq!(
-        cluster.causal_store(NodeId(1)).expect("runs").actor(),
-        after,
-        "a node that keeps its disk keeps its actor"
-    );
+    assert_ne!(cluster.causal_store(NodeId(1)).expect("runs").actor(), after, "the disk may be a backup");
     cluster.run_until("all logs are empty", 20_000, |cluster| {
         cluster.members().iter().all(|node| cluster.causal_store(*node).is_some_and(|store| store.log().is_empty()))
     });

@@ -24,7 +24,7 @@ struct Write {
     key: usize,
     deletes: bool,
     seen: BTreeSet<usize>,
-    /// Whether a quorum read may miss the write until its hints are delivered.
+    /// Whether a quorum read may miss the write until the replicas are repaired.
     any: bool,
     acknowledged: bool,
     refused: bool,
@@ -46,6 +46,7 @@ struct Run {
     wipes: usize,
     hinted_only: u64,
     fallback_writes: u64,
+    floors: BTreeSet<u64>,
 }
 
 impl Run {
@@ -70,7 +71,21 @@ fn index_of(value: &Value) -> usize {
     core::str::from_utf8(&value.0).expect("a number").parse().expect("a number")
 }
 
+/// The faults of a run, in addition to partitions and crashes.
+#[derive(Clone, Copy, PartialEq)]
+enum Extra {
+    None,
+    /// Crashes and long pauses between the steps, so that the nodes retire actors.
+    Retirements,
+    /// Retirements, and the first node restarts from backups. Another replica has each of its quorum writes.
+    Restores,
+}
+
 fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
+    run_with(config, seed, Extra::None)
+}
+
+fn run_with(config: ClusterConfig, seed: u64, extra: Extra) -> Result<Run, String> {
     let (sloppy, hinting) = (config.sloppy, config.hints != Hints::None || config.sloppy);
     let mut seed_bytes = [2; 32];
     seed_bytes[..8].copy_from_slice(&seed.to_be_bytes());
@@ -83,9 +98,21 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
     let keys: Vec<Key> = (0..KEYS).map(|i| key(&format!("k{i}"))).collect();
     let mut in_flight: BTreeMap<RequestId, InFlight> = BTreeMap::new();
     let mut run = Run::default();
+    let (restores, mut backups) = (extra == Extra::Restores, Vec::new());
 
     for _ in 0..STEPS {
         let node = *members.choose(&mut rng).expect("members");
+        if extra != Extra::None && rng.random_bool(0.1) {
+            if restores && rng.random_bool(0.3) {
+                backups.push(cluster.backup(members[0]));
+                cluster.restore(members[0], backups.choose(&mut rng).expect("a backup").clone());
+            } else {
+                cluster.crash(node);
+                cluster.start(node);
+            }
+            cluster.run_ms(rng.random_range(0..3_000));
+            run.floors.extend(cluster.causal_store(node).map(|store| store.clock().floor()).filter(|floor| *floor > 0));
+        }
         match rng.random_range(0..1_000) {
             0..10 => {
                 let mut side = members.clone();
@@ -98,7 +125,7 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
                 cluster.crash(node);
                 // Do not wipe disks when hints are enabled, because a hint may be the only copy of
                 // a write.
-                if all_ready && !hinting && rng.random_bool(0.5) {
+                if all_ready && !hinting && !restores && rng.random_bool(0.5) {
                     cluster.wipe(node);
                     run.wipes += 1;
                 }
@@ -122,7 +149,7 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
                     let index = run.writes.len();
                     let value = (!deletes).then(|| Value(index.to_string().into_bytes()));
                     let any = hinting && !sloppy && rng.random_bool(0.3);
-                    let (level, any) = if any { (Level::Any, true) } else { (level, sloppy) };
+                    let (level, any) = if any { (Level::Any, true) } else { (level, sloppy || restores) };
                     run.writes.push(Write { key: key_index, deletes, seen, any, acknowledged: false, refused: false });
                     let id = cluster.request(node, ClientRequest::Write { key, value, level, context });
                     in_flight.insert(id, InFlight::Write(index));
@@ -255,4 +282,25 @@ fn with_sloppy_quorums_nothing_is_lost_in_the_end() {
         read += run.reads;
     }
     assert!(fallback_writes > 20 && read > 400, "fallback replicas served {fallback_writes} writes and {read} reads");
+}
+
+#[test]
+fn nothing_is_lost_and_nothing_returns_while_actors_retire() {
+    let hinting = ClusterConfig { hints: Hints::Coordinator, ..dcc(5) };
+    let cases = [
+        (dcc(4), Extra::Retirements),
+        (ClusterConfig { sloppy: true, ..hinting.clone() }, Extra::Retirements),
+        (hinting, Extra::Retirements),
+        (dcc(3), Extra::Restores),
+        (ClusterConfig { dot_log_max: 20, ..dcc(5) }, Extra::Restores),
+    ];
+    for (case, (config, extra)) in cases.into_iter().enumerate() {
+        let floors = (0..hearsay_soak::seeds(20)).map(|seed| {
+            run_with(config.clone(), seed, extra)
+                .unwrap_or_else(|error| panic!("case {case}, seed {seed}: {error}"))
+                .floors
+                .len()
+        });
+        assert!(floors.sum::<usize>() > 1, "case {case} retired no actors");
+    }
 }

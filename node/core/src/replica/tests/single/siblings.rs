@@ -99,15 +99,11 @@ fn writes_at_any_for_dead_replicas_go_on_with_one_proxy_actor() {
         node.replica.handoff.queues().joined(&key).expect("the hint is stored").container.dots().collect();
     assert!(matches!(dots[..], [first, second] if first.actor == second.actor), "{dots:?}");
 
-    // Replicas treat the dots of an earlier view as complete, so a new view needs a new proxy
-    // actor.
+    // A new view changes the keys of a preference list, so it needs a new proxy actor.
     receive_member_update(&mut node, NEW, Phase::Left, b"");
     node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::Any });
-    let (hint, view) = (
-        node.replica.handoff.queues().joined(&key).expect("the hint is stored"),
-        node.replica.membership.topology().view(),
-    );
-    assert_eq!(hint.container.dots().filter(|dot| !dot.actor.is_proxy_of_the_past(view)).count(), 1, "{hint:?}");
+    let hint = node.replica.handoff.queues().joined(&key).expect("the hint is stored");
+    assert_eq!(hint.container.dots().filter(|dot| dot.actor != dots[0].actor).count(), 1, "{hint:?}");
 }
 
 #[test]

@@ -290,15 +290,15 @@ fn a_page_ends_by_its_dots_or_by_its_bytes() {
     }
 }
 
-/// The peer may have only some of the dots of its earlier actor or of another node.
+/// The peer may have only some of the dots of another node.
 #[test]
-fn an_exchange_vouches_for_the_peers_own_dots_and_those_of_its_proxies() {
+fn an_exchange_vouches_for_the_dots_of_all_actors_of_the_peer() {
     let (mut a, mut b) = compared(Planted::NONE);
     let view = crate::ring::topology::View::INITIAL;
     let actors = [ActorId::proxy(B, view, 1), ActorId::proxy(A, view, 1), ActorId::of_store(B, 1)];
     actors.iter().for_each(|actor| b.store.claim(*actor, 4, &mut WriteBatch::default()));
     exchange(&mut a, &mut b);
-    assert_eq!(actors.map(|actor| a.store.clock().base(actor)), [4, 0, 0]);
+    assert_eq!(actors.map(|actor| a.store.clock().base(actor)), [4, 0, 4]);
 }
 
 #[test]

@@ -164,3 +164,22 @@ fn vouched_clocks_fit_in_a_frame_for_any_number_of_actors() {
     let bytes = crate::common::codec::encode(&vouched).len();
     assert!((16_000 * 20..16_384 * 23).contains(&bytes), "{bytes} bytes");
 }
+
+#[test]
+fn a_late_value_that_arrives_again_stays_deleted() {
+    let (key, mut disk, durable) = (key_of([A, C]), Disk::new(), &mut WriteBatch::default());
+    let mut c = open(C, &mut Disk::new());
+    c.write(&key, Some(Value(b"late".to_vec())), &VersionVector::default(), durable);
+    let (_, late) = c.containers_to_hand_over().next().expect("the evicted node has a value");
+
+    let [mut a, _] = without_c(open(A, &mut disk), &mut disk);
+    a.record_comparison(ActorId::of_store(B, 2), 0, durable);
+    a.merge_late(&key, &late, durable);
+    assert_eq!(a.get(&key).values().len(), 1);
+    a.write(&key, None, a.get(&key).vector(), durable);
+
+    let stored = durable.puts.iter().find(|(name, _)| name == b"mlate_dots").expect("the dot is stored");
+    a.set_late_dots(postcard::from_bytes(&stored.1).expect("it decodes"));
+    a.merge_late(&key, &late, durable);
+    assert_eq!(a.get(&key).values(), []);
+}
