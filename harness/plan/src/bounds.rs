@@ -8,9 +8,11 @@ pub const NODES_MAX: u16 = 10_000;
 /// The maximum number of nodes that run as processes. Larger clusters can only be simulated.
 pub const PROCESSES_MAX: u16 = 250;
 
-/// The maximum number of faults in a plan. The longest fault phase lasts an hour, so this limit
-/// still leaves less than two seconds for each fault.
+/// The maximum number of faults in a plan.
 pub const FAULTS_MAX: usize = 2_000;
+
+/// The maximum length of a phase: 24 hours.
+pub(crate) const PHASE_MAX_MS: u64 = 86_400_000;
 
 const NAME_LENGTH_MAX: usize = 64;
 

@@ -7,6 +7,7 @@ use hearsay_workloads::{Level, OPERATIONS_MAX, RESTARTS, WorkloadSpec};
 
 use super::schedule::exclude_each_other;
 use super::{Endpoint, Plan, PlannedFault};
+use crate::bounds::PHASE_MAX_MS;
 use crate::campaign::{FAULTS_MAX, NODES_MAX, is_campaign_name};
 use crate::campaign::{is_setting, keys_of_workload};
 use crate::diagnostic::Diagnostic;
@@ -15,8 +16,6 @@ use hearsay_faults::Pairs;
 
 /// The maximum number of problems to report. Further problems are only counted.
 const PROBLEMS_MAX: usize = 20;
-/// The maximum length of a phase.
-const PHASE_MAX_MS: u64 = 3_600_000;
 
 impl Plan {
     /// Returns one message for each problem that prevents the plan from being executed.
@@ -123,7 +122,7 @@ impl Plan {
         ];
         for (name, length_ms) in lengths {
             if length_ms > PHASE_MAX_MS {
-                problems.add(format!("phases.{name} {length_ms} is longer than an hour ({PHASE_MAX_MS})"));
+                problems.add(format!("phases.{name} {length_ms} is longer than 24 hours ({PHASE_MAX_MS})"));
             }
         }
     }

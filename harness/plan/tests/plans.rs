@@ -279,6 +279,18 @@ fn an_hour_of_short_faults_is_bounded() {
 }
 
 #[test]
+fn faults_last_until_the_end_of_a_long_phase_or_the_campaign_is_refused() {
+    let text = PINNED.replace("faults: 30s", "faults: 24h").replace("rate: 50", "rate: 1");
+    let error = parse("pinned.yaml", &text).expect_err("the faults would end early").to_string();
+    assert!(error.contains("raise `between` to 44s"), "{error}");
+
+    let campaign = parse("pinned.yaml", &text.replace("between: [1s, 2s]", "between: 44s")).expect("it is valid");
+    let plan = make_plan(&campaign, 1);
+    assert_eq!(plan.validate(), Vec::<String>::new());
+    assert!(plan.faults.last().is_some_and(|last| last.at_ms > 86_000_000));
+}
+
+#[test]
 fn a_saved_plan_is_the_same_when_loaded() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("plan.yaml");
@@ -420,7 +432,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
     assert_problem(|plan| plan.cluster.members = vec![NodeId(2)], "cluster.members must be 1, 2, 3");
     assert_problem(|plan| plan.cluster.replication = 9, "invalid cluster settings: ");
     assert_problem(|plan| plan.cluster.replication = 1, "write_level 2 needs 2 replicas, but the replication is 1");
-    assert_problem(|plan| plan.phases.healed_ms = 4_000_000, "phases.healed_ms 4000000 is longer than an hour");
+    assert_problem(|plan| plan.phases.healed_ms = 90_000_000, "phases.healed_ms 90000000 is longer than 24 hours");
     assert_problem(
         |plan| {
             plan.expect.insert("bank".into(), hearsay_workloads::Expectation::Holds);

@@ -42,6 +42,8 @@ use nemesis::Nemesis;
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The number of nodes sampled at once. Thousands of statuses would not fit in the CPU cache.
 const SAMPLED_AT_ONCE: usize = 256;
+/// The number of samples of a node's counters above which a long run samples less often.
+const SAMPLES_MAX: u64 = 10_800;
 /// The number of nanoseconds in a millisecond.
 const NS_PER_MS: u64 = 1_000_000;
 
@@ -230,6 +232,8 @@ impl Run<'_> {
         if !self.environment.primitives().nodes_tell() {
             return std::future::pending().await;
         }
+        let interval =
+            self.environment.sample_interval().max(Duration::from_millis(self.plan.phases.load_ms() / SAMPLES_MAX));
         loop {
             let mut time = None;
             for nodes in self.probe.present().chunks(SAMPLED_AT_ONCE) {
@@ -242,7 +246,7 @@ impl Run<'_> {
                     return std::future::pending().await;
                 }
             }
-            self.environment.primitives().sleep(self.environment.sample_interval()).await;
+            self.environment.primitives().sleep(interval).await;
         }
     }
 }

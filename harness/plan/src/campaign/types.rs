@@ -187,6 +187,20 @@ impl FaultSchedule {
         1 + usize::from(self.has_triggers())
     }
 
+    /// Returns how many planned faults can be active at once, without background faults.
+    pub(crate) fn lanes(&self) -> u64 {
+        u64::from(self.at_once) * self.faults_per_entry() as u64
+    }
+
+    /// Returns an upper bound on the number of faults in a phase.
+    pub(crate) fn most_faults(&self, phase_ms: u64) -> u64 {
+        let random = self.kinds.iter().filter(|kind| kind.weight > 0 && !kind.is_background());
+        let period_ms = random.map(|kind| kind.duration.min_ms + self.between.min_ms).min();
+        let required: u64 = self.kinds.iter().map(|kind| u64::from(kind.at_least)).sum();
+        let free_ms = (phase_ms * self.lanes()).saturating_sub(self.only(false).required_ms());
+        required + period_ms.map_or(0, |period_ms| free_ms / period_ms.max(1))
+    }
+
     /// Returns a copy with only the background kinds, or with only the other kinds.
     pub fn only(&self, background: bool) -> FaultSchedule {
         let kinds = self.kinds.iter().filter(|kind| kind.is_background() == background).cloned().collect();

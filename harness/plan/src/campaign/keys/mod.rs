@@ -72,13 +72,15 @@ pub const CAMPAIGN_KEYS: &[KeySpec] = &[
         "The settings that `--swarm` varies from seed to seed."),
 ];
 
+const PHASE: Shape = Shape::Duration(0, crate::bounds::PHASE_MAX_MS);
+
 /// The keys under `phases`.
 pub(super) const PHASES_KEYS: &[KeySpec] = &[
-    key!("warmup", Shape::duration_from(0), default "0s", "How long the workload runs before the first fault."),
-    key!("faults", Shape::duration_from(0), default "0s",
+    key!("warmup", PHASE, default "0s", "How long the workload runs before the first fault."),
+    key!("faults", PHASE, default "0s",
         "How long the workload runs while faults are injected. Required if the campaign has `faults`."),
-    key!("healed", Shape::duration_from(0), default "0s", "How long the workload runs after all faults are healed."),
-    key!("converge_within", Shape::duration_from(0), default "30s",
+    key!("healed", PHASE, default "0s", "How long the workload runs after all faults are healed."),
+    key!("converge_within", PHASE, default "30s",
         "The maximum time to wait for the replicas to converge after the workload ends. For a subject, the final \
          reads are repeated until they succeed and show all acknowledged data, or until this time has passed. \
          A subject also has this long, but at least 30s, to recover after the fault phase."),

@@ -10,7 +10,7 @@ use crate::campaign::keys::FAULTS_KEYS;
 use crate::campaign::types::FaultSchedule;
 use crate::subject::Subject;
 use hearsay_faults::kinds::{self, FAULT_KINDS};
-use hearsay_faults::reading::{Mistake, Node, Place, Reader, show_ms};
+use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Place, Reader, show_ms};
 use hearsay_faults::{FaultKind, Target, Variant};
 
 const KINDS_EXAMPLE: &str = "a list such as [{crash: {nodes: one, for: 2s}}, {wipe: {for: 2s}}]";
@@ -82,6 +82,16 @@ pub(super) fn read_faults(
             show_ms(required_ms.next_multiple_of(1000))
         );
         reader.note(Mistake::new(place, message).help(help));
+        return None;
+    }
+
+    // Earlier releases accept every phase of up to an hour, even if its faults end early.
+    if phase_ms > DURATION_MAX_MS && schedule.most_faults(phase_ms) > FAULTS_MAX as u64 {
+        let gap_ms =
+            (phase_ms * schedule.lanes()).div_ceil((FAULTS_MAX as u64 - required).max(1)).next_multiple_of(1000);
+        let error = Mistake::new(place, format!("a fault phase of {} can have too many faults", show_ms(phase_ms)));
+        let help = format!("raise `between` to {}, or shorten `phases.faults`", show_ms(gap_ms));
+        reader.note(error.allowed(format!("up to {FAULTS_MAX} faults per run")).help(help));
         return None;
     }
     Some(schedule)
