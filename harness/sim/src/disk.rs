@@ -32,6 +32,8 @@ pub(crate) struct CrashLoss {
 #[derive(Debug, Default)]
 pub(crate) struct Disk {
     content: BTreeMap<Vec<u8>, Vec<u8>>,
+    /// The total length of the keys and values in `content`.
+    bytes: usize,
     in_flight: Vec<WriteBatch>,
     pending: Vec<WriteBatch>,
     last: Ticket,
@@ -118,7 +120,7 @@ impl Disk {
     /// down.
     pub(crate) fn wipe(&mut self) -> (u64, u64) {
         assert!(self.in_flight.is_empty() && self.pending.is_empty(), "a disk is wiped after its process has died");
-        let bytes = self.content.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum();
+        let bytes = std::mem::take(&mut self.bytes) as u64;
         let entries = self.content.len() as u64;
         self.content.clear();
         self.is_damaged = false;
@@ -141,15 +143,24 @@ impl Disk {
         self.content.len() as u64
     }
 
+    /// Returns the size of the durable entries.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes as u64
+    }
+
     /// Returns the state that a process reads when it starts.
     pub(crate) fn recover(&self) -> RecoveredState {
         RecoveredState { entries: self.content.iter().map(|(key, value)| (key.clone(), value.clone())).collect() }
     }
 
     fn apply(&mut self, batch: WriteBatch) {
-        self.content.extend(batch.puts);
+        for (key, value) in batch.puts {
+            let key_bytes = key.len();
+            self.bytes += key_bytes + value.len();
+            self.bytes -= self.content.insert(key, value).map_or(0, |old| key_bytes + old.len());
+        }
         for key in &batch.deletes {
-            self.content.remove(key);
+            self.bytes -= self.content.remove(key).map_or(0, |old| key.len() + old.len());
         }
     }
 }

@@ -391,6 +391,7 @@ impl World {
         let stored = node.replica.iter().flat_map(Replica::stored_counters);
         let own = node.counters.by_name().map(|(name, count)| (name.to_owned(), count));
         report.counters.extend(stored.chain(node.sent.by_name()).chain(own));
+        report.counters.insert("disk_bytes".to_owned(), node.disk.bytes());
     }
 
     /// Applies a replica's output. Messages and responses wait until all earlier writes are
