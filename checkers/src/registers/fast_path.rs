@@ -47,9 +47,7 @@ pub(crate) fn holds(verdict: Verdict, guarantee: Guarantee, registers: &Register
 /// Returns true if the zone test proves that the history is linearizable. One order of all
 /// operations then explains the reads of every session, so every session model holds.
 ///
-/// A delete counts as a version that was never read. A read of `null` from a key with deletes is
-/// ignored, because it is unknown which delete the read observed. The causal models ignore such
-/// reads too.
+/// A read of `null` whose source is unknown is ignored. The causal models ignore such reads too.
 pub(crate) fn has_one_order(graph: &Graph<'_>) -> bool {
     if graph.registers.clock == Clock::Nothing || graph.duplicate_writes.is_some() || !graph.impossible.is_empty() {
         return false;

@@ -156,9 +156,13 @@ impl<'h> Graph<'h> {
 }
 
 /// Returns true if the write started after the read, in real time or in session order.
-fn begun_later(registers: &Registers, write: &RegisterOp, read: &RegisterOp) -> bool {
-    let in_time = registers.clock != Clock::Nothing && read.completed != OPEN && write.invoked > read.completed;
-    in_time || (write.session == read.session && write.index > read.index)
+pub(super) fn begun_later(registers: &Registers, write: &RegisterOp, read: &RegisterOp) -> bool {
+    begun_after(registers, write, read) || (write.session == read.session && write.index > read.index)
+}
+
+/// Returns true if the write started after the read had completed.
+pub(super) fn begun_after(registers: &Registers, write: &RegisterOp, read: &RegisterOp) -> bool {
+    registers.clock != Clock::Nothing && read.completed != OPEN && write.invoked > read.completed
 }
 
 /// An index of writes by key and value.

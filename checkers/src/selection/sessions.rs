@@ -23,6 +23,7 @@ use crate::registers::sessions::{
     monotonic_quorum_reads, monotonic_reads, monotonic_writes, read_your_writes, writes_follow_reads,
 };
 use crate::registers::versions::check::check_guarantee_with;
+use crate::registers::visibility::check::{Model, check_visibility};
 use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -94,16 +95,22 @@ fn check_registers(checker: &Checker, case: &Case, options: &CheckOptions, seman
     }
 
     let compact = Case { registers: Some(registers_by_session(case, semantics)), ..Case::default() };
-    let verdict = (checker.check)(&compact, options);
     let edges = match checker.name {
-        _ if verdict.judgement == Judgement::Violated => return verdict,
         name if name == monotonic_writes::CHECKER.name => SessionEdges::WritesAndReads,
         name if name == writes_follow_reads::CHECKER.name => SessionEdges::AfterReads,
-        name if implies(name, "causal") => {
-            return check_visible(verdict, SessionEdges::Everything, &compact, options, &Semantics::default());
+        name => {
+            let verdict = (checker.check)(&compact, options);
+            return match verdict.judgement != Judgement::Violated && implies(name, "causal") {
+                true => check_visible(verdict, SessionEdges::Everything, &compact, options, &Semantics::default()),
+                false => verdict,
+            };
         }
-        _ => return verdict,
     };
+    let registers = compact.registers.as_ref().expect("the case was built from registers");
+    let verdict = check_visibility(checker.name, Model::Session(edges), registers, options);
+    if verdict.judgement == Judgement::Violated {
+        return verdict;
+    }
 
     // Both models include monotonic reads, whose check knows more about the order and about deletes.
     let reads = check_guarantee_with(checker.name, monotonic_reads::GUARANTEE, case, options, semantics);

@@ -488,6 +488,46 @@ fn run<S: Strategy>(cases: u32, strategy: &S, mut property: impl FnMut(S::Value)
     }
 }
 
+/// Returns whether the definition holds for some choice of the deletes that the `null` reads observed.
+/// `history` has a write of a unique value for each delete.
+fn holds_with_some_deletes(model: &str, history: &mut History, deletes: &[Operation], nulls: &[usize]) -> bool {
+    let Some((&null, rest)) = nulls.split_first() else { return model_holds(model, history) };
+    let key = history.operations[null].key.clone();
+    let mut sources = deletes.iter().filter(|delete| delete.key == key).map(|delete| delete.value).chain([None]);
+    sources.any(|source| {
+        history.operations[null].value = source;
+        holds_with_some_deletes(model, history, deletes, rest)
+    })
+}
+
+#[test]
+fn no_choice_of_deletes_explains_a_violation_across_keys() {
+    let (mut violated, mut missed) = (0, 0);
+    run(5_000, &(steps(4..11), any::<u8>()), |(steps, mask)| {
+        let mut written = history(&steps);
+        let is_deleted = |value: Option<u64>| value.is_some_and(|value| mask >> value & 1 == 1);
+        let is_delete = |op: &&Operation| op.f == Function::Write && is_deleted(op.value);
+        let deletes: Vec<Operation> = written.operations.iter().filter(is_delete).cloned().collect();
+        let mut deleted = written.clone();
+        for op in deleted.operations.iter_mut().filter(|op| is_deleted(op.value)) {
+            (op.f, op.value) = (if op.f == Function::Write { Function::Delete } else { op.f }, None);
+        }
+        let is_null = |op: &Operation| op.f == Function::Read && op.outcome == Outcome::Ok && op.value.is_none();
+        let nulls: Vec<usize> = (0..written.operations.len()).filter(|at| is_null(&deleted.operations[*at])).collect();
+
+        for model in &MODELS[..6] {
+            let holds = holds_with_some_deletes(model, &mut written, &deletes, &nulls);
+            let verdict = verdict_of(model, &deleted);
+            let is_flagged = verdict.judgement == Judgement::Violated;
+            prop_assert!(!(holds && is_flagged), "{model}: {verdict:?}\n{}", text(&deleted));
+            violated += u32::from(!holds && !deletes.is_empty());
+            missed += u32::from(!holds && !is_flagged);
+        }
+        Ok(())
+    });
+    assert!(violated > 50 && missed * 50 <= violated, "{missed} of {violated} violations were missed");
+}
+
 #[test]
 fn every_model_agrees_with_its_definition() {
     let mut seen = [[0; 2]; MODELS.len()];

@@ -15,7 +15,6 @@
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
-use crate::registers::visibility::check::{Model, check_visibility};
 use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
@@ -39,10 +38,5 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Runs the shared visibility check. `WritesAndReads` orders the writes of a session among
 /// themselves, and likewise its reads.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    match case.registers() {
-        Ok(registers) => {
-            check_visibility(CHECKER.name, Model::Session(SessionEdges::WritesAndReads), &registers, options)
-        }
-        Err(unknown) => unknown.verdict(CHECKER.name),
-    }
+    super::across_keys::check(CHECKER.name, SessionEdges::WritesAndReads, case, options)
 }

@@ -16,7 +16,6 @@
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
-use crate::registers::visibility::check::{Model, check_visibility};
 use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
@@ -40,8 +39,5 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Runs the shared visibility check. `AfterReads` orders each operation after the earlier reads of
 /// its session, but not after the earlier writes.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    match case.registers() {
-        Ok(registers) => check_visibility(CHECKER.name, Model::Session(SessionEdges::AfterReads), &registers, options),
-        Err(unknown) => unknown.verdict(CHECKER.name),
-    }
+    super::across_keys::check(CHECKER.name, SessionEdges::AfterReads, case, options)
 }

@@ -21,11 +21,12 @@
 
 use super::cycles::{Edge, EdgeGraph, EdgeKind, Overwrite};
 use super::explanation::{Explainer, Explanation, GraphBefore};
+use super::null_reads::match_null_reads;
 use super::saturation::{OutOfSteps, ViewViolation, Views, check_views};
 use super::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
 use crate::history::registers::Registers;
 use crate::registers::fast_path;
-use crate::registers::reads_from::{Graph, INITIAL, Impossible, UNKNOWN};
+use crate::registers::reads_from::{Graph, INITIAL, Impossible, Node, UNKNOWN};
 use crate::util::hash::{Table, hash_pair};
 use crate::util::text::counted;
 use crate::verdict::budget::time_limit_reached;
@@ -35,6 +36,8 @@ use crate::verdict::{Judgement, Verdict};
 
 /// The maximum number of overwrite edges from which to search for a shortest cycle.
 const HINTS_MAX: usize = 24;
+/// The evidence that counts the `null` reads whose source is unknown.
+pub(crate) const UNMATCHED_READS: &str = "reads_of_some_delete";
 
 /// A consistency model that is defined by visibility.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,7 +57,13 @@ pub(crate) enum Model {
 
 /// Checks a register history against a model.
 pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Registers, options: &CheckOptions) -> Verdict {
-    let graph = Graph::new(registers);
+    let mut graph = Graph::new(registers);
+    let edges = match model {
+        Model::Session(edges) => edges,
+        Model::Pram => SessionEdges::WritesAndReads,
+        Model::Causal | Model::Convergent | Model::Memory => SessionEdges::Everything,
+    };
+    match_null_reads(&mut graph, edges, &options.budget);
     let evidence = count_evidence(&graph, model);
     let counts = Counts {
         keys: registers.keys.len() as u64,
@@ -83,6 +92,13 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
     if let Some(explanation) = check.explanation {
         verdict.judgement = Judgement::Violated;
         verdict.explanation = explanation.sentences;
+        let is_matched = |node: &&Node| node.is_read && node.version < UNKNOWN && graph.op(node.version).absent;
+        let mut matched = graph.nodes.iter().filter(is_matched).map(|node| registers.ops[node.op as usize].index);
+        if matched.any(|read| explanation.operations.contains(&read)) {
+            let reason = "No other delete can explain such a read of null: each had not begun, or had been overwritten by a \
+                value that was visible to the read.";
+            verdict.explanation.push(reason.to_owned());
+        }
         explanation.operations.into_iter().for_each(|operation| verdict.involve(operation));
         return verdict;
     }
@@ -125,7 +141,7 @@ pub(crate) fn initial_verdict(checker: &str, counts: &Counts) -> Verdict {
     verdict.count("operations_judged", counts.operations);
     verdict.count("sessions_judged", counts.sessions);
     verdict.count("reads_judged", counts.reads - counts.unknown_reads);
-    verdict.count("reads_of_some_delete", counts.unknown_reads);
+    verdict.count(UNMATCHED_READS, counts.unknown_reads);
     verdict.count("reads_possibly_stale", counts.evidence);
     verdict
 }

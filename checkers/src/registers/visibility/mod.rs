@@ -8,8 +8,8 @@
 //! guarantees as visibility and arbitration); and Lipton and Sandberg 1988 (PRAM).
 //!
 //! Values must be unique per key so that reads-from is known. Otherwise the verdict is `unknown`.
-//! Real time is used only to detect impossible reads. A `null` read of a key with deletes has an
-//! unknown source: it takes part in session order but is not checked itself.
+//! Real time is used only to detect impossible reads. A `null` read that several deletes can explain
+//! takes part in session order but is not checked itself ([`null_reads`]).
 //!
 //! A *version* is the state of a key that one write or delete produced. A *session* is the sequence
 //! of operations of one client. A *session edge* leads to a later operation of the same session,
@@ -18,5 +18,6 @@
 pub(crate) mod check;
 pub(crate) mod cycles;
 mod explanation;
+mod null_reads;
 mod saturation;
 pub(crate) mod vector_clocks;
