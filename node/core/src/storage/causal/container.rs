@@ -119,6 +119,14 @@ impl Container {
         (Container { values, vector }, rest)
     }
 
+    /// Adds the values of the filled container `other`, even those that this container has overwritten.
+    pub(super) fn keep_values_of(&mut self, other: &Container) {
+        for (dot, value) in &other.values {
+            self.vector.raise(dot.actor, dot.counter);
+            self.insert(*dot, value.clone());
+        }
+    }
+
     /// Removes the vector entries that the bases of the node clock cover.
     pub fn strip(&mut self, clock: &NodeClock) {
         self.strip_by(|actor| clock.base(actor));

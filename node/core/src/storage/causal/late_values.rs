@@ -87,7 +87,14 @@ impl CausalStore {
     /// Merges the valid container of an evicted node. The store must be settled and replicate `key`.
     pub(crate) fn merge_late(&mut self, key: &Key, late: &Container, durable: &mut WriteBatch) {
         let own = self.get(key);
-        let (known, mut late_values) = late.split(self.without_late_dots(late.vector(), &own));
+        let (mut known, mut late_values) = late.split(self.without_late_dots(late.vector(), &own));
+
+        // A value whose dot was only claimed is discarded although no client overwrote it. The values that it
+        // replaced must then stay, or an acknowledged write would vanish together with its replacement.
+        let may_be_claimed = |dot: Dot| self.claims_dots_of(dot.actor) || dot.actor.is_below(self.clock.floor());
+        if known.dots().any(|dot| may_be_claimed(dot) && own.dots().all(|present| present != dot)) {
+            known.keep_values_of(&own);
+        }
         self.apply(super::Update { key: key.clone(), container: known, dots: Vec::new() }, durable);
 
         // The container arrives again if an acknowledgment was lost, even after a client has deleted the value.

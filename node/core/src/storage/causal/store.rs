@@ -209,6 +209,7 @@ impl CausalStore {
     }
 
     /// Returns the actor that creates this store's dots.
+    #[expect(clippy::misnamed_getters, reason = "the name is released, and the field `actor` creates no dots")]
     pub fn actor(&self) -> ActorId {
         self.writer
     }

@@ -183,3 +183,19 @@ fn a_late_value_that_arrives_again_stays_deleted() {
     a.merge_late(&key, &late, durable);
     assert_eq!(a.get(&key).values(), []);
 }
+
+#[test]
+fn a_discarded_late_value_does_not_delete_the_value_that_it_replaced() {
+    let (key, mut disk, durable) = (key_of([A, C]), Disk::new(), &mut WriteBatch::default());
+    let (mut a, mut c) = (open(A, &mut disk), open(C, &mut Disk::new()));
+    c.apply(a.write(&key, Some(Value(b"old".to_vec())), &VersionVector::default(), durable), durable);
+    c.write(&key, Some(Value(b"new".to_vec())), c.get(&key).vector(), durable);
+    c.note_contact();
+    let (_, late) = c.containers_to_hand_over().next().expect("the evicted node has a value");
+
+    let [mut a, _] = without_c(a, &mut disk);
+    a.record_comparison(ActorId::of_store(B, 2), 0, durable);
+    a.claim_non_replica_dots(&c.clock().bases(), durable);
+    a.merge_late(&key, &late, durable);
+    assert_eq!(a.get(&key).values().len(), 1);
+}
