@@ -409,9 +409,9 @@ pub const CASES: [Case; Bug::ALL.len()] = [
     // A node leaves without delivering the hints that it holds for other nodes.
     Case::of(Bug::LeavesWithKept, "leaving-keepers", "acknowledged-writes", 3),
     // After a ring change, a node claims to have seen all writes before hints for it are delivered.
-    Case::of(Bug::KeptNotAwaited, "full-queues", "set", 3),
+    Case::of(Bug::KeptNotAwaited, "full-queues", "set", 20),
     // A hint that arrives after a node was compared with its peers does not restart the comparison.
-    Case::of(Bug::KeptNewsNotCompared, "full-queues", "set", 10),
+    Case::of(Bug::KeptNewsNotCompared, "full-queues", "set", 20),
     // Read repair spreads expired tombstones.
     Case::of(Bug::ExpiredTombstoneSpread, "expired-tombstones", "limits", 2),
     // A lazy link stays lazy after it delivers a new broadcast.
