@@ -3,7 +3,7 @@
 subject: mixed-releases
 about: Hearsay's node, upgraded from the last release to the current code
 nodes: 5
-parameters: {old: hearsay, new: hearsay, certificates: certificates}
+parameters: {old: hearsay, new: hearsay, certificates: certificates, conflict: lww}
 start: ["{old}", node, --config, "{files}/node.yaml"]
 version: [echo, last release]
 upgrade:
@@ -20,7 +20,7 @@ files:
       certificate: "{certificates}/{node}.pem"
       key: "{certificates}/{node}.key"
     members: { {members} }
-    settings: {hints: coordinator}
+    settings: {hints: coordinator, conflict: {conflict}}
 ready:
   run: ["{new}", kv, --cluster, mixed, --certificates, "{certificates}", --node, "{address}:7100", status]
 client: {program: [python3, client.py, "{new}", "{certificates}"]}
