@@ -501,7 +501,7 @@ fn holds_with_some_deletes(model: &str, history: &mut History, deletes: &[Operat
 }
 
 #[test]
-fn no_choice_of_deletes_explains_a_violation_across_keys() {
+fn models_across_keys_agree_with_their_definitions_on_deletes() {
     let (mut violated, mut missed) = (0, 0);
     run(5_000, &(steps(4..11), any::<u8>()), |(steps, mask)| {
         let mut written = history(&steps);
@@ -525,7 +525,7 @@ fn no_choice_of_deletes_explains_a_violation_across_keys() {
         }
         Ok(())
     });
-    assert!(violated > 50 && missed * 50 <= violated, "{missed} of {violated} violations were missed");
+    assert!(violated > 50 && missed == 0, "{missed} of {violated} violations were missed");
 }
 
 #[test]

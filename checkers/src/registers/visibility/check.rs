@@ -21,7 +21,7 @@
 
 use super::cycles::{Edge, EdgeGraph, EdgeKind, Overwrite};
 use super::explanation::{Explainer, Explanation, GraphBefore};
-use super::null_reads::match_null_reads;
+use super::null_reads::{match_null_reads, refute_all_sources};
 use super::saturation::{OutOfSteps, ViewViolation, Views, check_views};
 use super::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
 use crate::history::registers::Registers;
@@ -64,6 +64,10 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
         Model::Causal | Model::Convergent | Model::Memory => SessionEdges::Everything,
     };
     match_null_reads(&mut graph, edges, &options.budget);
+    let is_refuted = refute_all_sources(&mut graph, |graph| {
+        let mut check = VisibilityCheck { graph, options, found: Vec::new(), explanation: None };
+        !fast_path::has_one_order(graph) && check.run(model).is_ok() && check.explanation.is_some()
+    });
     let evidence = count_evidence(&graph, model);
     let counts = Counts {
         keys: registers.keys.len() as u64,
@@ -94,7 +98,11 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
         verdict.explanation = explanation.sentences;
         let is_matched = |node: &&Node| node.is_read && node.version < UNKNOWN && graph.op(node.version).absent;
         let mut matched = graph.nodes.iter().filter(is_matched).map(|node| registers.ops[node.op as usize].index);
-        if matched.any(|read| explanation.operations.contains(&read)) {
+        if is_refuted {
+            verdict
+                .explanation
+                .push("The reads of null could have other sources, but every choice violates the model.".to_owned());
+        } else if matched.any(|read| explanation.operations.contains(&read)) {
             let reason = "No other delete can explain such a read of null: each had not begun, or had been overwritten by a \
                 value that was visible to the read.";
             verdict.explanation.push(reason.to_owned());

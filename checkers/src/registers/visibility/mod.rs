@@ -8,7 +8,7 @@
 //! guarantees as visibility and arbitration); and Lipton and Sandberg 1988 (PRAM).
 //!
 //! Values must be unique per key so that reads-from is known. Otherwise the verdict is `unknown`.
-//! Real time is used only to detect impossible reads. A `null` read that several deletes can explain
+//! Real time is used only to detect impossible reads. A `null` read whose source stays unknown
 //! takes part in session order but is not checked itself ([`null_reads`]).
 //!
 //! A *version* is the state of a key that one write or delete produced. A *session* is the sequence

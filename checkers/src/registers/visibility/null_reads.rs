@@ -3,7 +3,8 @@
 //! Such a read returned the initial value or the result of some delete. The initial value is impossible
 //! once a value is visible to the read. A delete is impossible if it began after the read, if it follows
 //! the read causally, or if a value that is visible to the read has overwritten it. A read with only one
-//! possible source is *matched* to it, which can make more versions visible to other reads.
+//! possible source is *matched* to it, which can make more versions visible to other reads. If few
+//! choices remain, the check tries all of them.
 
 use std::cmp::Reverse;
 
@@ -14,6 +15,8 @@ use crate::verdict::budget::Budget;
 
 /// The number of times that the matches may extend the visible versions. Each round computes all clocks.
 const ROUNDS_MAX: usize = 4;
+/// The number of combinations of sources that are tried. Each needs a complete check.
+const COMBINATIONS_MAX: usize = 256;
 
 /// Matches the reads that have only one possible source. A read without a possible source is matched to an
 /// impossible one, so that the check of the model reports it.
@@ -50,6 +53,41 @@ pub(super) fn match_null_reads(graph: &mut Graph<'_>, edges: SessionEdges, budge
             return;
         }
     }
+}
+
+/// Returns whether every choice of sources for the unmatched reads violates the model, although the other
+/// reads do not. Each unmatched read then keeps its latest source.
+pub(super) fn refute_all_sources(graph: &mut Graph<'_>, is_violated: impl Fn(&Graph<'_>) -> bool) -> bool {
+    if graph.unknown_reads == 0 || graph.duplicate_writes.is_some() || !graph.impossible.is_empty() {
+        return false;
+    }
+    let (mut choices, mut combinations) = (Vec::new(), 1);
+    let nodes = || (0..graph.nodes.len() as u32).rev();
+    for read in nodes().filter(|node| graph.nodes[*node as usize].version == UNKNOWN) {
+        let is_source = |node: &u32| {
+            let (op, read) = (graph.op(*node), graph.op(read));
+            op.f == Function::Delete && op.key == read.key && !begun_later(graph.registers, op, read)
+        };
+        let sources: Vec<u32> = nodes().filter(is_source).chain([INITIAL]).collect();
+        combinations *= sources.len();
+        choices.push((read as usize, sources));
+        if combinations.max(choices.len()) > COMBINATIONS_MAX {
+            return false;
+        }
+    }
+
+    let is_refuted = !is_violated(graph)
+        && (0..combinations).all(|mut number| {
+            for (read, sources) in &choices {
+                graph.nodes[*read].version = sources[number % sources.len()];
+                number /= sources.len();
+            }
+            is_violated(graph)
+        });
+    for (read, sources) in choices {
+        graph.nodes[read].version = if is_refuted { sources[0] } else { UNKNOWN };
+    }
+    is_refuted
 }
 
 /// Groups the deletes of a key by their chain. The chain with the latest delete comes first.
