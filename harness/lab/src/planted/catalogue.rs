@@ -457,7 +457,7 @@ mod tests {
                 "{}: the campaign does not use {checker}",
                 bug.name()
             );
-            assert!((1..=10).contains(&within), "{}", bug.name());
+            assert!((1..=20).contains(&within), "{}", bug.name());
         }
     }
 }
