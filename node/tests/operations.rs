@@ -60,7 +60,7 @@ async fn a_restored_backup_reuses_no_dot_while_its_peers_are_down() {
 
     let (endpoint, connections) = cluster.serve().await;
     write(&connections[0], "missed", Level::All).await;
-    assert_eq!(read(&connections[0], "missed").await, (1, 1), "an ordinary restart keeps the actor");
+    assert_eq!(read(&connections[0], "missed").await, (1, 2), "each start creates an actor");
     (1..=2).for_each(|id| cluster.kill(id));
 
     edit(&cluster, 1, "data-n1", "backup");
@@ -71,7 +71,7 @@ async fn a_restored_backup_reuses_no_dot_while_its_peers_are_down() {
     for key in ["before", "missed", "alone"] {
         assert_eq!(read(&connections[1], key).await.0, 1, "{key}");
     }
-    assert_eq!(read(&connections[1], "alone").await.1, 2, "the copy has a new actor");
+    assert_eq!(read(&connections[1], "alone").await.1, 3, "the copy has a new actor");
 }
 
 #[tokio::test]

@@ -282,9 +282,9 @@ fn an_hour_of_short_faults_is_bounded() {
 fn faults_last_until_the_end_of_a_long_phase_or_the_campaign_is_refused() {
     let text = PINNED.replace("faults: 30s", "faults: 24h").replace("rate: 50", "rate: 1");
     let error = parse("pinned.yaml", &text).expect_err("the faults would end early").to_string();
-    assert!(error.contains("raise `between` to 44s"), "{error}");
+    assert!(error.contains("raise `between` to 87s"), "{error}");
 
-    let campaign = parse("pinned.yaml", &text.replace("between: [1s, 2s]", "between: 44s")).expect("it is valid");
+    let campaign = parse("pinned.yaml", &text.replace("between: [1s, 2s]", "between: 87s")).expect("it is valid");
     let plan = make_plan(&campaign, 1);
     assert_eq!(plan.validate(), Vec::<String>::new());
     assert!(plan.faults.last().is_some_and(|last| last.at_ms > 86_000_000));

@@ -100,7 +100,7 @@ const CASES: &[&[(&str, &str)]] = &[
     &[("keys: 10", "keys: 0"), ("clients: 4", "clients: 0")],
     &[("rate: 100", "rate: 1000000")],
     &[("{read: 5, write: 5}", "{read: 0}")],
-    &[("warmup: 1s", "warmup: 61m")],
+    &[("warmup: 1s", "warmup: 25h")],
     &[("warmup: 1s", "warmup: 1")],
     &[("warmup: 1s", "warmup: 1,5x")],
     &[("faults: 30s", "faults: 10s")],
