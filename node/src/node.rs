@@ -107,6 +107,14 @@ pub async fn run_planted(
     config: NodeConfig,
     stop: impl Future<Output = ()>,
 ) -> Result<(), NodeError> {
+    run_with(planted.into(), config, stop).await
+}
+
+pub(crate) async fn run_with(
+    planted: hearsay_core::v2::Planted,
+    config: NodeConfig,
+    stop: impl Future<Output = ()>,
+) -> Result<(), NodeError> {
     let clock = match &config.clock_correction {
         Some(path) => {
             let file = CorrectionFile::open(path)?;
@@ -141,7 +149,7 @@ pub async fn run_planted(
     let mut labels = Relabeling::read(&store, cluster, &cluster_state).map_err(NodeError::Store)?;
     labels.adapt(&cluster_state, node, &mut recovered)?;
     let incarnation = u64::from_le_bytes(tls::random());
-    let (mut replica, booted) = Replica::boot_joining(
+    let (mut replica, booted) = Replica::boot_with(
         &cluster_state,
         config.joining(),
         planted,

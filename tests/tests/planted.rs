@@ -10,9 +10,10 @@ use std::sync::{Mutex, PoisonError};
 
 use hearsay_tests::{TestDirectory, small_campaign};
 
-use hearsay::planted::{Case, FIRST_SEED, ShrunkBug, case, hunt, is_as_expected, seeds, shrink_planted};
+use hearsay::planted::v2::{ShrunkBug, case, hunt, seeds, shrink_planted};
+use hearsay::planted::{FIRST_SEED, is_as_expected};
 use hearsay::shrink::Budget;
-use hearsay_core::Bug;
+use hearsay_core::v2::Bug;
 use libtest_mimic::{Arguments, Trial};
 
 // Use the same allocator as the binary, because simulated clusters allocate heavily.
@@ -103,8 +104,8 @@ fn a_replaced_node_hands_over_its_siblings() {
 }
 
 fn shrinking_needs_a_pass_without_the_bug() {
-    let found = case(Bug::StaleDigest).expect("the bug has a campaign");
-    let elsewhere = Case { campaign: "stale-reads", checker: "monotonic-reads", ..*found };
+    let mut elsewhere = *case(Bug::StaleDigest).expect("the bug has a campaign");
+    (elsewhere.campaign, elsewhere.checker) = ("stale-reads", "monotonic-reads");
     let budget = Budget { until: None, processor: None, trials_max: 10 };
     let refused =
         shrink_planted(&elsewhere, 4, 1, budget).expect_err("reads are non-monotonic without the bug").to_string();

@@ -5,13 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use hearsay_engine::non_members::all_nodes;
-use hearsay_plan::Plan;
-use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError, combinations, load_with};
-use hearsay_plan::campaign::{Campaign, PROCESSES_MAX};
+use hearsay_engine::v2::non_members::all_nodes;
+use hearsay_plan::campaign::PROCESSES_MAX;
+use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError, combinations};
+use hearsay_plan::campaign::v2::Campaign;
+use hearsay_plan::campaign::v2::load_with;
+use hearsay_plan::v2::Plan;
 use hearsay_workloads::{Expectation, RESTARTS};
 
 use crate::BatchError;
+
+pub use crate::compat::{choose, fits_processes};
 
 /// The maximum number of campaigns, or of configurations, in one command.
 const CAMPAIGNS_MAX: usize = 1_000;
@@ -24,12 +28,26 @@ pub struct Chosen {
     pub typed: String,
     /// The value of the campaign's `campaign` key, followed by the values of the axes.
     pub name: String,
-    /// The campaign with its overrides applied, or `None` if a plan file is run.
-    pub campaign: Option<Campaign>,
+    /// The campaign of [`Chosen::loaded`], if the frozen type can hold it.
+    pub campaign: Option<hearsay_plan::campaign::Campaign>,
+    /// Any other campaign.
+    successor: Option<Campaign>,
     /// All overrides, including the values of the axes.
     pub overrides: Vec<Override>,
     /// The value of each axis, without passwords.
     pub combination: Vec<Override>,
+}
+
+impl Chosen {
+    /// Returns the campaign with its overrides applied, or `None` if a plan file is run.
+    pub fn loaded(&self) -> Option<Campaign> {
+        self.campaign.as_ref().map(Campaign::from).or_else(|| self.successor.clone())
+    }
+
+    fn set_campaign(&mut self, campaign: Campaign) {
+        self.campaign = campaign.clone().try_into().ok();
+        self.successor = self.campaign.is_none().then_some(campaign);
+    }
 }
 
 /// The options that change the campaigns of a command.
@@ -51,12 +69,19 @@ impl<'a> Variation<'a> {
 /// Returns the campaign that a plan file belongs to.
 pub fn of_plan(path: &Path) -> Result<Chosen, BatchError> {
     let name = Plan::load(path)?.campaign;
-    Ok(Chosen { typed: String::new(), name, campaign: None, overrides: Vec::new(), combination: Vec::new() })
+    Ok(Chosen {
+        typed: String::new(),
+        name,
+        campaign: None,
+        successor: None,
+        overrides: Vec::new(),
+        combination: Vec::new(),
+    })
 }
 
 /// Expands directories and axes, and loads every configuration of every campaign. This happens
 /// before the first run, so that an error in the last one does not appear hours later.
-pub fn choose<'a>(
+pub fn choose_all<'a>(
     arguments: impl IntoIterator<Item = &'a String>,
     variation: Variation<'_>,
 ) -> Result<Vec<Chosen>, BatchError> {
@@ -95,11 +120,11 @@ pub fn choose<'a>(
 /// Loads one campaign with each combination.
 fn configure(typed: &str, combinations: &[Vec<Override>], variation: Variation<'_>) -> Result<Vec<Chosen>, BatchError> {
     let options = |combination: &[Override]| combination.iter().map(Override::option).collect::<Vec<_>>().join(" ");
-    let mut all: Vec<Chosen> = Vec::new();
+    let mut all: Vec<(Chosen, Campaign)> = Vec::new();
     for combination in combinations {
         let overrides = [variation.overrides, combination].concat();
         let campaign = load_with(typed, &overrides, variation.is_swarm)?;
-        if let Some(other) = all.iter().find(|other| other.campaign.as_ref() == Some(&campaign)) {
+        if let Some((other, _)) = all.iter().find(|(_, other)| *other == campaign) {
             return Err(BatchError::SameConfiguration(options(combination), options(&other.combination)));
         }
 
@@ -110,21 +135,24 @@ fn configure(typed: &str, combinations: &[Vec<Override>], variation: Variation<'
         } else {
             format!("{} [{}]", campaign.name, values.join(", "))
         };
-        all.push(Chosen { typed: typed.to_owned(), name, campaign: Some(campaign), overrides, combination });
+        let mut chosen =
+            Chosen { typed: typed.to_owned(), name, campaign: None, successor: None, overrides, combination };
+        chosen.set_campaign(campaign.clone());
+        all.push((chosen, campaign));
     }
-    Ok(all)
+    Ok(all.into_iter().map(|(chosen, _)| chosen).collect())
 }
 
 /// Makes every configuration check the models that the others check, without requiring more.
 /// The additions are overrides, so that they are part of the replay commands.
 fn align_checked_models(all: &mut [Chosen], is_swarm: bool) {
-    let campaigns = all.iter().filter_map(|chosen| chosen.campaign.as_ref());
-    let mut models: BTreeSet<String> = campaigns.flat_map(|campaign| campaign.expect.keys().cloned()).collect();
+    let campaigns = all.iter().filter_map(Chosen::loaded);
+    let mut models: BTreeSet<String> = campaigns.flat_map(|campaign| campaign.expect.into_keys()).collect();
     // Without this checker, an unexpected exit fails the run. The expectation `any` would allow it.
     models.remove(RESTARTS);
     for chosen in all {
         for model in &models {
-            let expect = chosen.campaign.as_ref().map(|campaign| &campaign.expect);
+            let expect = chosen.loaded().map(|campaign| campaign.expect);
             let Some(expect) = expect.filter(|expect| !expect.contains_key(model)) else { continue };
             // The derived expectations of Hearsay's own node omit `regular` if it is implied.
             let is_implied = model == "regular" && expect.get("linearizable") == Some(&Expectation::Holds);
@@ -133,7 +161,8 @@ fn align_checked_models(all: &mut [Chosen], is_swarm: bool) {
             let overrides = [chosen.overrides.clone(), vec![addition]].concat();
             // Loading fails if the model does not apply to this configuration.
             if let Ok(campaign) = load_with(&chosen.typed, &overrides, is_swarm) {
-                (chosen.campaign, chosen.overrides) = (Some(campaign), overrides);
+                chosen.set_campaign(campaign);
+                chosen.overrides = overrides;
             }
         }
     }
@@ -165,7 +194,7 @@ fn files_in(directory: &str) -> Result<Vec<String>, BatchError> {
 }
 
 /// Checks that the plan has few enough nodes to run each as a process.
-pub fn fits_processes(plan: &Plan) -> Result<(), BatchError> {
+pub fn check_process_count(plan: &Plan) -> Result<(), BatchError> {
     let nodes = all_nodes(plan).len();
     if nodes > usize::from(PROCESSES_MAX) {
         return Err(BatchError::TooManyNodes(plan.campaign.clone(), nodes));

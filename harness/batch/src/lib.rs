@@ -18,6 +18,7 @@
 pub mod campaigns;
 mod channel;
 mod children;
+mod compat;
 mod error;
 pub mod explore;
 mod pace;

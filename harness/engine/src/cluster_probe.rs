@@ -14,11 +14,12 @@ use hearsay_workloads::DataKind;
 use super::client::{entries_of_node, looks_at_node};
 use super::convergence::Scans;
 use super::environment::Environment;
-use super::non_members::{NonMembers, all_nodes};
 use super::proof::{Neighbourhood, Statuses, missing, summary, unreached};
 use super::settled::{expected_exits, to_ask, unsettled};
-use hearsay_faults::{ActiveFaults, Evidence, Fault, Injector, Primitives, Requirements, Rings, still_off};
-use hearsay_plan::Plan;
+use crate::schedule::non_members::{NonMembers, all_nodes};
+use hearsay_faults::v2::Fault;
+use hearsay_faults::{ActiveFaults, Evidence, Injector, Primitives, Requirements, Rings, still_off};
+use hearsay_plan::v2::Plan;
 
 /// The number of entries requested per page of a scan.
 const SCAN_PAGE: u32 = 1_000;
@@ -54,12 +55,12 @@ pub(super) type Proof = Result<Duration, String>;
 
 impl<'a> ClusterProbe<'a> {
     /// Creates a probe for a started cluster with no active faults.
-    pub fn new(plan: &Plan, primitives: &'a dyn Primitives, poll_interval: Duration) -> ClusterProbe<'a> {
+    pub fn for_plan(plan: &Plan, primitives: &'a dyn Primitives, poll_interval: Duration) -> ClusterProbe<'a> {
         ClusterProbe {
             primitives,
             injector: Injector::default(),
-            non_members: RefCell::new(NonMembers::of(plan)),
-            neighbourhood: Neighbourhood::of_plan(plan),
+            non_members: RefCell::new(NonMembers::for_plan(plan)),
+            neighbourhood: Neighbourhood::for_plan(plan),
             nodes: all_nodes(plan),
             poll_interval,
             latest_poll: Cell::new(0),
@@ -70,7 +71,7 @@ impl<'a> ClusterProbe<'a> {
 
     /// Creates a probe whose timeouts do not count the delays of the machine.
     pub(super) fn in_environment(plan: &Plan, environment: &'a dyn Environment) -> ClusterProbe<'a> {
-        let probe = ClusterProbe::new(plan, environment.primitives(), environment.look_interval());
+        let probe = ClusterProbe::for_plan(plan, environment.primitives(), environment.look_interval());
         ClusterProbe { environment: Some(environment), ..probe }
     }
 
@@ -98,11 +99,11 @@ impl<'a> ClusterProbe<'a> {
     }
 
     /// Applies the ring change of an injected fault, if it has one. Returns whether the members changed.
-    pub fn note_injection(&self, fault: &Fault, evidence: &Evidence) -> bool {
+    pub fn record_injection(&self, fault: &Fault, evidence: &Evidence) -> bool {
         // A subject's nodes are stopped and started even if its `leave` commands fail.
         let has_changed = fault.changes_ring() && (evidence.bit == Some(true) || !self.primitives.nodes_tell());
         if has_changed {
-            self.non_members.borrow_mut().begin(fault);
+            self.non_members.borrow_mut().begin_fault(fault);
         }
         has_changed
     }

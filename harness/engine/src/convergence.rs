@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use hearsay_checkers::FinalEntry;
 use hearsay_core::{ClusterConfig, Hints, Key, LocalEntry, NodeId, StatusReport, Value};
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use hearsay_workloads::DataKind;
 
 use super::client::{FOREIGN_VALUE, decode_value};

@@ -11,12 +11,13 @@ use std::time::Duration;
 use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
 use hearsay_core::NodeId;
 use hearsay_plan::subject::Password;
-use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher, Plan};
+use hearsay_plan::v2::Plan;
+use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher};
 use hearsay_workloads::Expectation;
 
-use crate::non_members::all_nodes;
 use crate::proof::counted;
 use crate::report::{JudgedVerdict, required_outcome};
+use crate::schedule::non_members::all_nodes;
 
 /// A longer line is not checked, which bounds the memory for a log without line breaks.
 const LINE_BYTES_MAX: usize = 16 << 20;
@@ -72,7 +73,7 @@ impl LogChecker {
     ///
     /// # Errors
     /// Returns an error if a pattern is invalid or the subject's password cannot be found.
-    pub fn new(plan: &Plan, first_line: u64) -> Result<LogChecker, String> {
+    pub fn for_plan(plan: &Plan, first_line: u64) -> Result<LogChecker, String> {
         let password = plan.subject.as_ref().map(|subject| subject.password()).transpose();
         let password = password.map_err(|error| error.to_string())?.flatten();
         let (mut logs, mut findings) = (BTreeMap::new(), Findings { password, ..Findings::default() });
@@ -314,7 +315,8 @@ pub fn escape_controls(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use hearsay_plan::{campaign, make_plan};
+    use hearsay_plan::campaign;
+    use hearsay_plan::v2::make_plan;
 
     use super::*;
 
@@ -322,10 +324,10 @@ mod tests {
     const N2: NodeId = NodeId(2);
 
     fn checker() -> LogChecker {
-        let mut plan = make_plan(&campaign::load("quickstart").unwrap(), 1);
+        let mut plan = make_plan(&campaign::v2::load("quickstart").unwrap(), 1);
         plan.log_patterns.forbidden = vec!["^panic".to_owned(), r"\bFATAL\b".to_owned(), "lost$".to_owned()];
         plan.log_patterns.allowed = vec!["starting up".to_owned()];
-        LogChecker::new(&plan, 1).unwrap()
+        LogChecker::for_plan(&plan, 1).unwrap()
     }
 
     fn finish(checker: LogChecker) -> Verdict {

@@ -24,49 +24,53 @@ pub mod client;
 mod cluster_probe;
 mod compat;
 pub mod convergence;
-pub mod end_state;
+mod ending;
 mod environment;
-mod evidence;
 pub mod exit;
 mod fault_line;
-pub mod final_reads;
 pub mod forbidden_logs;
 pub mod gossip;
-pub mod judge;
 mod late_nodes;
-mod limits;
-pub mod load;
 pub mod metrics;
-pub mod non_members;
 mod observation;
 mod observer;
 mod outcome;
 pub mod overload;
-pub mod pending;
 pub mod proof;
 mod records;
 pub mod report;
-mod restarts;
 mod run;
+mod schedule;
 pub mod semantics;
 pub mod settled;
 pub mod sightings;
 mod spans;
 pub mod store;
-pub mod timeline;
 pub mod unavailable;
-mod unexercised;
+mod verdicts;
 mod version;
 
 pub use blame::withhold_violations;
 pub use cluster_probe::ClusterProbe;
+pub use compat::modules::{end_state, final_reads, judge, load, non_members, pending, timeline};
+pub use compat::plans::{require_evidence, run, tombstones_collected};
 pub use environment::{Environment, unless_ended};
-pub use evidence::require_evidence;
 pub use fault_line::FaultLine;
-pub use outcome::{RunOutcome, UnstartedOperations, tombstones_collected};
+pub use outcome::{RunOutcome, UnstartedOperations};
 pub use records::Records;
-pub use run::run;
 pub use version::{COMMIT, commit, set_commit};
+
+/// The successors of the items that take a plan or a fault. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::blame::rules::Circumstances;
+    pub use crate::ending::{end_state, final_reads, pending};
+    pub use crate::gossip::curves::curves;
+    pub use crate::outcome::tombstones_collected;
+    pub use crate::run::run;
+    pub use crate::schedule::{load, non_members, timeline};
+    pub use crate::verdicts::evidence::require_evidence;
+    pub use crate::verdicts::judge;
+}
 
 #[cfg(test)]
 mod tests;

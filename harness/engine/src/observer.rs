@@ -13,7 +13,7 @@ use hearsay_checkers::gossip::{CONVERGENCE, Changes, Facts, Node, State, broadca
 use hearsay_core::metadata::MemberState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::{Endpoint, HarnessResult, Primitives};
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use hearsay_workloads::WorkloadSpec;
 
 use crate::convergence::watch_time;
@@ -49,7 +49,7 @@ impl<'a> Observer<'a> {
         environment: &'a dyn Environment,
         probe: &'a ClusterProbe<'a>,
     ) -> Option<Observer<'a>> {
-        let topic = Topic::of(plan)?;
+        let topic = Topic::for_plan(plan)?;
         let interval = match &plan.workload {
             WorkloadSpec::Membership(membership) => Duration::from_millis(membership.interval_ms.clamp(1, 60_000)),
             _ => INTERVAL,

@@ -6,7 +6,8 @@ use hearsay_checkers::{FaultWindow, FinalState, Phase, Verdict};
 
 use crate::report::{FaultReport, Problem, ProblemKind, Simulation, VersionSpan};
 use crate::store::Observed;
-use hearsay_plan::{Fault, Phases, Plan};
+use hearsay_plan::Phases;
+use hearsay_plan::v2::{Fault, Plan};
 
 /// The results of a run, before its history is checked.
 #[derive(Clone, Debug, Default)]

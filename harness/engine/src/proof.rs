@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_core::ring::Ring;
 use hearsay_core::{ClusterConfig, NodeId, StatusReport};
 
-use super::non_members::all_nodes;
+use crate::schedule::non_members::all_nodes;
 use hearsay_faults::{ActiveFaults, Endpoint, Requirements, RingChange};
-use hearsay_plan::{Plan, topology_at_end};
+use hearsay_plan::v2::{Plan, topology_at_end};
 
 /// The maximum number of unmet requirements in a summary.
 const MISSING_SHOWN_MAX: usize = 3;
@@ -27,7 +27,7 @@ pub struct Neighbourhood {
 impl Neighbourhood {
     /// Returns the pairs for a plan. If the ring changes, these are the pairs that share a range
     /// whenever both nodes are members. Other pairs connect only to serve a request.
-    pub fn of_plan(plan: &Plan) -> Neighbourhood {
+    pub fn for_plan(plan: &Plan) -> Neighbourhood {
         if plan.spares == 0 && !plan.faults.iter().any(|planned| planned.fault.changes_ring()) {
             return Neighbourhood::of(&plan.cluster);
         }

@@ -2,7 +2,8 @@
 
 use hearsay_core::NodeId;
 
-use super::{Endpoint, Fault};
+use super::Endpoint;
+use crate::v2::Fault;
 
 impl Fault {
     /// Returns the nodes whose processes, disks or clocks the fault affects.

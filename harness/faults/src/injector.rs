@@ -9,8 +9,9 @@ use std::collections::BTreeMap;
 use std::panic::UnwindSafe;
 
 use super::kind::FaultContext;
-use super::kinds::{Fault, State};
+use super::kinds::State;
 use super::{ActiveFaults, Evidence, HarnessError, HarnessResult, Primitives, Step};
+use crate::v2::Fault;
 
 /// The active faults of an environment. The default has none.
 #[derive(Debug, Default)]
@@ -30,7 +31,7 @@ impl Injector {
 
     /// Returns the combined effects of the active faults.
     pub fn active(&self) -> ActiveFaults {
-        ActiveFaults::of(self.in_force.borrow().values().map(|(fault, _)| fault))
+        ActiveFaults::combined(self.in_force.borrow().values().map(|(fault, _)| fault))
     }
 
     /// Injects a fault. It counts as active from the start of the injection, unless this machine
@@ -38,7 +39,7 @@ impl Injector {
     ///
     /// # Errors
     /// Returns an error if the harness fails or the fault is already active.
-    pub async fn inject(&self, primitives: &dyn Primitives, id: &str, fault: &Fault) -> HarnessResult<Evidence> {
+    pub async fn inject_fault(&self, primitives: &dyn Primitives, id: &str, fault: &Fault) -> HarnessResult<Evidence> {
         if self.in_force.borrow().contains_key(id) {
             return Err(HarnessError(format!("fault {id} is already active")));
         }

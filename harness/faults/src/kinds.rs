@@ -12,7 +12,7 @@ mod links;
 mod partition;
 mod pause;
 mod power_cut;
-mod registry;
+pub(crate) mod registry;
 mod replace;
 mod replace_and_return;
 mod retire;
@@ -20,6 +20,7 @@ mod slow_disk;
 mod upgrade;
 mod wipe;
 
+pub use crate::compat::{FAULT_KINDS, FAULT_SPECS, Fault, FaultKind, KINDS, Variant, read_kind};
 pub use crate::failure_mode::FailureMode;
 pub use bit_rot::BitRot;
 pub use clock::Clock;
@@ -33,8 +34,8 @@ pub use links::{LinkRanges, Links};
 pub use partition::Partition;
 pub use pause::Pause;
 pub use power_cut::PowerCut;
+pub use registry::KindDoc;
 pub(crate) use registry::State;
-pub use registry::{FAULT_KINDS, FAULT_SPECS, Fault, FaultKind, KINDS, KindDoc, Variant, read_kind};
 pub use replace::Replace;
 pub use replace_and_return::ReplaceAndReturn;
 pub use retire::Retire;
@@ -44,7 +45,7 @@ pub use wipe::Wipe;
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::registry::{KINDS, read_kind};
 
     /// A fault kind that is not registered cannot be used in a campaign.
     #[test]

@@ -35,6 +35,12 @@ mod ring_change;
 mod targets;
 mod trigger;
 
+/// The successors of the types that hold a fault of any kind. They gain a variant for each new kind,
+/// whereas the types of the same names in the crate's root hold only the kinds of release 0.1.0.
+pub mod v2 {
+    pub use crate::kinds::registry::{FAULT_KINDS, FAULT_SPECS, Fault, FaultKind, KINDS, Variant, read_kind};
+}
+
 pub use active::{ActiveFaults, Pair};
 pub use clock_readings::{Reading, Readings, still_off};
 pub use clock_skew::{CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew};

@@ -226,7 +226,8 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::{Plan, campaign, make_plan};
+    use crate::campaign;
+    use crate::v2::{Plan, make_plan};
 
     const FAULTS: &str = "faults: {between: 1s, kinds: [failing-disk: {nodes: one, for: 1s, mode: MODE}]}";
 
@@ -242,7 +243,9 @@ mod tests {
         );
         let file = directory.path().join("campaign.yaml");
         std::fs::write(&file, campaign).unwrap();
-        campaign::load(&file.display().to_string()).map(|campaign| make_plan(&campaign, 1)).map_err(|e| e.to_string())
+        campaign::v2::load(&file.display().to_string())
+            .map(|campaign| make_plan(&campaign, 1))
+            .map_err(|e| e.to_string())
     }
 
     #[test]

@@ -15,9 +15,10 @@
 //! # Example
 //!
 //! ```
-//! use hearsay_plan::{campaign, make_plan};
+//! use hearsay_plan::campaign;
+//! use hearsay_plan::v2::make_plan;
 //!
-//! let campaign = campaign::load("quickstart")?;
+//! let campaign = campaign::v2::load("quickstart")?;
 //! let plan = make_plan(&campaign, 1);
 //! assert!(!plan.faults.is_empty());
 //!
@@ -29,6 +30,8 @@
 mod argument_size;
 mod bounds;
 pub mod campaign;
+mod compat;
+mod conversions;
 mod diagnostic;
 pub mod disk;
 mod file;
@@ -53,6 +56,7 @@ mod validate;
 use hearsay_soak as soak;
 
 pub use crate::campaign::{FAULTS_MAX, Phases};
+pub use compat::{ManualFault, Plan, PlannedFault, make_plan, make_swarm_plan, members_at_end, topology_at_end};
 pub use file::{FORMAT, PlanError};
 // The fault types are re-exported because they are part of a plan.
 pub use hearsay_faults::kinds::*;
@@ -65,10 +69,16 @@ pub use hearsay_faults::{
 };
 pub use inputs::Inputs;
 pub use log_patterns::{FORBIDDEN_LOGS, LogMatcher, LogPatterns};
-pub use make::make_plan;
-pub use manual_fault::ManualFault;
-pub use ring::{members_at_end, topology_at_end};
 pub use subject::Subject;
-pub use swarm::make_swarm_plan;
 pub use triggers::Wait;
-pub use types::{Plan, PlannedFault, PlannedOperation};
+pub use types::PlannedOperation;
+
+/// The successors of the items of the same names in the crate's root. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::make::make_plan;
+    pub use crate::manual_fault::ManualFault;
+    pub use crate::ring::{members_at_end, topology_at_end};
+    pub use crate::swarm::make_swarm_plan;
+    pub use crate::types::{Plan, PlannedFault};
+    pub use hearsay_faults::v2::*;
+}

@@ -10,7 +10,7 @@ use hearsay_core::{ClusterConfig, Key, NodeId};
 use hearsay_workloads::{Action, stream};
 use rand::seq::IndexedRandom;
 
-use crate::{Plan, PlannedFault};
+use crate::v2::{Plan, PlannedFault};
 
 /// The time around a fault during which no other fault moves to its nodes, in milliseconds.
 const MARGIN_MS: u64 = 1_500;

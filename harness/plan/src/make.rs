@@ -4,11 +4,12 @@
 
 use hearsay_core::NodeId;
 
+use super::PlannedOperation;
 use super::file::FORMAT;
 use super::ring::redirect_operations_to_members;
 use super::schedule::{Generated, generate_faults};
-use super::{Plan, PlannedOperation};
-use crate::campaign::Campaign;
+use crate::campaign::v2::Campaign;
+use crate::v2::Plan;
 
 /// Generates every operation and fault of a run of `campaign` with `seed`. Equal inputs give equal
 /// plans.

@@ -7,14 +7,16 @@ use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
 use hearsay_faults::kind::FAULT_MIN_MS;
-use hearsay_faults::kinds::{FAULT_KINDS, read_kind};
 use hearsay_faults::link::LinkScope;
 use hearsay_faults::reading::{Key, Mistake, Node, Place, Reader, Value, join, show_ms};
-use hearsay_faults::{Endpoint, Fault, KINDS, KindDoc, PartitionShape};
+use hearsay_faults::v2::{FAULT_KINDS, read_kind};
+use hearsay_faults::v2::{Fault, KINDS};
+use hearsay_faults::{Endpoint, KindDoc, PartitionShape};
 use hearsay_workloads::stream;
 
+use crate::subject_faults;
+use crate::v2::{Plan, PlannedFault};
 use crate::validate::describe_conflict;
-use crate::{Plan, PlannedFault, subject_faults};
 
 /// Arguments have no position in a file.
 const PLACE: Place = Place { line: 1, column: 1 };

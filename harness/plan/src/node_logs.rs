@@ -2,7 +2,8 @@
 
 use hearsay_core::NodeId;
 
-use crate::{LogPatterns, Plan, Subject};
+use crate::v2::Plan;
+use crate::{LogPatterns, Subject};
 
 impl LogPatterns {
     /// Returns whether a campaign with these patterns forbids any line on any node of `subject`.

@@ -25,8 +25,9 @@ use hearsay_workloads::stream;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
-use super::{Endpoint, Fault, PartitionShape, Plan, PlannedFault};
+use super::{Endpoint, PartitionShape};
 use crate::campaign::NODES_MAX;
+use crate::v2::{Fault, Plan, PlannedFault};
 use hearsay_faults::{RingChange, draw_blocked};
 
 /// The time after its start during which a spare node gets no client requests, in milliseconds.
@@ -387,8 +388,8 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign::load;
-    use crate::make_plan;
+    use crate::campaign::v2::load;
+    use crate::v2::make_plan;
 
     fn n(number: u16) -> NodeId {
         NodeId(number)

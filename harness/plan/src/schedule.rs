@@ -29,9 +29,11 @@ use hearsay_faults::{ActiveFaults, Endpoint, Target, Trigger};
 use hearsay_workloads::stream;
 use rand::{Rng, RngExt};
 
+use super::Phases;
 use super::ring::assign_members;
-use super::{Fault, Phases, PlannedFault};
-use crate::campaign::{FAULTS_MAX, FaultKind, FaultSchedule, Span, Variant};
+use crate::campaign::v2::{FaultKind, FaultSchedule, Variant};
+use crate::campaign::{FAULTS_MAX, Span};
+use crate::v2::{Fault, PlannedFault};
 use triggered::{Triggered, sample_trigger};
 
 /// The fault phase counts as full after this many consecutive random faults fail to fit.
@@ -311,7 +313,7 @@ impl Timeline {
 /// Returns whether `outage` stops every node whose packets `network` would affect.
 fn silences(outage: &Fault, network: &Fault) -> bool {
     let Some(affected) = network.pairs() else { return false };
-    let absent = ActiveFaults::of([outage]).absent;
+    let absent = ActiveFaults::combined([outage]).absent;
     affected.pairs.iter().all(|(from, _)| matches!(from, Endpoint::Node(node) if absent.contains(node)))
 }
 

@@ -16,9 +16,11 @@ use hearsay_faults::{ActiveFaults, Pair, RingChange};
 use hearsay_workloads::{DataKind, Expectation, Level, Mix, stream};
 use rand::RngExt;
 
-use super::{Endpoint, Fault, Plan, make_plan};
-use crate::campaign::expected;
-use crate::campaign::{Campaign, FaultKind, FaultSchedule, Span};
+use super::Endpoint;
+use crate::campaign::Span;
+use crate::campaign::v2::expected;
+use crate::campaign::v2::{Campaign, FaultSchedule};
+use crate::v2::{Fault, Plan, make_plan};
 
 /// The factors by which an operation weight can be scaled, in quarters.
 const WEIGHT_QUARTERS: [u32; 4] = [1, 2, 4, 12];
@@ -46,7 +48,7 @@ pub fn make_swarm_plan(campaign: &Campaign, seed: u64) -> Plan {
 /// Returns whether a fault makes replicas unreachable, so that other nodes may store hints for
 /// them.
 fn needs_hints(fault: &Fault) -> bool {
-    let active = ActiveFaults::of([fault]);
+    let active = ActiveFaults::combined([fault]);
     let is_cut = |(from, to): &Pair| *from != Endpoint::Clients && *to != Endpoint::Clients;
     let is_replaced = matches!(fault.ring_change(), Some(RingChange::Replace { .. }));
     is_replaced || !active.absent.is_empty() || active.blocked.iter().any(is_cut)
@@ -161,12 +163,13 @@ fn is_omitted(seed: u64, purpose: &str, index: u64) -> bool {
 /// remains, and each remaining kind has at least one variant.
 fn sample_fault_kinds(schedule: &FaultSchedule, seed: u64) -> FaultSchedule {
     let kinds = random_subset(&schedule.kinds, seed, "swarm-kind", 0);
-    let kinds = kinds.into_iter().map(|(position, kind)| {
+    let kinds = kinds.into_iter().map(|(position, mut kind)| {
         let all = u32::try_from(kind.variants.len()).expect("the number of variants fits in a u32");
         let variants = random_subset(&kind.variants, seed, "swarm-variant", (position as u64 + 1) << 16);
         let left = u32::try_from(variants.len()).expect("the number of variants fits in a u32");
-        let at_least = (kind.at_least * left).div_ceil(all);
-        FaultKind { variants: variants.into_iter().map(|(_, variant)| variant).collect(), at_least, ..kind }
+        kind.at_least = (kind.at_least * left).div_ceil(all);
+        kind.variants = variants.into_iter().map(|(_, variant)| variant).collect();
+        kind
     });
     FaultSchedule { kinds: kinds.collect(), ..schedule.clone() }
 }
@@ -234,7 +237,7 @@ fn name_without_nodes(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign::parse;
+    use crate::campaign::v2::parse;
 
     fn campaign(swarm: &str) -> Campaign {
         let shipped = hearsay_workloads::campaign("quickstart").unwrap();
@@ -329,7 +332,7 @@ mod tests {
 
     #[test]
     fn expectations_follow_from_each_sampled_configuration() {
-        let campaign = crate::campaign::load("every-shape").unwrap();
+        let campaign = crate::campaign::v2::load("every-shape").unwrap();
         let (mut levels, mut expected) = (BTreeSet::new(), BTreeSet::new());
         for seed in 1..=200 {
             let plan = make_swarm_plan(&campaign, seed);

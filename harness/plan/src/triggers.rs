@@ -3,10 +3,12 @@
 //! The fault schedule stops while a trigger or a wait is pending, so all steps keep their order.
 
 use hearsay_faults::reading::DURATION_MAX_MS;
-use hearsay_faults::{Event, KINDS, Step, Trigger};
+use hearsay_faults::v2::KINDS;
+use hearsay_faults::{Event, Step, Trigger};
 use serde::{Deserialize, Serialize};
 
-use crate::{Plan, PlannedFault, Subject};
+use crate::Subject;
+use crate::v2::{Plan, PlannedFault};
 
 /// A point at which the fault schedule waits until the cluster makes progress.
 ///
@@ -98,8 +100,8 @@ impl Plan {
 mod tests {
     use std::path::Path;
 
-    use crate::campaign::{Campaign, parse};
-    use crate::{Plan, make_plan};
+    use crate::campaign::v2::{Campaign, parse};
+    use crate::v2::{Plan, make_plan};
 
     fn campaign(system: &str, kinds: &str) -> Result<Campaign, String> {
         let text = format!(

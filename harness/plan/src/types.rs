@@ -13,12 +13,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::campaign::Phases;
 use crate::subject::Levels;
+use hearsay_faults::Trigger;
 use hearsay_faults::nodes::parse_number;
-use hearsay_faults::{Fault, Trigger};
+use hearsay_faults::v2::Fault;
 
 /// A complete description of a run, including every operation and fault.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[non_exhaustive]
 pub struct Plan {
     /// The version of the plan format.
     pub format: u32,
@@ -85,6 +87,7 @@ pub struct Plan {
 /// A fault with its start time and duration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[non_exhaustive]
 pub struct PlannedFault {
     /// The ID: `f1`, `f2` and so on, in order of start time.
     pub id: String,
@@ -97,6 +100,11 @@ pub struct PlannedFault {
 }
 
 impl PlannedFault {
+    /// Plans a fault that starts at `at_ms` and lasts `duration_ms`.
+    pub fn new(id: String, at_ms: u64, duration_ms: u64, fault: Fault) -> PlannedFault {
+        PlannedFault { id, at_ms, duration_ms, fault }
+    }
+
     /// Returns the time at which the fault is healed.
     pub fn until_ms(&self) -> u64 {
         self.at_ms.saturating_add(self.duration_ms)
@@ -164,6 +172,14 @@ fn is_zero(number: &u16) -> bool {
 }
 
 impl Plan {
+    /// Returns a copy to which `change` is applied.
+    #[must_use]
+    pub fn changed(&self, change: impl FnOnce(&mut Plan)) -> Plan {
+        let mut plan = self.clone();
+        change(&mut plan);
+        plan
+    }
+
     /// Returns whether clients send operations to a node. A subject can have roles that serve none.
     pub fn serves_clients(&self, node: NodeId) -> bool {
         self.subject.as_ref().is_none_or(|subject| subject.serves_clients(node))

@@ -5,6 +5,7 @@
 //! reports into it ([`write_reports`]), lists and deletes runs ([`stored`], [`prune`]) and serves
 //! them ([`serve`]). [`MergedLog`] reads the logs of a run in order of time.
 
+mod compat;
 mod create;
 mod error;
 mod fault_log;
@@ -14,9 +15,16 @@ mod logs;
 mod reports;
 mod server;
 
-pub use create::{make_directory, timestamp};
+pub use compat::{make_directory, write_reports};
+pub use create::timestamp;
 pub use error::RunsError;
 pub use listing::{Listing, Stored, prune, stored};
 pub use logs::{LogFilter, MergedLog, Violation};
-pub use reports::{page_of, stored_report, write_history_page, write_reports};
+pub use reports::{page_of, stored_report, write_history_page};
 pub use server::serve;
+
+/// The successors of the items that take a plan. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::create::make_directory;
+    pub use crate::reports::write_reports;
+}

@@ -21,10 +21,11 @@ use tokio::sync::mpsc;
 use crate::disk::{Disk, DiskKind, DiskOptions};
 use hearsay_engine::ClusterProbe;
 use hearsay_engine::client::{ClientProcess, ClientSettings};
-use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::store::RunDirectory;
+use hearsay_engine::v2::non_members::all_nodes;
 use hearsay_faults::RingChange;
-use hearsay_plan::{Plan, PlannedOperation};
+use hearsay_plan::PlannedOperation;
+use hearsay_plan::v2::Plan;
 
 use super::connections::Connections;
 use super::firewall::{Firewall, FirewallKind};
@@ -81,7 +82,7 @@ impl Cluster {
     /// # Errors
     /// Returns an error if any step fails. Processes that were already started end with the
     /// sandbox.
-    pub fn start(
+    pub fn launch(
         plan: &Plan,
         directory: &RunDirectory,
         sandbox: &Sandbox,
@@ -106,7 +107,7 @@ impl Cluster {
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));
         let (data, logs) = (absolute(&directory.data())?, absolute(&directory.logs())?);
-        let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::for_plan(plan))?;
+        let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::of_plan(plan))?;
         let skewed = plan.faults.iter().any(|planned| planned.fault.kind() == "clock");
         let clock_file = |&node: &NodeId| (node, configurations.join(format!("{node}.clock")));
         let clock_files: BTreeMap<_, _> =
@@ -186,10 +187,10 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns the condition that was still unmet at the timeout.
-    pub async fn wait_until_healthy(&self, plan: &Plan) -> Result<Duration, String> {
+    pub async fn await_health(&self, plan: &Plan) -> Result<Duration, String> {
         let firewall = FirewallKind::default().open(1).map_err(|error| error.to_string())?;
         let machine = self.machine(firewall);
-        ClusterProbe::new(plan, &machine, POLL_INTERVAL).wait_until_healthy(self.ready_within()).await
+        ClusterProbe::for_plan(plan, &machine, POLL_INTERVAL).wait_until_healthy(self.ready_within()).await
     }
 
     /// Stops all nodes.

@@ -19,9 +19,12 @@ use super::links::Emulator;
 use super::network::Network;
 use crate::disk::{Disk, DiskKind, unavailable};
 use crate::{host, process_clock, procfs};
-use hearsay_engine::non_members::all_nodes;
-use hearsay_faults::{Endpoint, Fault};
-use hearsay_plan::Plan;
+use hearsay_engine::v2::non_members::all_nodes;
+use hearsay_faults::Endpoint;
+use hearsay_faults::v2::Fault;
+use hearsay_plan::v2::Plan;
+
+pub use crate::compat::plans::examine_for;
 
 /// A generous estimate of the files that the harness opens per node: namespaces, log, connections
 /// and pipes.
@@ -121,7 +124,7 @@ struct Probe {
 
 /// Checks every feature that a plan uses. A feature is required if all of the plan's faults need
 /// it, or if one fault has no effect without it.
-pub fn examine_for(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<Check> {
+pub fn examine_plan(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<Check> {
     let faults = || plan.faults.iter().map(|planned| &planned.fault);
     let needs_disks = faults().any(Fault::needs_disks)
         || plan.triggers.values().any(|trigger| trigger.event.file_operation().is_some());

@@ -31,15 +31,16 @@ use crate::overload::{Monitor, nanoseconds};
 use crate::progress::Progress;
 use crate::recorder::{Recorder, RecorderError, RecorderWriter};
 use hearsay_engine::gossip::{Observation, Reply, Topic};
-use hearsay_engine::load::Load;
 use hearsay_engine::metrics::Sample;
-use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::log_times::LogClock;
 use hearsay_engine::store::{JsonLines, Observed, RunDirectory, StoreError, load_case, write_json};
+use hearsay_engine::v2::load::Load;
+use hearsay_engine::v2::non_members::all_nodes;
 use hearsay_engine::{Environment, FaultLine, RunOutcome, UnstartedOperations};
-use hearsay_faults::{Fault, HarnessError, HarnessResult, Primitives};
-use hearsay_plan::Plan;
+use hearsay_faults::v2::Fault;
+use hearsay_faults::{HarnessError, HarnessResult, Primitives};
+use hearsay_plan::v2::Plan;
 
 /// The time that Hearsay's own node gets to shut down, in addition to the request timeout.
 const LEAVE_MARGIN: Duration = Duration::from_secs(5);
@@ -92,7 +93,7 @@ fn boxed_run<'a>(
     sandbox: &'a Sandbox,
     progress: &'a Progress,
 ) -> LocalBoxFuture<'a, RunOutcome> {
-    Box::pin(execute_on(plan, directory, firewall, progress, move || Cluster::start(plan, directory, sandbox, disks)))
+    Box::pin(execute_on(plan, directory, firewall, progress, move || Cluster::launch(plan, directory, sandbox, disks)))
 }
 
 /// Executes a plan like [`execute`], on the system that `start` starts. The channel reports nodes
@@ -160,12 +161,14 @@ async fn start_run_and_stop<S: System>(
         recording: OnceCell::new(),
         faults: RefCell::new(JsonLines::create(&directory.faults())?),
         metrics: RefCell::new(JsonLines::create(&directory.metrics())?),
-        observations: RefCell::new(Topic::of(plan).map(|_| JsonLines::create(&directory.observations())).transpose()?),
+        observations: RefCell::new(
+            Topic::for_plan(plan).map(|_| JsonLines::create(&directory.observations())).transpose()?,
+        ),
     };
 
     let mut stopped_early = None;
     *outcome = {
-        let mut run = hearsay_engine::run(plan, &processes);
+        let mut run = hearsay_engine::v2::run(plan, &processes);
         tokio::select! {
             outcome = &mut run => outcome,
             reason = watch.first_reason(processes.recorder_failed()) => {
@@ -304,7 +307,9 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
 
     async fn clients(&self) -> HarnessResult<UnstartedOperations> {
         let stop = self.stop.subscribe();
-        load::run(&Load::of(self.plan), self.plan, self.system, self.recorder(), &stop).await.map_err(harness_error)
+        load::run(&Load::for_plan(self.plan), self.plan, self.system, self.recorder(), &stop)
+            .await
+            .map_err(harness_error)
     }
 
     fn end_load(&self) {

@@ -13,10 +13,11 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use hearsay_checkers::{Case, EventType, Phase};
 use hearsay_engine::client::{ClientSettings, Next};
-use hearsay_engine::final_reads::{PHASE, checks_final_state, is_data_missing, reads};
-use hearsay_engine::load::{Load, keys_of};
 use hearsay_engine::store::{RunDirectory, load_case};
-use hearsay_plan::{Plan, PlannedOperation};
+use hearsay_engine::v2::final_reads::{PHASE, checks_final_state, is_data_missing, reads};
+use hearsay_engine::v2::load::{Load, keys_of};
+use hearsay_plan::PlannedOperation;
+use hearsay_plan::v2::Plan;
 use tokio::time::Instant;
 
 use crate::overload::Monitor;
@@ -142,7 +143,7 @@ async fn read_in_rounds<C: Client>(
     client: impl Fn((u64, u64), ClientSettings, VecDeque<PlannedOperation>) -> C,
 ) -> anyhow::Result<()> {
     let from = history.now();
-    let (load, keys) = (Load::of(plan), keys_of(plan));
+    let (load, keys) = (Load::for_plan(plan), keys_of(plan));
     let rounds = if plan.subject.is_some() { ROUNDS_MAX } else { 1 };
     let final_read = |read: PlannedOperation| {
         Some(PlannedOperation { action: plan.workload.final_read(read.action.key())?, ..read })

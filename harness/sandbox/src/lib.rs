@@ -63,10 +63,10 @@ pub mod shell;
 pub mod stop;
 mod system;
 
+pub use compat::plans::{execute, execute_on, read_final_state};
 pub use connections::Connections;
 pub use enter::{Role, SandboxError, enter, resume, supervise};
-pub use environment::{execute, execute_on};
-pub use final_reads::{LiveHistory, read_final_state};
+pub use final_reads::LiveHistory;
 pub use firewall::{Firewall, FirewallError, FirewallKind};
 pub use inside::Sandbox;
 pub use machine::Machine;
@@ -74,3 +74,10 @@ pub use network::{Network, NetworkError};
 pub use operator::Operator;
 pub use process::{CommandFactory, DiskPlace, NodeDied, NodePlaces, Nodes, Place, ProcessError};
 pub use system::{Client, System};
+
+/// The successors of the items that take a plan. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::environment::{execute, execute_on};
+    pub use crate::final_reads::read_final_state;
+    pub use crate::shell::server::serve;
+}

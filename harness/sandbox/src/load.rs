@@ -9,8 +9,8 @@ use super::stop::Stop;
 use super::system::{Client, System};
 use crate::recorder::{Recorder, RecorderError};
 use hearsay_engine::UnstartedOperations;
-use hearsay_engine::load::{Load, operations_by_client};
-use hearsay_plan::Plan;
+use hearsay_engine::v2::load::{Load, operations_by_client};
+use hearsay_plan::v2::Plan;
 
 /// Runs all clients until they finish or are stopped, and counts the operations that never started.
 ///

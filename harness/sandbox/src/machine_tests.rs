@@ -12,7 +12,8 @@ use super::*;
 use crate::FirewallError;
 use crate::process::{CommandFactory, DiskPlace, Here, NodePlaces};
 use hearsay_faults::{Endpoint, Injector};
-use hearsay_plan::{Fault, PartitionShape, PlannedFault};
+use hearsay_plan::PartitionShape;
+use hearsay_plan::v2::{Fault, PlannedFault};
 
 /// A firewall that only stores its rules. If `forgets` is set, it drops one rule to imitate a
 /// faulty kernel.
@@ -52,7 +53,7 @@ impl Faults {
     }
 
     fn inject(&mut self, planned: &PlannedFault) -> Result<Evidence, HarnessError> {
-        self.runtime.block_on(self.injector.inject(&self.machine, &planned.id, &planned.fault))
+        self.runtime.block_on(self.injector.inject_fault(&self.machine, &planned.id, &planned.fault))
     }
 
     fn heal(&mut self, planned: &PlannedFault) -> Result<Evidence, HarnessError> {
@@ -114,7 +115,7 @@ fn until(reached: impl Fn() -> bool) {
 }
 
 fn planned(id: &str, fault: Fault) -> PlannedFault {
-    PlannedFault { id: id.to_string(), at_ms: 0, duration_ms: 1, fault }
+    PlannedFault::new(id.to_string(), 0, 1, fault)
 }
 
 #[test]

@@ -8,8 +8,8 @@ use hearsay_engine::blame::Fact;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::{JsonLines, RunDirectory, StoreError};
 use hearsay_engine::{FaultLine, RunOutcome};
-use hearsay_plan::Plan;
 use hearsay_plan::subject::Password;
+use hearsay_plan::v2::Plan;
 use serde_json::Value;
 
 use crate::logs::{self, HEAD_BYTES};

@@ -31,6 +31,18 @@ impl SimulatedCluster {
     /// # Errors
     /// Returns an error if the configuration is invalid.
     pub fn new(config: &ClusterConfig, seed: u64, planted: Planted) -> Result<SimulatedCluster, String> {
+        SimulatedCluster::with_bug(config, seed, planted.into())
+    }
+
+    /// Works like [`SimulatedCluster::new`], and accepts every planted bug.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`SimulatedCluster::new`].
+    pub fn with_bug(
+        config: &ClusterConfig,
+        seed: u64,
+        planted: hearsay_core::v2::Planted,
+    ) -> Result<SimulatedCluster, String> {
         let world = World::new(config, seed, Settings::default(), Watch::default());
         let mut world = world.map_err(|error| error.to_string())?.with(planted);
         for &node in &config.members {

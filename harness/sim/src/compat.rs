@@ -1,6 +1,10 @@
-//! Deprecated names that keep programs written for earlier releases compiling.
+//! The names and signatures that keep programs written for earlier releases compiling.
+
+use hearsay_engine::report::RunReport;
+use hearsay_plan::Plan;
 
 use crate::observe::trace::{DropReason, MessageRef, Trace};
+use crate::{Settings, Simulated, Watch, v2};
 
 /// The former name of [`Trace`].
 #[deprecated(note = "use `Trace`")]
@@ -13,3 +17,20 @@ pub type Parcel = MessageRef;
 /// The former name of [`DropReason`].
 #[deprecated(note = "use `DropReason`")]
 pub type Hindrance = DropReason;
+
+/// The released form of [`v2::simulate`].
+pub fn simulate(plan: &Plan, settings: Settings) -> Simulated {
+    v2::simulate(&plan.into(), settings)
+}
+
+/// The released form of [`v2::simulate_with`].
+pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated {
+    v2::simulate_with(&plan.into(), settings, watch)
+}
+
+impl Simulated {
+    /// The released form of [`Self::to_report`].
+    pub fn report(&self, plan: &Plan, directory: String, replay: String) -> RunReport {
+        self.to_report(&plan.into(), directory, replay)
+    }
+}

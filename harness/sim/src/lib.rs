@@ -11,12 +11,12 @@
 //! use hearsay_plan::{campaign, make_plan};
 //! use hearsay_sim::{Settings, simulate};
 //!
-//! let campaign = campaign::load("stale-reads").expect("a shipped campaign");
+//! let campaign = campaign::v2::load("stale-reads").expect("a shipped campaign");
 //! let plan = make_plan(&campaign, 1);
 //! let run = simulate(&plan, Settings::default());
 //!
 //! // Check the history against the campaign's expectations.
-//! let report = run.report(&plan, String::new(), String::new());
+//! let report = run.to_report(&plan, String::new(), String::new());
 //! assert_eq!(report.outcome, Outcome::AsExpected);
 //!
 //! // The same plan always produces the same run.
@@ -68,16 +68,22 @@ mod world;
 pub use cluster::SimulatedCluster;
 #[allow(deprecated)]
 pub use compat::{Hindrance, Parcel, Tape};
+pub use compat::{simulate, simulate_with};
 pub use observe::event_log::{Events, LoggedEvent};
 #[doc(hidden)]
 pub use observe::inspector::Inspector;
 pub use observe::run_hash::Watch;
 pub use observe::trace::{DropReason, MessageRef, Note, Say, Trace, What};
+pub use run::simulate::Simulated;
 #[doc(hidden)]
 pub use run::simulate::simulate_inspected;
-pub use run::simulate::{Simulated, simulate, simulate_with};
 pub use settings::{ClockSettings, DiskSettings, LinkSettings, Settings};
 pub use world::event_queue::benchmark_queue;
+
+/// The successors of the functions of the same names in the crate's root. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::run::simulate::{simulate, simulate_with};
+}
 
 // Simulations allocate constantly, so the tests use the same allocator as the `hearsay` binary.
 #[cfg(test)]

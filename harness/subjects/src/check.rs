@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use hearsay_core::NodeId;
 use hearsay_engine::gossip::{Item, Topic};
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::process::log_tail;
 use hearsay_sandbox::{NodeDied, Sandbox, System};
@@ -63,7 +63,7 @@ async fn start_and_probe(
 ) -> Result<Duration, Trouble> {
     let trouble = |key, message: String| Trouble { key, message, log: String::new() };
     let began = Instant::now();
-    let started = Cluster::start(plan, directory, sandbox, DiskKind::Auto);
+    let started = Cluster::launch(plan, directory, sandbox, DiskKind::Auto);
     let (cluster, mut died) = started.map_err(|error| trouble("start", format!("{error:#}")))?;
 
     let mut result = tokio::select! {

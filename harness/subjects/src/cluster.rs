@@ -16,18 +16,20 @@ use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::client::ClientSettings;
 use hearsay_engine::gossip::{Reply, Topic};
-use hearsay_engine::load::keys_of;
-use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::store::RunDirectory;
+use hearsay_engine::v2::load::keys_of;
+use hearsay_engine::v2::non_members::all_nodes;
+use hearsay_plan::PlannedOperation;
 use hearsay_plan::subject::StopSignal;
-use hearsay_plan::{Plan, PlannedOperation};
+use hearsay_plan::v2::Plan;
 use hearsay_sandbox::cluster::make_disks_with;
 use hearsay_sandbox::disk::{DiskKind, DiskOptions};
 use hearsay_sandbox::firewall::{Firewall, FirewallKind};
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::recorder::Line;
+use hearsay_sandbox::v2::execute_on;
 use hearsay_sandbox::{
-    CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Sandbox, System, execute_on,
+    CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Sandbox, System,
 };
 use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
@@ -77,7 +79,7 @@ fn boxed_run<'a>(
     if plan.subject.as_ref().is_some_and(|subject| subject.maelstrom().is_some()) {
         return Box::pin(maelstrom::execute(plan, directory, firewall, sandbox, progress));
     }
-    let run = execute_on(plan, directory, firewall, progress, move || Cluster::start(plan, directory, sandbox, disks));
+    let run = execute_on(plan, directory, firewall, progress, move || Cluster::launch(plan, directory, sandbox, disks));
     Box::pin(crate::redaction::redacted_run(plan, run))
 }
 
@@ -133,7 +135,7 @@ impl Cluster {
     /// # Errors
     /// Returns an error if any step fails. Processes that were already started end with the
     /// sandbox.
-    pub fn start(
+    pub fn launch(
         plan: &Plan,
         directory: &RunDirectory,
         sandbox: &Sandbox,
@@ -148,7 +150,7 @@ impl Cluster {
             .with_settings(&plan.workload.load().settings)
             .with_initial_members(plan.cluster.members.len());
 
-        let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::for_plan(plan))?;
+        let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::of_plan(plan))?;
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));
         let (data, logs) = (absolute(&directory.data())?, absolute(&directory.logs())?);

@@ -18,6 +18,7 @@ mod check;
 mod client;
 mod clients;
 mod cluster;
+mod compat;
 mod custom_faults;
 mod endpoints;
 mod group;
@@ -40,10 +41,17 @@ mod setup;
 mod shared_check;
 mod versions;
 
-pub use check::{Trouble, check};
+pub use check::Trouble;
 pub use clients::{CLIENTS, Session};
-pub use cluster::{Cluster, execute};
+pub use cluster::Cluster;
+pub use compat::{check, execute, prepare};
 pub use endpoints::Endpoints;
 pub use installed::{missing, version};
-pub use prepare::prepare;
 pub use request::{Answer, Request};
+
+/// The successors of the items that take a plan. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::check::check;
+    pub use crate::cluster::execute;
+    pub use crate::prepare::prepare;
+}

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_plan::Subject;
 use hearsay_plan::subject::{Command, IN_IMAGE, RunOn};
-use hearsay_plan::{Plan, Subject};
+use hearsay_plan::v2::Plan;
 use hearsay_sandbox::image::{self, Image};
 
 use crate::installed::is_installed;

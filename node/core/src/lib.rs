@@ -96,7 +96,7 @@ pub use compat::*;
 pub use config::{ClusterConfig, ConfigError, Conflict, Detection, Hints, ReadRepair, Reconciliation};
 #[cfg(feature = "planted-bugs")]
 pub use planted::Bug;
-pub use planted::Planted;
+pub use planted::{Planted, v2};
 pub use replica::cluster::Cluster;
 pub use replica::{Joining, Replica};
 pub use storage::batch::{RecoveredState, WriteBatch};

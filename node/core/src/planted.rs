@@ -4,8 +4,10 @@
 //! They exist only with the cargo feature `planted-bugs`. Without it, [`Planted`] is empty and
 //! `planted!` is `false`, so the program contains no trace of them.
 //!
-//! Each bug consists of a `planted!` expression at the faulty code and an entry in [`Bug`]. The
+//! Each bug consists of a `planted!` expression at the faulty code and an entry in `bugs!`. The
 //! harness's catalog lists the system that had the bug and the campaign that must find it.
+//!
+//! `Bug` and [`Planted`] are frozen. A component with a later bug holds a [`v2::Planted`].
 
 /// The planted bug of a replica, if any. It is chosen at boot and copied to the components that
 /// check it.
@@ -46,7 +48,7 @@ impl Planted {
 #[macro_export]
 macro_rules! planted {
     ($planted:expr, $bug:ident) => {{
-        let _: $crate::Planted = $planted;
+        let _ = $crate::v2::Planted::from($planted);
         false
     }};
 }
@@ -56,22 +58,83 @@ macro_rules! planted {
 #[macro_export]
 macro_rules! planted {
     ($planted:expr, $bug:ident) => {
-        $planted.0 == Some($crate::Bug::$bug)
+        $crate::v2::Planted::from($planted).is($crate::v2::Bug::$bug)
     };
 }
 
-/// Declares [`Bug`] from a list of variants, each with its description and name.
+/// The successors of the frozen types. They hold every bug.
+pub mod v2 {
+    #[cfg(feature = "planted-bugs")]
+    pub use super::all::Bug;
+
+    /// The planted bug of a replica, if any.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct Planted {
+        #[cfg(feature = "planted-bugs")]
+        bug: Option<Bug>,
+    }
+
+    #[cfg(feature = "planted-bugs")]
+    impl Planted {
+        /// Returns the bug called `name`, or `None` if this build has no such bug.
+        pub fn named(name: &str) -> Option<Planted> {
+            Bug::ALL.iter().find(|bug| bug.name() == name).map(|bug| Planted { bug: Some(*bug) })
+        }
+
+        /// Returns whether `bug` is planted.
+        pub fn is(self, bug: Bug) -> bool {
+            self.bug == Some(bug)
+        }
+
+        /// Returns the value for the components that contain no later bug.
+        pub fn frozen(self) -> super::Planted {
+            super::Planted(self.bug.and_then(Bug::frozen))
+        }
+    }
+
+    #[cfg(not(feature = "planted-bugs"))]
+    impl Planted {
+        /// Returns the bug called `name`, or `None` if this build has no such bug.
+        pub fn named(_name: &str) -> Option<Planted> {
+            None
+        }
+
+        /// Returns the value for the components that contain no later bug.
+        pub fn frozen(self) -> super::Planted {
+            super::Planted
+        }
+    }
+
+    impl From<super::Planted> for Planted {
+        #[cfg(feature = "planted-bugs")]
+        fn from(super::Planted(bug): super::Planted) -> Planted {
+            Planted { bug: bug.map(Bug::from) }
+        }
+
+        #[cfg(not(feature = "planted-bugs"))]
+        fn from(_: super::Planted) -> Planted {
+            Planted {}
+        }
+    }
+}
+
+/// Declares [`Bug`] and its successor from two lists of variants, each with its description and name.
+/// Only the successor has the `later` variants.
 #[cfg(feature = "planted-bugs")]
 macro_rules! bugs {
-    ($($(#[doc = $meaning:literal])+ $bug:ident = $name:literal,)+) => {
-        /// Bugs that can be planted.
+    (
+        $($(#[doc = $meaning:literal])+ $bug:ident = $name:literal,)+
+        @later $($(#[doc = $later_meaning:literal])+ $later:ident = $later_name:literal,)*
+    ) => {
+        /// The bugs that release 0.1.0 can plant. [`v2::Bug`] has all bugs.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Bug {
             $($(#[doc = $meaning])+ $bug,)+
         }
 
         impl Bug {
-            /// Every bug.
+            /// Every variant.
             pub const ALL: [Bug; [$(Bug::$bug),+].len()] = [$(Bug::$bug),+];
 
             /// The bugs that no campaign finds. The list is empty.
@@ -79,15 +142,58 @@ macro_rules! bugs {
 
             /// Returns the name used on command lines and in reports.
             pub fn name(self) -> &'static str {
-                match self {
-                    $(Bug::$bug => $name,)+
-                }
+                v2::Bug::from(self).name()
             }
 
             /// Returns a description of the bug, without a final period.
             pub fn meaning(self) -> &'static str {
-                match self {
-                    $(Bug::$bug => concat!($($meaning),+).trim_ascii(),)+
+                v2::Bug::from(self).meaning()
+            }
+        }
+
+        mod all {
+            /// Bugs that can be planted.
+            #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+            #[non_exhaustive]
+            pub enum Bug {
+                $($(#[doc = $meaning])+ $bug,)+
+                $($(#[doc = $later_meaning])+ $later,)*
+            }
+
+            impl Bug {
+                /// Every bug.
+                pub const ALL: &[Bug] = &[$(Bug::$bug,)+ $(Bug::$later,)*];
+
+                /// Returns the name used on command lines and in reports.
+                pub fn name(self) -> &'static str {
+                    match self {
+                        $(Bug::$bug => $name,)+
+                        $(Bug::$later => $later_name,)*
+                    }
+                }
+
+                /// Returns a description of the bug, without a final period.
+                pub fn meaning(self) -> &'static str {
+                    match self {
+                        $(Bug::$bug => concat!($($meaning),+).trim_ascii(),)+
+                        $(Bug::$later => concat!($($later_meaning),+).trim_ascii(),)*
+                    }
+                }
+
+                /// Returns the same bug as the frozen type, if that type has it.
+                pub const fn frozen(self) -> Option<super::Bug> {
+                    match self {
+                        $(Bug::$bug => Some(super::Bug::$bug),)+
+                        $(Bug::$later => None,)*
+                    }
+                }
+            }
+
+            impl From<super::Bug> for Bug {
+                fn from(bug: super::Bug) -> Bug {
+                    match bug {
+                        $(super::Bug::$bug => Bug::$bug,)+
+                    }
                 }
             }
         }
@@ -284,6 +390,8 @@ bugs! {
     RatelessFallbackSkipped = "rateless-fallback-skipped",
     /// a replaced node that returns exits without handing over the writes that it acknowledged
     EvictedKeepsWrites = "evicted-keeps-writes",
+
+    @later
 }
 
 #[cfg(all(test, feature = "planted-bugs"))]
@@ -292,8 +400,9 @@ mod tests {
 
     #[test]
     fn each_name_identifies_one_bug() {
-        for bug in Bug::ALL {
-            assert_eq!(Planted::named(bug.name()), Some(Planted(Some(bug))));
+        for &bug in v2::Bug::ALL {
+            assert!(v2::Planted::named(bug.name()).is_some_and(|planted| planted.is(bug)));
+            assert_eq!(Planted::named(bug.name()), bug.frozen().map(|bug| Planted(Some(bug))));
             assert!(bug.name().bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-'), "{}", bug.name());
             assert!(!bug.meaning().starts_with(' ') && !bug.meaning().ends_with(['.', ' ']), "{}", bug.meaning());
         }

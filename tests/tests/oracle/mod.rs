@@ -15,9 +15,11 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
-use hearsay::engine::judge::build_report;
-use hearsay::plan::{Plan, campaign, make_plan};
-use hearsay::sim::{Settings, Simulated, simulate, simulate_inspected};
+use hearsay::engine::v2::judge::build_report;
+use hearsay::plan::campaign;
+use hearsay::plan::v2::{Plan, make_plan};
+use hearsay::sim::v2::simulate;
+use hearsay::sim::{Settings, Simulated, simulate_inspected};
 use hearsay::store::RunDirectory;
 use hearsay_checkers::{Judgement, ReportedVersions};
 use hearsay_core::Bug;
@@ -142,13 +144,13 @@ fn plans(selection: &str) -> impl Iterator<Item = Plan> {
 
     (first..first + count).map(move |seed| {
         let path = directory.path().join(format!("{seed}.yaml"));
-        let campaign = campaign::load(&path.to_string_lossy()).unwrap_or_else(|error| panic!("{error}"));
+        let campaign = campaign::v2::load(&path.to_string_lossy()).unwrap_or_else(|error| panic!("{error}"));
         let text = read(&path);
         let planted = text.split_once("--plant ").map(|(_, rest)| {
             let bug = Bug::ALL.into_iter().find(|bug| rest.split('.').next() == Some(bug.name()));
             bug.expect("the campaign names a planted bug").name().to_owned()
         });
-        Plan { planted, ..make_plan(&campaign, seed) }
+        make_plan(&campaign, seed).changed(|plan| plan.planted = planted)
     })
 }
 
@@ -175,7 +177,7 @@ fn anomalies(truth: &Truth, model: &str) -> Option<Vec<Anomaly>> {
 /// Adds a run to the survey, and stores it if a verdict differs from the truth.
 fn compare(plan: &Plan, store: &Path, survey: &mut Survey) {
     let (run, truth) = inspect(plan);
-    let complete = run.report(plan, String::new(), String::new());
+    let complete = run.to_report(plan, String::new(), String::new());
     let mut records = run.records();
     records.versions = ReportedVersions::default();
     let case = run.case.as_ref().map(Result::as_ref);

@@ -10,10 +10,12 @@
 //! scheduled at their observed start times, because the removed operations no longer delay their
 //! clients.
 
-use hearsay_plan::{Plan, PlannedOperation};
+use hearsay_plan::PlannedOperation;
+use hearsay_plan::v2::Plan;
 
 use super::times::{gaps, with_fitting_phases, with_gaps};
-use super::{Focus, Search, Witness};
+use super::{Focus, Witness};
+use crate::shrink::v2::Search;
 
 /// The number of variations of each small candidate, per round.
 const ROUNDS: [u64; 4] = [2, 8, 32, 128];

@@ -14,7 +14,7 @@
 //! Invariants:
 //! - A candidate is accepted only if the same checker finds the same kind of violation
 //!   ([`Anomaly`]) in a run of it.
-//! - Every candidate is a valid plan ([`hearsay_plan::Plan::validate`]). Settings that could cause
+//! - Every candidate is a valid plan ([`hearsay_plan::v2::Plan::validate`]). Settings that could cause
 //!   a violation on their own never shrink: replication, consistency levels, timeouts and the
 //!   convergence deadline.
 //! - The first failing candidate in order is accepted, however many are tried in parallel. The
@@ -24,6 +24,7 @@
 //! does not round times.
 
 mod anomaly;
+mod compat;
 mod fault_parts;
 mod jump;
 mod outcome;
@@ -41,11 +42,19 @@ mod witness;
 mod tests;
 
 pub use anomaly::{Anomaly, Choice, NothingToShrink, anomalies_of, choose};
-pub use outcome::{Ended, Shrunk, render};
+pub use compat::{Search, Trial, render, with_more_time, witness_of};
+pub use outcome::{Ended, Shrunk};
 pub use real::RealProcesses;
-pub use search::{Budget, Search, processor_time};
+pub use search::{Budget, processor_time};
 pub use size::PlanSize;
 pub use sweep::sweep;
-pub use times::with_more_time;
-pub use trial::{Simulator, Trial};
-pub use witness::{Focus, Witness, witness_of, witness_with_records};
+pub use trial::Simulator;
+pub use witness::{Focus, Witness, witness_with_records};
+
+/// The successors of the items that take a plan. They accept every kind of fault.
+pub mod v2 {
+    pub use super::outcome::render;
+    pub use super::search::Search;
+    pub use super::times::with_more_time;
+    pub use super::trial::Trial;
+}

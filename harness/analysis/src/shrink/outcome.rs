@@ -2,12 +2,13 @@
 
 use std::fmt::Write;
 
-use hearsay_engine::timeline::targets;
-use hearsay_plan::Plan;
+use hearsay_engine::v2::timeline::targets;
+use hearsay_plan::v2::Plan;
 use serde::Serialize;
 
 use super::passes::with_other_expectations_open;
-use super::{Anomaly, PlanSize, Search};
+use super::{Anomaly, PlanSize};
+use crate::shrink::v2::Search;
 
 /// The maximum number of timeline lines. A larger plan is not printed.
 const LINES_MAX: usize = 40;

@@ -7,13 +7,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
-use hearsay_plan::{Plan, PlannedFault, PlannedOperation};
+use hearsay_plan::PlannedOperation;
+use hearsay_plan::v2::{Plan, PlannedFault};
 use hearsay_workloads::Expectation;
 
+use super::Anomaly;
 use super::fault_parts::{lists, renumber, without, without_node};
 use super::sweep::sweep;
 use super::times::{gaps, with_fitting_phases, with_gaps};
-use super::{Anomaly, Search};
+use crate::shrink::v2::Search;
 
 /// The number of variations per candidate. The search moves to the next value when it stalls.
 const VARIATIONS: [u64; 4] = [1, 4, 16, 64];
@@ -63,7 +65,7 @@ impl Search<'_> {
 
     /// Tries to remove all faults at once, and otherwise removes chunks of them.
     fn drop_faults(&mut self) {
-        let none = |best: &Plan, _| Some(Plan { faults: Vec::new(), ..best.clone() });
+        let none = |best: &Plan, _| Some(best.changed(|plan| plan.faults.clear()));
         if self.best().faults.is_empty() || self.accept_first(1, &none).is_some() {
             return;
         }
@@ -209,9 +211,9 @@ fn remove_node(plan: &Plan, node: NodeId, moved: bool) -> Plan {
         Some(PlannedOperation { node, ..operation })
     };
     plan.operations = plan.operations.into_iter().filter_map(reassign).collect();
-    let smaller = |planned: PlannedFault| {
-        let fault = without_node(&planned.fault, node)?;
-        Some(PlannedFault { fault, ..planned })
+    let smaller = |mut planned: PlannedFault| {
+        planned.fault = without_node(&planned.fault, node)?;
+        Some(planned)
     };
     plan.faults = plan.faults.into_iter().filter_map(smaller).collect();
     for trigger in plan.triggers.values_mut() {

@@ -15,10 +15,11 @@ use std::{fs, thread};
 use hearsay_engine::Records;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 
 use super::witness::{needs_report, witness_from_report, witness_with_records};
-use super::{Anomaly, Trial, Witness};
+use super::{Anomaly, Witness};
+use crate::shrink::v2::Trial;
 
 /// The interval at which a child is polled for its exit.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -65,7 +66,7 @@ impl RealProcesses {
 
     /// Registers a stored run of `plan` in `folder`. Its anomaly then need not be reproduced, which
     /// could take most of the budget.
-    pub fn with_stored(self, plan: Plan, folder: PathBuf) -> Self {
+    pub fn with_stored_run(self, plan: Plan, folder: PathBuf) -> Self {
         RealProcesses { stored: Some((plan, folder)), ..self }
     }
 
@@ -224,8 +225,9 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use hearsay_plan::make_plan;
-    use hearsay_sim::{Settings, simulate};
+    use hearsay_plan::v2::make_plan;
+    use hearsay_sim::Settings;
+    use hearsay_sim::v2::simulate;
 
     /// Writes a fake `hearsay` that counts its invocations and runs `script`. The script can copy a
     /// simulated run of `plan` from `made/`.
@@ -233,7 +235,7 @@ mod tests {
         let directory = RunDirectory::create(&scratch_dir.join("made"), &plan.campaign, "run", 1).unwrap();
         let simulated = simulate(plan, Settings::default());
         simulated.write(&directory).unwrap();
-        let report = simulated.report(plan, String::new(), String::new());
+        let report = simulated.to_report(plan, String::new(), String::new());
         hearsay_engine::store::write_json(&directory.verdict(), &report).unwrap();
         let program = scratch_dir.join("program");
         let head = "#!/bin/sh\ncd \"$(dirname \"$0\")\"\nfor last; do :; done\necho >> runs\nruns=$(wc -l < runs)\n";
@@ -252,7 +254,7 @@ mod tests {
 
     #[test]
     fn enough_runs_must_reproduce_the_anomaly() {
-        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::v2::load("stale-reads").unwrap(), 4);
         // Only every second run produces results.
         let script = "mkdir -p \"$last\"; [ $((runs % 2)) = 1 ] || cp -r made/. \"$last\"";
         for (repeats, needed, shown, made) in [(3, 1, true, 2), (3, 2, false, 3), (4, 2, true, 4), (5, 3, false, 5)] {
@@ -266,7 +268,7 @@ mod tests {
 
     #[test]
     fn a_stored_run_counts_only_for_its_own_plan() {
-        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::v2::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         let real = RealProcesses::new(
             fake_hearsay(scratch_dir.path(), &plan, ""),
@@ -274,15 +276,15 @@ mod tests {
             None,
             scratch_dir.path().to_owned(),
         );
-        let real = real.with_stored(plan.clone(), scratch_dir.path().join("made/latest"));
+        let real = real.with_stored_run(plan.clone(), scratch_dir.path().join("made/latest"));
         assert!(real.shows(&plan, &stale_read()).is_some());
-        assert!(real.shows(&Plan { faults: Vec::new(), ..plan }, &stale_read()).is_none());
+        assert!(real.shows(&plan.changed(|plan| plan.faults.clear()), &stale_read()).is_none());
         assert_eq!(runs(scratch_dir.path()), 1);
     }
 
     #[test]
     fn parallel_runs_stop_once_the_result_is_decided() {
-        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::v2::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         // One run produces results after all three have started. The others never exit.
         let script = "if mkdir first 2> /dev/null\nthen until [ \"$(wc -l < runs)\" = 3 ]; do sleep 0.01; done\n\
@@ -295,7 +297,7 @@ mod tests {
 
     #[test]
     fn errors_that_prevent_a_run_are_reported() {
-        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::v2::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         let program = fake_hearsay(scratch_dir.path(), &plan, "echo no sandbox here >&2; exit 70");
         let real = RealProcesses::new(program, (1, 1), None, scratch_dir.path().to_owned());
@@ -308,7 +310,7 @@ mod tests {
 
     #[test]
     fn a_run_ends_with_the_budget() {
-        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::v2::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         let program = fake_hearsay(scratch_dir.path(), &plan, "exec tail -f /dev/null");
         let until = Instant::now().checked_add(Duration::from_secs(1));

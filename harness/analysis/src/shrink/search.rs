@@ -8,11 +8,13 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use nix::time::{ClockId, clock_gettime};
 
+use super::trial::Caller;
 use super::vary::varied;
-use super::{Anomaly, Trial, Witness};
+use super::{Anomaly, Witness};
+use crate::shrink::v2::Trial;
 
 /// The limits at which a search stops, even if the plan could shrink further.
 #[derive(Clone, Copy, Debug)]
@@ -33,7 +35,7 @@ pub fn processor_time() -> Duration {
 
 /// A search for a smaller plan.
 pub struct Search<'a> {
-    trial: &'a dyn Trial,
+    caller: Caller<'a>,
     anomaly: &'a Anomaly,
     jobs: usize,
     budget: Budget,
@@ -50,7 +52,6 @@ pub struct Search<'a> {
     pub(super) variations: u64,
     cut_off: AtomicBool,
     stop: Option<Arc<AtomicBool>>,
-    on_kept: &'a (dyn Fn(&Plan, u64) + Sync),
 }
 
 impl<'a> Search<'a> {
@@ -67,11 +68,21 @@ impl<'a> Search<'a> {
         budget: Budget,
         on_kept: &'a (dyn Fn(&Plan, u64) + Sync),
     ) -> Option<Search<'a>> {
+        Search::begin_for(Caller::Current(trial, on_kept), anomaly, plan, (jobs, seeds), budget)
+    }
+
+    pub(super) fn begin_for(
+        caller: Caller<'a>,
+        anomaly: &'a Anomaly,
+        plan: &Plan,
+        (jobs, seeds): (usize, u64),
+        budget: Budget,
+    ) -> Option<Search<'a>> {
         assert!(jobs > 0 && seeds > 0, "`jobs` and `seeds` must be positive");
         assert!(jobs == 1 || budget.processor.is_none(), "a CPU time budget requires a single job");
 
         let mut search = Search {
-            trial,
+            caller,
             anomaly,
             jobs,
             budget,
@@ -84,20 +95,19 @@ impl<'a> Search<'a> {
             variations: 1,
             cut_off: AtomicBool::new(false),
             stop: None,
-            on_kept,
         };
 
         // Try the original plan even without budget. Otherwise it would appear not to fail.
         match search.try_plan(plan) {
             Some(witness) => {
                 search.witness = witness;
-                (on_kept)(&search.best, search.tried());
+                caller.on_kept(&search.best, search.tried());
             }
             None => {
                 let others = usize::try_from(seeds - 1).expect("the number of seeds fits in a usize");
                 search.accept_first_plan(others, &|number| {
                     let seed = plan.seed.wrapping_add(number as u64 + 1);
-                    Some(Plan { seed, ..plan.clone() })
+                    Some(plan.changed(|plan| plan.seed = seed))
                 })?;
             }
         }
@@ -129,7 +139,7 @@ impl<'a> Search<'a> {
 
     /// The maximum useful number of variations of a candidate.
     pub(super) fn variations_max(&self) -> u64 {
-        self.trial.variations_max()
+        self.caller.variations_max()
     }
 
     /// Plans tried so far.
@@ -216,7 +226,7 @@ impl<'a> Search<'a> {
         let (number, plan, witness) = earliest_success.into_inner().expect("the lock is not poisoned")?;
         (self.best, self.witness) = (plan, witness);
         self.kept += 1;
-        (self.on_kept)(&self.best, self.tried());
+        self.caller.on_kept(&self.best, self.tried());
         Some(number)
     }
 
@@ -229,7 +239,7 @@ impl<'a> Search<'a> {
             return None;
         }
         self.tried.fetch_add(1, Ordering::Relaxed);
-        let witness = self.trial.shows(candidate, self.anomaly);
+        let witness = self.caller.shows(candidate, self.anomaly);
         if witness.is_none() {
             lock().insert(hash);
         }

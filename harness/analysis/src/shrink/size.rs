@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use serde::Serialize;
 
 /// The counts that describe the size of a plan.
@@ -24,7 +24,7 @@ pub struct PlanSize {
 
 impl PlanSize {
     /// Measures a plan.
-    pub fn of(plan: &Plan) -> PlanSize {
+    pub fn for_plan(plan: &Plan) -> PlanSize {
         let clients: BTreeSet<u32> = plan.operations.iter().map(|operation| operation.client).collect();
         let keys: BTreeSet<&str> =
             plan.operations.iter().flat_map(|operation| plan.workload.keys(&operation.action)).collect();

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hearsay_checkers::{Case, FinalEntry, Function, Judgement, KindCount, Operation, Verdict};
 use hearsay_engine::Records;
-use hearsay_engine::judge::{judge_run, needs_more_than_case, options_of};
-use hearsay_engine::load::Load;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
-use hearsay_plan::{FORBIDDEN_LOGS, Plan, PlannedOperation};
+use hearsay_engine::v2::judge::{judge_run, needs_more_than_case, options_of};
+use hearsay_engine::v2::load::Load;
+use hearsay_plan::v2::Plan;
+use hearsay_plan::{FORBIDDEN_LOGS, PlannedOperation};
 use hearsay_workloads::{Action, Expectation, LIMITS, RESTARTS};
 
 use super::Anomaly;
@@ -55,17 +56,6 @@ pub struct Focus {
 
 /// Looks for the anomaly in a run's case and problems. `ended` is the end of the run in
 /// nanoseconds.
-pub fn witness_of(
-    plan: &Plan,
-    case: Option<&Case>,
-    ended: u64,
-    problems: &[Problem],
-    anomaly: &Anomaly,
-) -> Option<Witness> {
-    witness_with_records(plan, case, &Records::default(), ended, problems, anomaly)
-}
-
-/// Looks for the anomaly like [`witness_of`], and also in the run's other records.
 pub fn witness_with_records(
     plan: &Plan,
     case: Option<&Case>,
@@ -126,7 +116,7 @@ pub(super) fn witness_from_report(plan: &Plan, report: &RunReport, anomaly: &Ano
 fn witness_from_verdict(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness {
     let mut witness = Witness::default();
     let load_ms = plan.phases.load_ms();
-    let slots = Load::of(plan).slots();
+    let slots = Load::for_plan(plan).slots();
     let executed = executed(plan, case);
     witness.started = executed.iter().map(|(&position, operation)| (position, operation.invoked / 1_000_000)).collect();
 
@@ -194,7 +184,7 @@ fn focus_of<'a>(operations: impl Iterator<Item = (&'a usize, &'a &'a Operation)>
 /// Returns the planned operations that started, by index in the plan. Overdue operations were
 /// skipped and are not in the history.
 fn executed<'a>(plan: &Plan, case: &'a Case) -> BTreeMap<usize, &'a Operation> {
-    let slots = Load::of(plan).slots();
+    let slots = Load::for_plan(plan).slots();
     let mut by_client: BTreeMap<u64, VecDeque<&Operation>> = BTreeMap::new();
     for operation in &case.history.operations {
         by_client.entry(operation.process.0 % slots).or_default().push_back(operation);

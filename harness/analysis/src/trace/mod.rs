@@ -10,6 +10,7 @@
 
 mod chart;
 mod compare;
+mod compat;
 mod context_rows;
 mod event_file;
 mod focus;
@@ -22,10 +23,16 @@ mod tests;
 mod text;
 
 pub use chart::{Chart, Life, Row, Shape, Tone};
-pub use compare::{Difference, both_files, record_events, run_both, words_at};
+pub use compare::{Difference, both_files};
+pub use compat::{record_events, run_both, words_at};
 pub use event_file::{EventFile, EventsError, EventsHeader, write_events};
 pub use focus::{Around, Focus, FocusError, counterpart, find_focus};
 pub use replay::{ReplayError, chart_of, draw};
 pub use rows::tell;
 pub use svg::render_svg;
 pub use text::render_text;
+
+/// The successors of the items that take a plan. They accept every kind of fault.
+pub mod v2 {
+    pub use super::compare::{record_events, run_both, words_at};
+}

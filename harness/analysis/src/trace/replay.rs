@@ -4,12 +4,13 @@
 use std::path::{Path, PathBuf};
 
 use hearsay_checkers::{Case, Operation};
-use hearsay_engine::judge::about;
-use hearsay_engine::load::Load;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed, write_atomically};
-use hearsay_plan::Plan;
-use hearsay_sim::{Settings, Simulated, Trace, Watch, simulate, simulate_with};
+use hearsay_engine::v2::judge::about;
+use hearsay_engine::v2::load::Load;
+use hearsay_plan::v2::Plan;
+use hearsay_sim::v2::{simulate, simulate_with};
+use hearsay_sim::{Settings, Simulated, Trace, Watch};
 
 use super::{Around, Chart, counterpart, find_focus, render_svg, tell};
 
@@ -52,7 +53,7 @@ pub fn chart_of(
 
     let simulated = simulate(plan, Settings::default());
     recorded.verify_replay(&simulated)?;
-    let report = simulated.report(plan, String::new(), String::new());
+    let report = simulated.to_report(plan, String::new(), String::new());
     let case = match &simulated.case {
         Some(Ok(case)) => case,
         Some(Err(error)) => return Err(ReplayError::Simulation(error.clone())),
@@ -70,7 +71,7 @@ pub fn chart_of(
         lines.push(
             "runs on real processes do not record messages, so this trace shows a simulation of the same plan".into(),
         );
-        let slots = Load::of(plan).slots();
+        let slots = Load::for_plan(plan).slots();
         if let Some(found) = counterpart_of(&around, real, case, slots)? {
             let Counterpart { of, operation } = found;
             lines.push(format!("{of} of the real run corresponds to {} in the simulation", operation.index));
@@ -78,7 +79,7 @@ pub fn chart_of(
         }
     }
 
-    let timeout = u64::try_from(Load::of(plan).timeout().as_nanos()).unwrap_or(u64::MAX);
+    let timeout = u64::try_from(Load::for_plan(plan).timeout().as_nanos()).unwrap_or(u64::MAX);
     let focus = find_focus(&around, (at, window), case, &report, timeout).map_err(input_error)?;
     let watch = Watch { tape: Some(Trace::of(focus.keys.iter().cloned())), ..Watch::default() };
     let traced = simulate_with(plan, Settings::default(), watch);

@@ -6,9 +6,10 @@
 use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
-use hearsay_faults::{Fault, FaultKind, PartitionShape, Target, Variant};
+use hearsay_faults::v2::{Fault, FaultKind, Variant};
+use hearsay_faults::{PartitionShape, Target};
 use hearsay_plan::Subject;
-use hearsay_plan::campaign::Campaign;
+use hearsay_plan::campaign::v2::Campaign;
 use hearsay_workloads::stream;
 
 use super::episode::{Action, Episode, Exposure, Route};

@@ -13,9 +13,11 @@
 use std::ops::{Range, RangeInclusive};
 
 use hearsay_core::NodeId;
-use hearsay_faults::{Endpoint, Fault, PartitionShape, Step, Trigger};
-use hearsay_plan::campaign::Campaign;
-use hearsay_plan::{Plan, PlannedFault, Wait, make_plan};
+use hearsay_faults::v2::Fault;
+use hearsay_faults::{Endpoint, PartitionShape, Step, Trigger};
+use hearsay_plan::Wait;
+use hearsay_plan::campaign::v2::Campaign;
+use hearsay_plan::v2::{Plan, PlannedFault, make_plan};
 use hearsay_workloads::{Expectation, OPERATIONS_MAX, RESTARTS, stream};
 use rand::seq::SliceRandom;
 use rand::{Rng, RngExt};
@@ -65,7 +67,9 @@ impl Script {
         warmup_ms: u64,
         seed: u64,
     ) -> Script {
-        let mut campaign = Campaign { faults: None, limits: Default::default(), ..campaign.clone() };
+        let mut campaign = campaign.clone();
+        campaign.faults = None;
+        campaign.limits.clear();
         // Without this expectation, an exit is a problem of the run, which is also a violation.
         campaign.expect.retain(|model, expectation| model != RESTARTS || *expectation != Expectation::Holds);
         for (_, expectation) in campaign.expect.iter_mut().filter(|(model, it)| !keeps_expectation(model, **it)) {
@@ -86,7 +90,8 @@ impl Script {
             campaign.phases = phases;
         }
 
-        let mut plan = Plan { phases, record_events: true, ..make_plan(&campaign, seed) };
+        let mut plan = make_plan(&campaign, seed);
+        (plan.phases, plan.record_events) = (phases, true);
         plan.operations.retain(|operation| operation.at_ms < phases.load_ms());
         writer.faults.into_iter().for_each(|draft| draft.add_to(&mut plan));
         Script { plan, scenes }
@@ -114,7 +119,7 @@ impl Draft {
         plan.waits.extend(self.waits.into_iter().map(|step| Wait::new(id.clone(), step, PROGRESS_WITHIN_MS)));
 
         let Range { start, end } = self.time_ms;
-        plan.faults.push(PlannedFault { id, at_ms: start, duration_ms: end - start, fault: self.fault });
+        plan.faults.push(PlannedFault::new(id, start, end - start, self.fault));
     }
 }
 

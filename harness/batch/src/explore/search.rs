@@ -9,8 +9,8 @@ use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::sightings::Sightings;
-use hearsay_plan::campaign::Campaign;
 use hearsay_plan::campaign::overrides::Override;
+use hearsay_plan::campaign::v2::Campaign;
 use hearsay_report::batch::Retries;
 use hearsay_workloads::stream;
 use rand::Rng;
@@ -76,7 +76,7 @@ pub struct Options {
 impl Options {
     /// Returns the options of a search with one job. The state's file depends on the campaign's name,
     /// its `overrides` and the shard.
-    pub fn new(
+    pub fn for_campaign(
         campaign: &Campaign,
         overrides: &[Override],
         shard: Option<Shard>,
@@ -159,7 +159,7 @@ impl Search {
     ///
     /// # Errors
     /// Returns an error if the campaign has no fault to aim, or if the state cannot be read or written.
-    pub fn open(campaign: Campaign, options: Options) -> Result<Search, BatchError> {
+    pub fn for_campaign(campaign: Campaign, options: Options) -> Result<Search, BatchError> {
         let mut allowed = Allowed::of(&campaign);
         if allowed.actions().is_empty() {
             return Err(BatchError::NothingToAim(campaign.name));

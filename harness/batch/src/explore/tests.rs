@@ -7,11 +7,12 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::judge::judged_report;
 use hearsay_engine::sightings::Sightings;
+use hearsay_engine::v2::judge::judged_report;
 use hearsay_faults::{ActiveFaults, Event, FileOperation, Operation};
-use hearsay_plan::campaign::{self, Campaign};
-use hearsay_plan::{Plan, make_plan};
+use hearsay_plan::campaign;
+use hearsay_plan::campaign::v2::Campaign;
+use hearsay_plan::v2::{Plan, make_plan};
 
 use super::allowed::Allowed;
 use super::diagnosis::{Diagnosis, Replay};
@@ -30,7 +31,7 @@ fn campaign(nodes: u16, faults: &str) -> Campaign {
         "campaign: test\nsubject: etcd\ncluster: {{nodes: {nodes}}}\nphases: {{warmup: 1s, faults: 60s}}\n\
          workload: {{register: {{keys: 1, clients: 1, rate: 1}}}}\nfaults: {{between: 2s, {faults}}}\n"
     );
-    campaign::parse("test.yaml", &text).unwrap_or_else(|errors| panic!("{errors}"))
+    campaign::v2::parse("test.yaml", &text).unwrap_or_else(|errors| panic!("{errors}"))
 }
 
 fn write(path: &str) -> Event {
@@ -68,7 +69,7 @@ fn all_plans(campaign: &Campaign) -> Vec<(Episode, Plan)> {
 
 fn down_at(plan: &Plan, time_ms: u64) -> BTreeSet<NodeId> {
     let active = plan.faults.iter().filter(|planned| (planned.at_ms..planned.until_ms()).contains(&time_ms));
-    ActiveFaults::of(active.map(|planned| &planned.fault)).down
+    ActiveFaults::combined(active.map(|planned| &planned.fault)).down
 }
 
 #[test]
@@ -112,7 +113,7 @@ fn after_a_failover_only_the_damaged_node_has_seen_the_latest_writes() {
 
 fn open(store: &Path, shard: Option<Shard>) -> Result<Search, BatchError> {
     let campaign = campaign(3, EVERYTHING);
-    Search::open(campaign.clone(), Options::new(&campaign, &[], shard, store, Duration::from_secs(60)))
+    Search::for_campaign(campaign.clone(), Options::for_campaign(&campaign, &[], shard, store, Duration::from_secs(60)))
 }
 
 fn restart() -> Played {

@@ -9,7 +9,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::sightings::Sightings;
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use hearsay_report::batch::matrix::Matrix;
 
 use super::diagnosis::{Diagnosis, Replay};

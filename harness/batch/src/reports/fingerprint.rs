@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use hearsay_plan::Subject;
-use hearsay_plan::campaign::Campaign;
+use hearsay_plan::campaign::v2::Campaign;
 use serde::{Deserialize, Serialize};
 
 /// The hashes of a parsed campaign. They ignore comments, layout, descriptions, the password and
@@ -19,7 +19,9 @@ pub(super) struct Fingerprint {
 impl Fingerprint {
     /// Hashes a campaign that was loaded from `file`.
     pub(super) fn of(campaign: &Campaign, file: &Path) -> Fingerprint {
-        let mut campaign = Campaign { about: String::new(), warnings: Vec::new(), ..campaign.clone() };
+        let mut campaign = campaign.clone();
+        campaign.about.clear();
+        campaign.warnings.clear();
         let subject = campaign.subject.take().map(|subject| hash_subject(subject, file));
         Fingerprint { settings: short_hash(format!("{campaign:?}").as_bytes()), subject }
     }

@@ -99,9 +99,8 @@ impl ResultsFile {
         let (begin, end) = NAME_AFFIXES;
         let name = format!("{begin}{}-of-{}-{time}-{}{end}", shard.number, shard.of, std::process::id());
         let campaigns = chosen.iter().map(|campaign| (campaign.name.clone(), hash_campaign(plan, campaign))).collect();
-        let fingerprint = |chosen: &Chosen| {
-            Some((chosen.name.clone(), Fingerprint::of(chosen.campaign.as_ref()?, Path::new(&chosen.typed))))
-        };
+        let fingerprint =
+            |chosen: &Chosen| Some((chosen.name.clone(), Fingerprint::of(&chosen.loaded()?, Path::new(&chosen.typed))));
         let fingerprints = chosen.iter().filter_map(fingerprint).collect();
         let results = Results { seeds, campaigns, fingerprints, ..Results::of(shard, Night::default()) };
 

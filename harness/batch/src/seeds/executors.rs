@@ -10,12 +10,15 @@ use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_engine::store::load_case;
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use hearsay_report::batch::matrix::Operations;
-use hearsay_sim::{Settings, Simulated, simulate};
+use hearsay_sim::v2::simulate;
+use hearsay_sim::{Settings, Simulated};
 use hearsay_workloads::Expectation;
 
 use crate::{BatchError, Children, watch_signals};
+
+pub use crate::compat::Simulations;
 
 /// One run to execute.
 #[derive(Clone, Debug)]
@@ -110,24 +113,71 @@ type CellKey = (usize, String, bool);
 
 /// Executes each job in the simulator. It stores the runs that were not as expected, and the runs
 /// that are the counterexamples of a matrix.
-pub struct Simulations<P, S> {
+pub struct SimulatedJobs<P, S> {
     plan_of: P,
     store: S,
-    store_all: bool,
-    interrupted: Arc<AtomicBool>,
-    lowest_violating_seeds: Mutex<BTreeMap<CellKey, u64>>,
+    simulator: Simulator,
 }
 
-impl<P, S> Simulations<P, S>
+impl<P, S> SimulatedJobs<P, S>
 where
     P: Fn(&Job) -> Plan + Sync,
     S: Fn(&Job, &Plan, &Simulated, &mut RunReport) -> Result<(), String> + Sync,
 {
     /// Creates the executor. This blocks signals, so it must be called before any thread starts.
     /// `store` writes a run to the store and records its directory in the report.
-    pub fn new(plan_of: P, store: S, store_all: bool) -> Result<Simulations<P, S>, BatchError> {
+    pub fn new(plan_of: P, store: S, store_all: bool) -> Result<SimulatedJobs<P, S>, BatchError> {
+        Ok(SimulatedJobs { plan_of, store, simulator: Simulator::new(store_all)? })
+    }
+}
+
+impl<P, S> Executor for SimulatedJobs<P, S>
+where
+    P: Fn(&Job) -> Plan + Sync,
+    S: Fn(&Job, &Plan, &Simulated, &mut RunReport) -> Result<(), String> + Sync,
+{
+    fn execute(&self, job: &Job) -> Result<JobResult, BatchError> {
+        let plan = (self.plan_of)(job);
+        Ok(self.simulator.simulate(job, &plan, |simulated, report| (self.store)(job, &plan, simulated, report)))
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.simulator.is_interrupted()
+    }
+}
+
+/// Simulates plans, and decides which runs are stored.
+pub(crate) struct Simulator {
+    store_all: bool,
+    interrupted: Arc<AtomicBool>,
+    lowest_violating_seeds: Mutex<BTreeMap<CellKey, u64>>,
+}
+
+impl Simulator {
+    pub(crate) fn new(store_all: bool) -> Result<Simulator, BatchError> {
         let interrupted = watch_signals(Arc::default())?;
-        Ok(Simulations { plan_of, store, store_all, interrupted, lowest_violating_seeds: Mutex::default() })
+        Ok(Simulator { store_all, interrupted, lowest_violating_seeds: Mutex::default() })
+    }
+
+    pub(crate) fn simulate(
+        &self,
+        job: &Job,
+        plan: &Plan,
+        store: impl FnOnce(&Simulated, &mut RunReport) -> Result<(), String>,
+    ) -> JobResult {
+        let simulated = simulate(plan, Settings::default());
+        let mut report = simulated.to_report(plan, String::new(), String::new());
+        let must_store =
+            self.is_first_counterexample(job, &report) || self.store_all || report.outcome != Outcome::AsExpected;
+        if must_store && let Err(message) = store(&simulated, &mut report) {
+            record_store_failure(&mut report, message);
+        }
+        let case = simulated.case.as_ref().and_then(|case| case.as_ref().ok());
+        JobResult::Reported(Box::new(report), case.map(Operations::of).unwrap_or_default())
+    }
+
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.interrupted.load(Ordering::Relaxed)
     }
 
     /// Returns whether no run with a lower seed has violated one of the models that this run
@@ -142,28 +192,5 @@ where
             is_first |= *lowest == job.seed;
         }
         is_first
-    }
-}
-
-impl<P, S> Executor for Simulations<P, S>
-where
-    P: Fn(&Job) -> Plan + Sync,
-    S: Fn(&Job, &Plan, &Simulated, &mut RunReport) -> Result<(), String> + Sync,
-{
-    fn execute(&self, job: &Job) -> Result<JobResult, BatchError> {
-        let plan = (self.plan_of)(job);
-        let simulated = simulate(&plan, Settings::default());
-        let mut report = simulated.report(&plan, String::new(), String::new());
-        let must_store =
-            self.is_first_counterexample(job, &report) || self.store_all || report.outcome != Outcome::AsExpected;
-        if must_store && let Err(message) = (self.store)(job, &plan, &simulated, &mut report) {
-            record_store_failure(&mut report, message);
-        }
-        let case = simulated.case.as_ref().and_then(|case| case.as_ref().ok());
-        Ok(JobResult::Reported(Box::new(report), case.map(Operations::of).unwrap_or_default()))
-    }
-
-    fn is_interrupted(&self) -> bool {
-        self.interrupted.load(Ordering::Relaxed)
     }
 }

@@ -10,9 +10,10 @@ use std::time::{Duration, Instant};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::report::marks::{marks_count, marks_line, never_hit};
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use hearsay_report::counted;
-use hearsay_sim::{Settings, Simulated, simulate};
+use hearsay_sim::v2::simulate;
+use hearsay_sim::{Settings, Simulated};
 use serde::Serialize;
 
 use super::findings::{Findings, Shortest};
@@ -111,7 +112,7 @@ impl Workers {
 
     /// Simulates the plan of every seed. `store` writes a run to the store and records its
     /// directory in the report; an error from it ends the loop.
-    pub fn run<E>(
+    pub fn run_seeds<E>(
         self,
         seed_loop: &SeedLoop,
         recorder: &mut Recorder,
@@ -181,7 +182,7 @@ impl Workers {
 
     fn run_seed(&self, plan: Plan, replay: String) -> SeedResult {
         let simulated = simulate(&plan, Settings::default());
-        let report = simulated.report(&plan, String::new(), replay);
+        let report = simulated.to_report(&plan, String::new(), replay);
         let shortest = Shortest::of(&plan, &report);
         let must_store = self.store_all || report.outcome != Outcome::AsExpected;
         SeedResult { report, shortest, to_store: must_store.then(|| Box::new((plan, simulated))) }

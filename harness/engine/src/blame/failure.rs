@@ -1,13 +1,14 @@
 //! Classifies the failures of a run by what they depend on.
 
 use hearsay_checkers::{Judgement, Verdict};
+use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_plan::subject::Client;
-use hearsay_plan::{FORBIDDEN_LOGS, Plan};
+use hearsay_plan::v2::Plan;
 use hearsay_workloads::{END_CHECKERS, Expectation, LIMITS, MEMBERSHIP, RESTARTS};
 
 use super::exits::Exit;
 use crate::client::CORRUPT_KIND;
-use crate::final_reads::checks_commits;
+use crate::ending::final_reads::checks_commits;
 use crate::report::{JudgedVerdict, Problem, ProblemKind};
 
 /// The checkers that a correct system violates if a lease or a session expires.

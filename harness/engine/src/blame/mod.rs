@@ -17,13 +17,14 @@ mod delays;
 mod exits;
 mod facts;
 mod failure;
-mod rules;
+pub(crate) mod rules;
 mod timing;
 
+pub use crate::compat::plans::Circumstances;
 pub use delays::Delays;
 pub use exits::{is_bug, is_crash};
 pub use facts::Fact;
-pub use rules::{Circumstances, reports_data_loss, withhold_violations};
+pub use rules::{reports_data_loss, withhold_violations};
 
 #[cfg(test)]
 mod tests;

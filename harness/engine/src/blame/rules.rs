@@ -1,7 +1,7 @@
 //! The table of the causes outside the system under test, and of the failures that each can explain.
 
 use hearsay_checkers::{Case, Judgement, Reason};
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use hearsay_workloads::Expectation;
 
 use super::delays::Delays;
@@ -10,8 +10,8 @@ use super::facts::{KILLED, NOT_LAUNCHED, STORE_FULL};
 use super::failure::Failure;
 use super::timing;
 use crate::exit::Outcome;
-use crate::overload::{NOTE_PREFIX, Overload};
-use crate::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of, required_outcome};
+use crate::overload::NOTE_PREFIX;
+use crate::report::{JudgedVerdict, Problem, ProblemKind, required_outcome};
 
 /// The circumstances of a run, apart from the facts among its problems.
 #[derive(Clone, Copy, Debug)]
@@ -128,25 +128,6 @@ impl<'a> Circumstances<'a> {
 /// nothing was violated.
 pub fn withhold_violations(verdicts: &mut [JudgedVerdict], problems: &mut Vec<Problem>) {
     Circumstances::new(None, None, &Delays::default()).assign_blame(verdicts, problems);
-}
-
-impl Overload {
-    /// Notes the overload in the report, withholds the failures that it may explain, and updates
-    /// the outcome. A summary has no times, so the overload is assumed to overlap every deadline.
-    pub fn apply(&self, plan: &Plan, report: &mut RunReport) {
-        let delays = Delays::summarized(*self);
-        let note =
-            Circumstances::new(Some(plan), None, &delays).assign_blame(&mut report.verdicts, &mut report.problems);
-        report.notes.extend(note);
-
-        report.outcome = outcome_of(&report.verdicts, &report.problems);
-        report.exit_code = report.outcome.exit_code();
-    }
-
-    /// Makes the verdicts that depend on timing unknown, unless they are expected violations.
-    pub fn withhold_verdicts(&self, plan: &Plan, verdicts: &mut [JudgedVerdict]) {
-        Circumstances::new(Some(plan), None, &Delays::summarized(*self)).assign_blame(verdicts, &mut Vec::new());
-    }
 }
 
 /// Returns whether a problem says that the harness may have destroyed data of a node.

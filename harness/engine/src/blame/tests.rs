@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use hearsay_checkers::{Case, Judgement, KindCount, OpIndex, Phase, Verdict};
 use hearsay_core::NodeId;
-use hearsay_plan::{campaign, make_plan};
+use hearsay_plan::campaign;
+use hearsay_plan::v2::make_plan;
 use hearsay_workloads::Expectation;
 
+use super::rules::Circumstances;
 use super::*;
 use crate::exit::Outcome::{self, AsExpected, HarnessFailed, NotConverged, Unknown, Violation};
 use crate::forbidden_logs::MATCH_TIMES;
@@ -55,7 +57,7 @@ fn exit(status: &str) -> Problem {
 }
 
 fn outcome(subject: &str, delays: &Delays, verdict: Option<JudgedVerdict>, mut problems: Vec<Problem>) -> Outcome {
-    let (plan, case) = (make_plan(&campaign::load(subject).unwrap(), 1), case());
+    let (plan, case) = (make_plan(&campaign::v2::load(subject).unwrap(), 1), case());
     let (circumstances, mut verdicts) = (Circumstances::new(Some(&plan), Some(&case), delays), Vec::from_iter(verdict));
     circumstances.assign_blame(&mut verdicts, &mut problems);
     let outcome = outcome_of(&verdicts, &problems);

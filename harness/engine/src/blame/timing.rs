@@ -1,14 +1,15 @@
 //! Decides whether the delays of a run overlap a failure and are long enough to explain it.
 
 use hearsay_checkers::{Case, Verdict};
-use hearsay_plan::{FORBIDDEN_LOGS, Plan};
+use hearsay_plan::FORBIDDEN_LOGS;
+use hearsay_plan::v2::Plan;
 
 use super::delays::{Delays, REACTION_MAX, SECOND, TIMER_MIN};
 use super::exits::Exit;
 use super::failure::Failure;
 use crate::client::CORRUPT_KIND;
 use crate::forbidden_logs::MATCH_TIMES;
-use crate::load::availability;
+use crate::schedule::load::availability;
 use crate::spans::{Span, spans};
 
 const NS_PER_MS: u64 = SECOND / 1_000;

@@ -5,12 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_checkers::gossip::{Facts, Outage};
 use hearsay_checkers::{Case, Semantics};
 use hearsay_core::Key;
-use hearsay_faults::{ActiveFaults, Endpoint, Fault};
+use hearsay_faults::v2::Fault;
+use hearsay_faults::{ActiveFaults, Endpoint};
+use hearsay_plan::Subject;
 use hearsay_plan::subject::Deletes;
-use hearsay_plan::{Plan, Subject, topology_at_end};
+use hearsay_plan::v2::{Plan, topology_at_end};
 
 use super::NS_PER_MS;
-use crate::load::{Load, keys_of};
+use crate::schedule::load::{Load, keys_of};
 use crate::semantics::clocks_by_node;
 
 /// The shipped CouchDB client. Released subject files that run it have no `deletes` key.
@@ -19,7 +21,7 @@ const COUCHDB_CLIENT: &str = "{scripts}/couchdb.py";
 pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, semantics: &'a Semantics) -> Facts<'a> {
     let mut facts = Facts::new(semantics);
     facts.client_timeout = plan.workload.client_timeout_ms().saturating_mul(NS_PER_MS);
-    facts.client_slots = Some(Load::of(plan).slots());
+    facts.client_slots = Some(Load::for_plan(plan).slots());
     facts.deletes_reveal_conflicts = plan.subject.as_ref().is_some_and(reveals_conflicts);
     if plan.workload.kind().is_fully_replicated() {
         return facts;
@@ -51,7 +53,7 @@ fn reveals_conflicts(subject: &Subject) -> bool {
 }
 
 fn outage(plan: &Plan, fault: &Fault) -> Outage {
-    let (mut outage, active) = (Outage::default(), ActiveFaults::of([fault]));
+    let (mut outage, active) = (Outage::default(), ActiveFaults::combined([fault]));
     if matches!(fault, Fault::Crash { .. } | Fault::PowerCut { .. } | Fault::Leave { .. }) {
         outage.down = active.down.iter().map(|node| node.0).collect();
     }

@@ -7,7 +7,7 @@
 //! curves.rs       the figures over time, for the HTML report
 //! ```
 
-mod curves;
+pub(crate) mod curves;
 mod facts;
 mod polled_keys;
 
@@ -19,20 +19,19 @@ use hearsay_checkers::gossip::{broadcast, membership, replicas};
 use hearsay_checkers::{Case, Semantics, Verdict};
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use hearsay_workloads::{MEMBERSHIP, WorkloadSpec};
 
-pub use self::curves::{Curve, curves};
+pub use self::curves::Curve;
 pub(crate) use self::facts::facts_of;
 pub(crate) use self::polled_keys::PolledKeys;
+pub use crate::compat::plans::{curves, verdicts, verdicts_with};
 pub use crate::observation::{Faults, Observation, Reply, load_observations};
 pub use hearsay_checkers::gossip::Item;
 
 use crate::blame::Delays;
-use crate::non_members::{NonMembers, all_nodes};
 use crate::observation::checked_nodes;
-use crate::records::Records;
-use crate::semantics::semantics_of;
+use crate::schedule::non_members::{NonMembers, all_nodes};
 
 pub(crate) const NS_PER_MS: u64 = 1_000_000;
 
@@ -51,7 +50,7 @@ pub enum Topic {
 impl Topic {
     /// Returns the topic of a plan, or `None` if its nodes are not polled. Hearsay's own node
     /// reports its deliveries and replicas through its status and the final state instead.
-    pub fn of(plan: &Plan) -> Option<Topic> {
+    pub fn for_plan(plan: &Plan) -> Option<Topic> {
         match &plan.workload {
             WorkloadSpec::Membership(_) => Some(Topic::Views),
             _ if plan.subject.is_none() => None,
@@ -86,12 +85,12 @@ pub(crate) fn setup(plan: &Plan) -> Setup {
     let mut setup = Setup::default();
     setup.all = checked_nodes(&all_nodes(plan));
     setup.polled = checked_nodes(&polled_nodes(plan));
-    setup.outside = checked_nodes(NonMembers::of(plan).nodes());
+    setup.outside = checked_nodes(NonMembers::for_plan(plan).nodes());
     setup.replaced = checked_nodes(&replaced.collect());
     setup.converge_within = plan.phases.converge_within_ms * NS_PER_MS;
     setup.upgrade_at = upgrade.map_or(0, |upgrade| upgrade.at_ms * NS_PER_MS);
     setup.has_faults = !plan.faults.is_empty();
-    setup.has_skew = !ActiveFaults::of(faults()).skewed.is_empty();
+    setup.has_skew = !ActiveFaults::combined(faults()).skewed.is_empty();
     if let WorkloadSpec::Membership(membership) = &plan.workload {
         setup.detect_within = membership.detect_within_ms.map(|limit| limit.min(u64::from(u32::MAX)) * NS_PER_MS);
     }
@@ -104,16 +103,6 @@ impl LostTime for Delays {
     }
 }
 
-/// Returns the verdicts of the checkers that use the polls of a run.
-pub fn verdicts(plan: &Plan, case: &Case, observations: &[Observation]) -> Vec<Verdict> {
-    verdicts_with(plan, case, observations, &Delays::default())
-}
-
-/// Returns the verdicts like [`verdicts`], with every deadline extended by the delays that overlap it.
-pub fn verdicts_with(plan: &Plan, case: &Case, observations: &[Observation], delays: &Delays) -> Vec<Verdict> {
-    run_verdicts(plan, case, observations, delays, &semantics_of(plan, case, &Records::default()))
-}
-
 /// Returns the verdicts that rest on the polls of a run.
 pub(crate) fn run_verdicts(
     plan: &Plan,
@@ -122,7 +111,7 @@ pub(crate) fn run_verdicts(
     delays: &Delays,
     semantics: &Semantics,
 ) -> Vec<Verdict> {
-    let Some(topic) = Topic::of(plan) else { return Vec::new() };
+    let Some(topic) = Topic::for_plan(plan) else { return Vec::new() };
     let mut setup = setup(plan);
     setup.delays = Some(Box::new(delays.clone()));
     let updates = observations.iter().map(Observation::for_checkers);

@@ -1,13 +1,14 @@
 //! Tests that a plan, its stored observations and its delays reach the gossip checkers.
 
 use hearsay_checkers::Judgement;
-use hearsay_plan::{campaign, make_plan};
+use hearsay_plan::campaign;
+use hearsay_plan::v2::make_plan;
 
 use super::*;
 
 fn plan() -> Plan {
     let text = "campaign: c\ncluster: {nodes: 2}\nworkload: {membership: {detect_within: 2s}}\nphases: {warmup: 1s}";
-    make_plan(&campaign::parse("c.yaml", text).unwrap(), 1)
+    make_plan(&campaign::v2::parse("c.yaml", text).unwrap(), 1)
 }
 
 /// Returns observations in which n1 still lists n2 after three seconds of a fault.
@@ -32,11 +33,17 @@ fn an_unnoticed_failure_is_a_violation_unless_the_machine_stalled() {
 
     for faults in [r#"{"down":[2]}"#, r#"{"paused":[2]}"#, r#"{"blocked":[[2,1]]}"#] {
         let observations = unnoticed(faults);
-        let judge = |delays: &Delays| verdicts_with(&plan(), &Case::default(), &observations, delays)[0].judgement;
+        let judge = |delays: &Delays| {
+            verdicts_with(&plan().try_into().unwrap(), &Case::default(), &observations, delays)[0].judgement
+        };
         assert_eq!((judge(&Delays::default()), judge(&stall)), (Judgement::Violated, Judgement::Unknown), "{faults}");
 
         let peak = |curve: &Curve| curve.points.iter().map(|(_, count)| *count).max().unwrap();
-        assert_eq!(Vec::from_iter(curves(&plan(), &observations).iter().map(peak)), [1, 0], "{faults}");
+        assert_eq!(
+            Vec::from_iter(curves(&plan().try_into().unwrap(), &observations).iter().map(peak)),
+            [1, 0],
+            "{faults}"
+        );
     }
 }
 
@@ -44,14 +51,14 @@ fn an_unnoticed_failure_is_a_violation_unless_the_machine_stalled() {
 fn only_a_corrupt_answer_is_the_fault_of_the_node() {
     for (mark, expected) in [(crate::client::CORRUPT_MARK, Judgement::Violated), ("", Judgement::Unknown)] {
         let answer = Observation::Invalid { time: 0, node: NodeId(1), reason: format!("{mark}garbage") };
-        assert_eq!(verdicts(&plan(), &Case::default(), &[answer])[0].judgement, expected);
+        assert_eq!(verdicts(&plan().try_into().unwrap(), &Case::default(), &[answer])[0].judgement, expected);
     }
 }
 
 #[test]
 fn a_poll_of_many_replicas_reads_the_keys_in_use_and_the_others_in_turn() {
     let text = "campaign: c\ncluster: {nodes: 3}\nworkload: {register: {keys: 10, key_life: 1s, rate: 200}}\nphases: {warmup: 60s}";
-    let plan = make_plan(&campaign::parse("c.yaml", text).unwrap(), 1);
+    let plan = make_plan(&campaign::v2::parse("c.yaml", text).unwrap(), 1);
     let (keys, now, mut cursor) = (PolledKeys::of(&plan), 60_000 * NS_PER_MS, 0);
     assert_eq!(keys.some(0, 0, &mut cursor), None);
 
@@ -67,7 +74,10 @@ fn replicas_may_collect_tombstones_early_if_a_clock_is_wrong() {
             "campaign: c\ncluster: {{nodes: 3, tombstone_grace: 20s}}\nworkload: {{register: {{}}}}\nphases: {{faults: 3s}}\n\
              faults: {{between: 100ms, kinds: [clock: {{nodes: one, offset: {offset}, for: 2s}}]}}\nexpect: {{convergence: any}}"
         );
-        crate::tombstones_collected(&make_plan(&campaign::parse("c.yaml", &text).unwrap(), 1), 5_000 * NS_PER_MS)
+        crate::outcome::tombstones_collected(
+            &make_plan(&campaign::v2::parse("c.yaml", &text).unwrap(), 1),
+            5_000 * NS_PER_MS,
+        )
     };
     assert_eq!(["1s", "18s", "-18s"].map(collected), [false, true, true]);
 }

@@ -7,17 +7,17 @@ use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::{FinalEntry, FinalNode, FinalState};
 use hearsay_core::{ClientRequest, Conflict};
 use hearsay_faults::HarnessResult;
-use hearsay_plan::topology_at_end;
+use hearsay_plan::v2::topology_at_end;
 use hearsay_workloads::{DataKind, Expectation};
 
 use super::{NS_PER_MS, Run};
 use crate::convergence::{Scans, add_siblings, differing, final_entries, stores_hints, undelivered_hints, watch_time};
-use crate::end_state::{self, Pruning};
+use crate::ending::end_state::{self, Pruning};
+use crate::ending::final_reads;
+use crate::ending::pending::{LastPoll, pending};
 use crate::environment::unless_ended;
-use crate::final_reads;
 use crate::gossip::Topic;
 use crate::outcome::{RunOutcome, tombstones_collected};
-use crate::pending::{LastPoll, pending};
 
 /// The largest cluster that is watched after the final reads. An idle large cluster is costly to run.
 const WATCHED_NODES_MAX: usize = 64;
@@ -99,7 +99,7 @@ impl Run<'_> {
         let plan = self.plan;
         let is_watched = plan.expect.get(CONVERGENCE).is_some_and(|expected| *expected != Expectation::Any)
             && !(plan.faults.is_empty() || plan.workload.kind().is_fully_replicated())
-            && Topic::of(plan).is_none()
+            && Topic::for_plan(plan).is_none()
             && plan.cluster.members.len() <= WATCHED_NODES_MAX;
         let began = match &outcome.phases[..] {
             [.., load, reads] if is_watched && reads.name == final_reads::PHASE => load.to,
@@ -179,7 +179,7 @@ impl Run<'_> {
             }
         }
         // Wait for the nodes to prune their logs before reading their final statuses.
-        let mut pruning = Pruning::new(self.plan);
+        let mut pruning = Pruning::for_plan(self.plan);
         let statuses = loop {
             let statuses = self.probe.statuses(members.iter().copied()).await;
             let Some(round) = pruning.wait(&statuses) else { break statuses };

@@ -1,7 +1,7 @@
 //! Executes a plan, from freshly started nodes to the final reads.
 //!
 //! A failure does not discard earlier results: a run that ends early heals its faults, and its
-//! partial history is checked. The environment starts and stops the nodes, and [`crate::judge`]
+//! partial history is checked. The environment starts and stops the nodes, and [`crate::verdicts::judge`]
 //! checks the results.
 //!
 //! [`HarnessResult<T>`] is `Result<T, HarnessError>`: its error is a failure of the harness, not of the
@@ -27,14 +27,14 @@ use hearsay_checkers::{FinalState, Phase};
 use hearsay_core::NodeId;
 
 use crate::cluster_probe::ClusterProbe;
+use crate::ending::final_reads;
 use crate::environment::{Environment, unless_ended};
-use crate::final_reads;
 use crate::metrics::Sample;
 use crate::observer::Observer;
 use crate::outcome::{RunOutcome, phases_until};
 use crate::report::ProblemKind;
 use hearsay_faults::{HarnessError, HarnessResult};
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use nemesis::Nemesis;
 
 /// The maximum time to wait for the cluster to recover after all faults are healed. A subject

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::record::{Datum, Process};
 use hearsay_checkers::{Case, OpIndex, Outcome, ProcessId};
-use hearsay_plan::Plan;
 use hearsay_plan::subject::{Client, SessionScope};
+use hearsay_plan::v2::Plan;
 
 use crate::client::{MALFORMED_MARK, NO_RESPONSE_MARK, PROGRAM_ENDED_MARK};
-use crate::load::Load;
+use crate::schedule::load::Load;
 
 /// An operation, from either form of the history.
 struct Step<'c> {
@@ -65,7 +65,7 @@ fn lost_state(client: &Client, step: &Step<'_>) -> Ends {
 
 /// Numbers each session like its first process, unless an earlier session has that number.
 fn group(plan: &Plan, case: &Case, per_node: bool, ends: impl Fn(&Step<'_>) -> Ends) -> BTreeMap<OpIndex, ProcessId> {
-    let (steps, slots) = (steps(case), Load::of(plan).slots());
+    let (steps, slots) = (steps(case), Load::for_plan(plan).slots());
     let mut highest = steps.iter().map(|step| step.process).max().unwrap_or(0);
     let (mut open, mut used, mut sessions) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
     // The clients that were waiting for a shared program when it ended, and have not continued yet.

@@ -1,21 +1,22 @@
 //! Tests that a plan and its subject's declarations reach the session checkers.
 
 use hearsay_checkers::{ReportedVersions, dsl};
-use hearsay_plan::{campaign, make_plan};
+use hearsay_plan::campaign;
+use hearsay_plan::v2::make_plan;
 use hearsay_workloads::Expectation;
 
 use super::*;
-use crate::judge::{judge_run, options_of};
+use crate::verdicts::judge::{judge_run, options_of};
 
 /// Returns a plan with 7 clients and 3 final readers, so that process 11 continues process 1.
 fn plan(faults: &str) -> Plan {
     let start = "campaign: c\ncluster: {nodes: 3}\nworkload: {register: {clients: 7, rate: 1}}\n";
-    make_plan(&campaign::parse("c.yaml", &format!("{start}{faults}")).unwrap(), 1)
+    make_plan(&campaign::v2::parse("c.yaml", &format!("{start}{faults}")).unwrap(), 1)
 }
 
 fn subject_plan(client: &str, keys: &str) -> Plan {
     let text = format!(r#"{{"subject": "s", "start": ["s"], "client": {client}{keys}}}"#);
-    Plan { subject: Some(serde_json::from_str(&text).unwrap()), ..plan("phases: {warmup: 1s}") }
+    plan("phases: {warmup: 1s}").changed(|plan| plan.subject = Some(serde_json::from_str(&text).unwrap()))
 }
 
 fn monotonic_reads(plan: &Plan, case: &Case, records: &Records) -> Verdict {

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_checkers::gossip::Item;
 use hearsay_checkers::{Case, ClockFault, Function, OpIndex, Operation, Outcome, Semantics, implies};
 use hearsay_core::Conflict;
-use hearsay_faults::{ActiveFaults, Fault};
+use hearsay_faults::ActiveFaults;
+use hearsay_faults::v2::Fault;
 use hearsay_plan::subject::WriteOrder;
-use hearsay_plan::{Plan, PlannedFault};
+use hearsay_plan::v2::{Plan, PlannedFault};
 use hearsay_workloads::DataKind;
 
-use crate::final_reads;
+use crate::ending::final_reads;
 use crate::observation::Observation;
 
 const NS_PER_MS: u64 = 1_000_000;
@@ -37,7 +38,7 @@ pub(crate) fn orders_writes_by_time(plan: &Plan) -> bool {
 /// Returns the period and the size of each clock fault that was injected.
 pub(super) fn clock_faults(plan: &Plan, case: &Case) -> Vec<ClockFault> {
     let windows: BTreeMap<&str, _> = case.faults.iter().map(|window| (window.id.as_str(), window)).collect();
-    let is_pause = |planned: &&PlannedFault| !ActiveFaults::of([&planned.fault]).paused.is_empty();
+    let is_pause = |planned: &&PlannedFault| !ActiveFaults::combined([&planned.fault]).paused.is_empty();
     let pauses: Vec<_> =
         plan.faults.iter().filter(is_pause).filter_map(|pause| windows.get(pause.id.as_str())).collect();
 

@@ -17,13 +17,14 @@ use hearsay_faults::{
     ClockSkew, DiskMode, Event, Evidence, HarnessError, HarnessResult, KillTime, Pair, PausedProcess, Primitives,
     Reading, Syncs, Trigger,
 };
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 
 use super::flapping::{self, Replicas};
 use crate::gossip::{Observation, Reply, Topic};
 use crate::metrics::Sample;
 use crate::store::Observed;
-use crate::{Environment, FaultLine, RunOutcome, UnstartedOperations, run};
+use crate::v2::run;
+use crate::{Environment, FaultLine, RunOutcome, UnstartedOperations};
 
 /// A fake cluster. Its firewall reports that it blocks traffic but drops no packets.
 #[derive(Default)]

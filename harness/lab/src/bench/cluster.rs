@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow};
 use hearsay_core::NodeId;
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::{campaign, make_plan};
+use hearsay_plan::campaign;
+use hearsay_plan::v2::make_plan;
 use hearsay_sandbox::Sandbox;
 use hearsay_sandbox::cluster::Cluster;
 use hearsay_sandbox::disk::DiskKind;
@@ -57,13 +58,13 @@ fn measure_process_startup() -> Result<f64> {
 }
 
 /// Returns a campaign with default settings and almost no load.
-pub(super) fn idle_campaign(nodes: u16, seconds: u32) -> Result<campaign::Campaign> {
+pub(super) fn idle_campaign(nodes: u16, seconds: u32) -> Result<campaign::v2::Campaign> {
     let text = format!(
         "campaign: bench\ncluster: {{nodes: {nodes}, replication: 3}}\nworkload: {{register: {{keys: 1, clients: 1, \
          rate: 1, mix: {{read: 1}}, read_level: one, write_level: one}}}}\nphases: {{warmup: {seconds}s}}\n\
          expect: {{convergence: any}}\n"
     );
-    campaign::parse("bench", &text).map_err(|mistakes| anyhow!("{mistakes}"))
+    campaign::v2::parse("bench", &text).map_err(|mistakes| anyhow!("{mistakes}"))
 }
 
 /// Starts a cluster of `nodes` nodes and measures it. It can be called once per sandbox.
@@ -78,12 +79,9 @@ pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -
     let directory = RunDirectory::create(scratch.path(), "bench", "now", 1)?;
 
     let begin = Instant::now();
-    let (cluster, _died) = Cluster::start(&plan, &directory, sandbox, DiskKind::Auto)?;
+    let (cluster, _died) = Cluster::launch(&plan, &directory, sandbox, DiskKind::Auto)?;
     let started = begin.elapsed().as_secs_f64();
-    cluster
-        .wait_until_healthy(&plan)
-        .await
-        .map_err(|missing| anyhow!("the cluster did not become ready: {missing}"))?;
+    cluster.await_health(&plan).await.map_err(|missing| anyhow!("the cluster did not become ready: {missing}"))?;
     let ready = begin.elapsed().as_secs_f64();
 
     let total_cpu_time = || {

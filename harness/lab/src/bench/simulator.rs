@@ -12,8 +12,10 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
 use hearsay_engine::exit::Outcome;
-use hearsay_plan::{campaign, make_plan};
-use hearsay_sim::{Settings, benchmark_queue, simulate};
+use hearsay_plan::campaign;
+use hearsay_plan::v2::make_plan;
+use hearsay_sim::v2::simulate;
+use hearsay_sim::{Settings, benchmark_queue};
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
 use serde::{Deserialize, Serialize};
@@ -83,7 +85,7 @@ fn queue_step_ns(pending: usize) -> Result<f64> {
 /// # Errors
 /// Returns an error if a run has an unexpected result or resource usage cannot be read.
 pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
-    let campaign = campaign::load("quickstart")?;
+    let campaign = campaign::v2::load("quickstart")?;
     let (mut rates, mut bare_rates, mut speedups) = (Vec::new(), Vec::new(), Vec::new());
     for seed in 1..=options.rounds.max(3) as u64 {
         bare_rates.push(1e9 / queue_step_ns(PENDING_SMALL)?);
@@ -92,7 +94,7 @@ pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
         let planned = cpu_s()?;
         let simulated = simulate(&plan, Settings::default());
         let simulated_s = cpu_s()? - planned;
-        let report = simulated.report(&plan, String::new(), String::new());
+        let report = simulated.to_report(&plan, String::new(), String::new());
         let total_s = cpu_s()? - begun;
 
         ensure!(
@@ -219,14 +221,14 @@ pub fn measure_size(args: &BenchSimulatedArgs) -> Result<()> {
     let turn_ns = queue_step_ns(PENDING_PER_NODE * usize::from(args.nodes))?;
     let mut campaign = match args.idle {
         Some(seconds) => super::cluster::idle_campaign(args.nodes, seconds)?,
-        None => campaign::load(LARGE_CAMPAIGN)?,
+        None => campaign::v2::load(LARGE_CAMPAIGN)?,
     };
     campaign.cluster.members = (1..=args.nodes).map(hearsay_core::NodeId).collect();
     let plan = make_plan(&campaign, 1);
     let begun = cpu_s()?;
     let simulated = simulate(&plan, Settings::default());
     let cpu_s = cpu_s()? - begun;
-    let report = simulated.report(&plan, String::new(), String::new());
+    let report = simulated.to_report(&plan, String::new(), String::new());
     let simulation = report.simulation.context("the simulated run reported no event count")?;
     let result = SizeResult {
         events: simulation.events,

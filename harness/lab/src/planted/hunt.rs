@@ -3,14 +3,15 @@
 
 use std::ops::RangeInclusive;
 
-use hearsay_core::Bug;
+use hearsay_core::v2::Bug;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_plan::campaign::{self, CampaignError};
-use hearsay_plan::{Plan, make_plan};
-use hearsay_sim::{Settings, simulate};
+use hearsay_plan::v2::make_plan;
+use hearsay_sim::Settings;
+use hearsay_sim::v2::simulate;
 
-use super::Case;
+use crate::planted::v2::Case;
 
 /// The seed that hunts begin with.
 pub const FIRST_SEED: u64 = 1;
@@ -60,6 +61,7 @@ pub fn is_as_expected(campaign: &str, seed: u64) -> Result<bool, CampaignError> 
 
 fn run(campaign: &str, bug: Option<Bug>, seed: u64) -> Result<RunReport, CampaignError> {
     let planted = bug.map(|bug| bug.name().to_owned());
-    let plan = Plan { planted, ..make_plan(&campaign::load(campaign)?, seed) };
-    Ok(simulate(&plan, Settings::default()).report(&plan, String::new(), String::new()))
+    let mut plan = make_plan(&campaign::v2::load(campaign)?, seed);
+    plan.planted = planted;
+    Ok(simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new()))
 }

@@ -6,11 +6,19 @@
 //! simulator, so they are reproducible for a given build and campaign.
 
 mod catalogue;
+mod compat;
 mod hunt;
 mod shrink;
 pub mod shrink_survey;
 pub mod survey;
 
-pub use catalogue::{CASES, Case, case};
-pub use hunt::{FIRST_SEED, Found, hunt, is_as_expected, seeds};
-pub use shrink::{ShrinkBugError, ShrunkBug, planted_plan, shrink_planted};
+pub use compat::{CASES, Case, ShrunkBug, case, hunt, planted_plan, seeds, shrink_planted};
+pub use hunt::{FIRST_SEED, Found, is_as_expected};
+pub use shrink::ShrinkBugError;
+
+/// The successors of the items of the same names in the parent module. They cover every planted bug.
+pub mod v2 {
+    pub use super::catalogue::{CASES, Case, case};
+    pub use super::hunt::{hunt, seeds};
+    pub use super::shrink::{ShrunkBug, planted_plan, shrink_planted};
+}

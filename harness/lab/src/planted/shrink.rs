@@ -1,19 +1,19 @@
 //! Shrinks the plan with which a hunt (a search over seeds) found a planted bug, and verifies that
 //! the result still fails only with the bug.
 
-use hearsay_analysis::shrink::{
-    Anomaly, Budget, Choice, Ended, NothingToShrink, PlanSize, Search, Simulator, Trial, Witness, choose,
-};
-use hearsay_core::Bug;
+use hearsay_analysis::shrink::v2::{Search, Trial};
+use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, NothingToShrink, PlanSize, Simulator, Witness, choose};
+use hearsay_core::v2::Bug;
 use hearsay_plan::campaign::{self, CampaignError};
-use hearsay_plan::{Plan, make_plan};
-use hearsay_sim::simulate;
+use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_sim::v2::simulate;
 use thiserror::Error;
 
-use super::Case;
+use crate::planted::v2::Case;
 
 /// A bug's failing plan, shrunk.
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct ShrunkBug {
     /// The anomaly that every accepted plan reproduced.
     pub anomaly: Anomaly,
@@ -55,8 +55,9 @@ pub enum ShrinkBugError {
 /// # Errors
 /// Returns an error if the campaign cannot be loaded.
 pub fn planted_plan(case: &Case, seed: u64) -> Result<Plan, CampaignError> {
-    let planted = Some(case.bug.name().to_owned());
-    Ok(Plan { planted, ..make_plan(&campaign::load(case.campaign)?, seed) })
+    let mut plan = make_plan(&campaign::v2::load(case.campaign)?, seed);
+    plan.planted = Some(case.bug.name().to_owned());
+    Ok(plan)
 }
 
 /// A trial that accepts a plan only if it fails with the bug and not without it. Otherwise the
@@ -68,7 +69,7 @@ struct OnlyWithBug(Simulator);
 impl Trial for OnlyWithBug {
     fn shows(&self, plan: &Plan, anomaly: &Anomaly) -> Option<Witness> {
         let witness = self.0.shows(plan, anomaly)?;
-        let without = Plan { planted: None, ..plan.clone() };
+        let without = plan.changed(|plan| plan.planted = None);
         self.0.shows(&without, anomaly).is_none().then_some(witness)
     }
 }
@@ -81,7 +82,7 @@ impl Trial for OnlyWithBug {
 pub fn shrink_planted(case: &Case, seed: u64, jobs: usize, budget: Budget) -> Result<ShrunkBug, ShrinkBugError> {
     let plan = planted_plan(case, seed)?;
     let trial = OnlyWithBug::default();
-    let report = simulate(&plan, trial.0.settings).report(&plan, String::new(), String::new());
+    let report = simulate(&plan, trial.0.settings).to_report(&plan, String::new(), String::new());
     let choice = Choice { checker: Some(case.checker.to_owned()), kind: None };
     let name = format!("{} with seed {seed}", case.campaign);
     let anomaly = choose(&name, &report, &choice)?;
@@ -91,8 +92,8 @@ pub fn shrink_planted(case: &Case, seed: u64, jobs: usize, budget: Budget) -> Re
     let tried = search.tried();
     let (small, ended) = search.into_plan(&anomaly);
     Ok(ShrunkBug {
-        before: PlanSize::of(&plan),
-        after: PlanSize::of(&small),
+        before: PlanSize::for_plan(&plan),
+        after: PlanSize::for_plan(&small),
         ended,
         tried,
         replays: replays(&small, case.bug, &anomaly),

@@ -11,7 +11,10 @@ use hearsay_plan::PlanError;
 use hearsay_plan::campaign::CampaignError;
 use serde::Serialize;
 
-use super::{Case, ShrinkBugError, ShrunkBug, hunt, shrink_planted};
+use super::ShrinkBugError;
+use crate::planted::v2::{Case, ShrunkBug, hunt, shrink_planted};
+
+pub use super::compat::run_shrink_survey as run;
 
 /// The target maximum number of faults in a shrunk plan.
 const FAULTS_GOAL: usize = 5;
@@ -71,8 +74,8 @@ pub enum SurveyError {
 /// Hunts and shrinks `jobs` bugs at a time, each on one core for at most `budget`, and saves the
 /// plans in `out`. No further bug starts once `interrupted` is set. `on_start` receives the name of
 /// each bug.
-pub fn run(
-    cases: &[&'static Case],
+pub fn run_cases(
+    cases: &[Case],
     jobs: usize,
     budget: Duration,
     out: Option<&Path>,
@@ -106,7 +109,7 @@ pub fn run(
 }
 
 /// Finds a seed that exposes the bug, shrinks its plan, and saves the plan in `out`.
-fn shrink_one(case: &'static Case, budget: Duration, out: Option<&Path>) -> Result<BugResult, SurveyError> {
+fn shrink_one(case: &Case, budget: Duration, out: Option<&Path>) -> Result<BugResult, SurveyError> {
     let found = hunt(case)?;
     let mut line = BugResult {
         bug: case.bug.name(),

@@ -10,7 +10,10 @@ use hearsay_checkers::parallel;
 use hearsay_plan::campaign::CampaignError;
 use serde::Serialize;
 
-use super::{CASES, Case, FIRST_SEED, Found, hunt, is_as_expected, seeds};
+use super::{FIRST_SEED, Found, is_as_expected};
+use crate::planted::v2::{CASES, Case, hunt, seeds};
+
+pub use super::compat::run_survey as run;
 
 /// The table, as `--json` prints it.
 #[derive(Debug, Serialize)]
@@ -53,31 +56,31 @@ struct Control {
 
 /// A hunt for one bug, or a control run of a campaign with one seed.
 enum Task {
-    Hunt(&'static Case),
+    Hunt(Case),
     Control(&'static str, u64),
 }
 
 /// The result of a hunt, with its seconds, or of a control run, with whether it was as expected.
 enum TaskResult {
-    Hunted(&'static Case, Option<Found>, f64),
+    Hunted(Case, Option<Found>, f64),
     Control(&'static str, u64, bool),
 }
 
 /// Runs the hunts and the control runs on `jobs` threads.
-pub fn run(cases: &[&'static Case], jobs: usize) -> Result<Summary, CampaignError> {
+pub fn run_cases(cases: &[Case], jobs: usize) -> Result<Summary, CampaignError> {
     let began = Instant::now();
     let done = run_tasks(&tasks(cases), jobs)?;
     Ok(summary(done, began.elapsed().as_secs_f64()))
 }
 
 /// Returns the hunts, and a control run for every campaign and seed that a hunt may use.
-fn tasks(cases: &[&'static Case]) -> Vec<Task> {
+fn tasks(cases: &[Case]) -> Vec<Task> {
     let mut campaigns: BTreeMap<&str, u64> = BTreeMap::new();
     for case in cases {
         let until = campaigns.entry(case.campaign).or_default();
         *until = (*until).max(*seeds(case).end());
     }
-    let hunts = cases.iter().map(|case| Task::Hunt(case));
+    let hunts = cases.iter().map(|case| Task::Hunt(*case));
     let without = campaigns
         .into_iter()
         .flat_map(|(campaign, until)| (FIRST_SEED..=until).map(move |seed| Task::Control(campaign, seed)));
@@ -99,7 +102,7 @@ fn run_task(task: &Task) -> Result<TaskResult, CampaignError> {
         Task::Hunt(case) => {
             let began = Instant::now();
             let found = hunt(case)?;
-            Ok(TaskResult::Hunted(case, found, began.elapsed().as_secs_f64()))
+            Ok(TaskResult::Hunted(*case, found, began.elapsed().as_secs_f64()))
         }
         Task::Control(campaign, seed) => {
             let good = is_as_expected(campaign, *seed)?;
@@ -114,7 +117,7 @@ fn summary(done: Vec<TaskResult>, seconds: f64) -> Summary {
     let mut without: BTreeMap<&str, Control> = BTreeMap::new();
     for one in done {
         match one {
-            TaskResult::Hunted(case, found, seconds) => bugs.push(line(case, found, seconds)),
+            TaskResult::Hunted(case, found, seconds) => bugs.push(line(&case, found, seconds)),
             TaskResult::Control(campaign, seed, good) => {
                 let runs = Control { campaign, runs: 0, not_as_expected: Vec::new() };
                 let runs = without.entry(campaign).or_insert(runs);
@@ -134,7 +137,7 @@ fn summary(done: Vec<TaskResult>, seconds: f64) -> Summary {
     Summary { exit_code: u8::from(!good), bugs, without, seconds }
 }
 
-fn line(case: &'static Case, found: Option<Found>, seconds: f64) -> BugResult {
+fn line(case: &Case, found: Option<Found>, seconds: f64) -> BugResult {
     let until = found.as_ref().map(|found| found.seed - FIRST_SEED + 1);
     let (checkers, said) = found.map_or_else(Default::default, |found| (found.checkers, found.said));
     BugResult {
@@ -189,7 +192,7 @@ mod tests {
     #[test]
     fn a_bug_that_is_not_found_and_a_finding_without_a_bug_are_failures() {
         let found = Found { seed: 2, checkers: vec!["linearizable".to_owned()], said: "So it is.".to_owned() };
-        let hunted = |found: &Option<Found>| TaskResult::Hunted(&CASES[0], found.clone(), 0.5);
+        let hunted = |found: &Option<Found>| TaskResult::Hunted(CASES[0], found.clone(), 0.5);
         let found = Some(found);
         for (done, exit_code, said) in [
             (vec![hunted(&found), TaskResult::Control("quickstart", 1, true)], 0, "1 of 1 planted bugs found"),

@@ -6,14 +6,16 @@
 
 use std::ops::Add;
 
-use hearsay_analysis::shrink::{Anomaly, Budget, Search, Simulator};
+use hearsay_analysis::shrink::v2::Search;
+use hearsay_analysis::shrink::{Anomaly, Budget, Simulator};
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{Problem, RunReport};
-use hearsay_plan::promise_trials::{PromiseTrial, scenario_trials};
-use hearsay_plan::promises::{Configuration, Promise, Scenario, Standing};
-use hearsay_plan::{Plan, make_plan};
-use hearsay_sim::{Settings, simulate};
+use hearsay_plan::promise_trials::v2::{PromiseTrial, scenario_trials};
+use hearsay_plan::promises::{Promise, Scenario, Standing};
+use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_sim::Settings;
+use hearsay_sim::v2::simulate;
 use hearsay_workloads::Expectation;
 use serde::Serialize;
 
@@ -32,6 +34,7 @@ pub struct Tally {
 
 /// The measurements of one model.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Measured {
     /// The model and its guarantee.
     #[serde(flatten)]
@@ -54,11 +57,12 @@ pub struct Example {
     /// The run's plan.
     pub plan: Plan,
     /// Whether the configuration allows it, and how many operations the verdict names.
-    rank: (bool, usize),
+    pub(super) rank: (bool, usize),
 }
 
 /// The measurements of a configuration.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Measurement {
     /// The measurements of each model.
     pub models: Vec<Measured>,
@@ -135,21 +139,8 @@ impl Measurement {
     }
 }
 
-/// Runs a configuration's campaigns, optionally for one workload only, with `count` seeds from
-/// `first`. `on_run` is called after each run.
-///
-/// # Errors
-/// Returns an error if the configuration is invalid.
-pub fn measure(
-    configuration: &Configuration,
-    workload: Option<&str>,
-    seeds: (u64, u64),
-    on_run: &(dyn Fn() + Sync),
-) -> Result<Measurement, String> {
-    measure_scenario(&configuration.clone().into(), workload, seeds, on_run)
-}
-
-/// Runs the campaigns like [`measure`], with the further faults of a scenario.
+/// Runs a scenario's campaigns, optionally for one workload only, with `count` seeds from `first`.
+/// `on_run` is called after each run.
 ///
 /// # Errors
 /// Returns an error if the configuration is invalid.
@@ -171,7 +162,7 @@ pub fn measure_scenario(
 
     let reports = on_all_cores(&runs, |&(trial, seed)| {
         let plan = make_plan(&trial.campaign, seed);
-        let report = simulate(&plan, Settings::default()).report(&plan, String::new(), String::new());
+        let report = simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new());
         on_run();
         (plan, report)
     });
@@ -215,13 +206,16 @@ mod tests {
     use hearsay_core::{ClusterConfig, NodeId};
     use hearsay_workloads::Level;
 
+    use hearsay_plan::promises::Configuration;
+
     use super::*;
 
     #[test]
     fn only_violated_guarantees_fail_a_measurement() {
         let cluster = ClusterConfig { members: (1..=4).map(NodeId).collect(), ..ClusterConfig::default() };
         let configuration = Configuration::new(&cluster, Level::One, Level::One);
-        let mut measured = measure(&configuration, Some("register"), (1, 1), &|| {}).expect("the scenario runs");
+        let mut measured =
+            measure_scenario(&configuration.into(), Some("register"), (1, 1), &|| {}).expect("the scenario runs");
         assert_eq!(measured.outcome(), Outcome::AsExpected, "{measured:?}");
         let stale = measured
             .models

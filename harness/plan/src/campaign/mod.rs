@@ -3,10 +3,11 @@
 //! Parsing turns a file into a validated [`Campaign`] or a list of errors. Each error has a line
 //! and column, the allowed values and a suggested fix. Nothing is started until the file is valid.
 //!
-//! A campaign describes what *may* happen in a run. [`crate::make_plan`] samples a plan from it,
+//! A campaign describes what *may* happen in a run. [`crate::v2::make_plan`] samples a plan from it,
 //! which describes what *will* happen.
 
 mod capabilities;
+mod compat;
 mod expectations;
 mod keys;
 mod load;
@@ -19,13 +20,22 @@ mod unused_keys;
 mod tests;
 
 pub use crate::bounds::{FAULTS_MAX, NODES_MAX, PROCESSES_MAX, is_campaign_name};
-pub use expectations::{expected, expects_less};
+pub use compat::{Campaign, FaultSchedule, expected, expects_less, load, parse};
 pub(crate) use keys::workload::{is_setting, keys_of_workload};
 pub use keys::{CAMPAIGN_KEYS, SECTIONS};
-pub use load::{CampaignError, load};
-pub use parse::parse;
-pub use types::{Campaign, FaultSchedule, Phases, Swarm};
+pub use load::CampaignError;
+pub use types::{Phases, Swarm};
 
 pub use hearsay_faults::kinds::{FAULT_KINDS, LinkRanges};
 pub use hearsay_faults::reading::{KeyDoc, Mistake, Mistakes, Place, Span};
 pub use hearsay_faults::{FaultKind, SIZES_ALLOWED, Size, Variant};
+
+/// The successors of the items of the same names in the parent module. They accept every kind of fault.
+pub mod v2 {
+    pub use super::expectations::{expected, expects_less};
+    pub use super::load::load;
+    pub use super::overrides::editor::load_with;
+    pub use super::parse::parse;
+    pub use super::types::{Campaign, FaultSchedule};
+    pub use hearsay_faults::v2::{FAULT_KINDS, FaultKind, Variant};
+}

@@ -9,11 +9,12 @@ use hearsay_workloads::{Expectation, Level, WorkloadSpec};
 use serde::{Deserialize, Serialize};
 
 use crate::subject::Subject;
-use hearsay_faults::FaultKind;
 use hearsay_faults::reading::Span;
+use hearsay_faults::v2::FaultKind;
 
 /// A validated campaign, whose cluster, workload, phases and faults are consistent with each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Campaign {
     /// The name. It consists of lowercase letters, digits and `-`, because it also names a
     /// directory.
@@ -148,6 +149,7 @@ pub struct Swarm {
 
 /// The kinds of faults in a campaign, and the gaps between them.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct FaultSchedule {
     /// The gap between healing one fault and injecting the next.
     pub between: Span,

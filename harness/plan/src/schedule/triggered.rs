@@ -1,11 +1,12 @@
 //! Plans the faults that have a `when`: their triggers, and the crashes that provoke their events.
 
 use hearsay_core::NodeId;
-use hearsay_faults::{FaultKind, Provocation, Target, Trigger};
+use hearsay_faults::v2::FaultKind;
+use hearsay_faults::{Provocation, Target, Trigger};
 use rand::{Rng, RngExt};
 
-use crate::Fault;
-use crate::campaign::FaultSchedule;
+use crate::campaign::v2::FaultSchedule;
+use crate::v2::Fault;
 
 /// The trigger of a sampled fault.
 #[derive(Clone)]

@@ -13,12 +13,13 @@ use hearsay_checkers::record::Recording;
 use hearsay_checkers::{Judgement, Phase, Verdict};
 use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::gossip::{curves, load_observations};
-use hearsay_engine::judge::{report_of, shell_word};
-use hearsay_engine::load::Load;
+use hearsay_engine::gossip::load_observations;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport};
 use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_case, load_json, write_atomically, write_json};
-use hearsay_plan::Plan;
+use hearsay_engine::v2::curves;
+use hearsay_engine::v2::judge::{report_of, shell_word};
+use hearsay_engine::v2::load::Load;
+use hearsay_plan::v2::Plan;
 use hearsay_report::page::{Page, render_page, render_page_with_logs};
 use hearsay_report::{escape, render};
 use hearsay_workloads::Expectation;
@@ -118,7 +119,7 @@ fn render_stored_run(run: &RunDirectory, report: &RunReport, plan: Option<&Plan>
     let (samples, members) = samples::samples(run)?;
     let smaller = evidence::smaller_plan(run)?;
     let observations = load_observations(run)?;
-    let slots = plan.map(|plan| Load::of(plan).slots());
+    let slots = plan.map(|plan| Load::for_plan(plan).slots());
     let page =
         Page { report, operations: &operations, slots, samples: &samples, smaller, drawing: evidence::drawing(run) };
     let curves: Vec<_> =

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use hearsay_faults::kinds::FailureMode;
-use hearsay_plan::Plan;
 use hearsay_plan::disk::{DiskSettings, Semantics};
+use hearsay_plan::v2::Plan;
 
 /// The configuration of a [`Disk`](super::Disk).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub struct DiskOptions {
 
 impl DiskOptions {
     /// Returns the options for the nodes of a plan.
-    pub fn for_plan(plan: &Plan) -> DiskOptions {
+    pub fn of_plan(plan: &Plan) -> DiskOptions {
         let default_mode = if plan.subject.is_some() { FailureMode::TransientReboot } else { FailureMode::Permanent };
         DiskOptions::new(&plan.disk, plan.disk_failure.unwrap_or(default_mode))
     }

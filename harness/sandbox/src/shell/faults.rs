@@ -4,10 +4,12 @@ use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use hearsay_engine::ClusterProbe;
-use hearsay_engine::timeline::targets;
-use hearsay_faults::{Evidence, Fault, Primitives, Requirements, Step};
+use hearsay_engine::v2::timeline::targets;
+use hearsay_faults::v2::Fault;
+use hearsay_faults::{Evidence, Primitives, Requirements, Step};
+use hearsay_plan::Subject;
 use hearsay_plan::subject::Password;
-use hearsay_plan::{ManualFault, Plan, PlannedFault, Subject};
+use hearsay_plan::v2::{ManualFault, Plan, PlannedFault};
 
 use super::protocol::{Failure, FaultState, NodeState, Reply, Request};
 use crate::addresses;
@@ -119,11 +121,11 @@ impl<'a> Faults<'a> {
     async fn inject(&mut self, planned: PlannedFault, reply: &mut Reply) -> Result<(), Failure> {
         let (PlannedFault { id, fault, .. }, injector) = (&planned, &self.probe.injector);
         self.injections += 1;
-        let mut evidence = injector.inject(self.machine, id, fault).await.inspect_err(|_| injector.forget(id))?;
+        let mut evidence = injector.inject_fault(self.machine, id, fault).await.inspect_err(|_| injector.forget(id))?;
         if let Some(reason) = &evidence.left_out {
             return Err(Failure::unknown(format!("cannot inject `{}`: {reason}", fault.kind())));
         }
-        if self.probe.note_injection(fault, &evidence) {
+        if self.probe.record_injection(fault, &evidence) {
             self.ring_changes += 1;
         }
 

@@ -15,10 +15,10 @@
 
 mod faults;
 mod protocol;
-mod server;
+pub(crate) mod server;
 mod supervisor;
 mod terminal;
 
+pub use crate::compat::plans::serve;
 pub use protocol::{Failure, FaultState, NodeState, Reply, Request, is_inside, send};
-pub use server::serve;
 pub use supervisor::supervise;

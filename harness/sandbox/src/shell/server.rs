@@ -11,8 +11,8 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use hearsay_engine::ClusterProbe;
 use hearsay_engine::store::{RunDirectory, write_json};
-use hearsay_plan::Plan;
 use hearsay_plan::subject::Password;
+use hearsay_plan::v2::Plan;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::mpsc::Receiver;
@@ -51,7 +51,7 @@ pub async fn serve(
     let (nodes, network) = (system.nodes(), system.network());
     let firewall = firewall.open(pairs_max(nodes.all().len())).context("cannot use the firewall")?;
     let machine = machine_for(plan, &system, firewall).with_links(BadLinks::open(Arc::clone(network), plan.seed));
-    let probe = ClusterProbe::new(plan, &machine, poll_interval(nodes));
+    let probe = ClusterProbe::for_plan(plan, &machine, poll_interval(nodes));
 
     tokio::select! {
         ready = await_ready(&system, &probe, wait) => {

@@ -28,14 +28,14 @@ use crate::run::clients::Clients;
 use crate::run::recording::Recording;
 use crate::settings::{MICROSECOND, MILLISECOND, SECOND};
 use crate::world::{ClientEvent, Event, Step, Wake, World};
-use hearsay_engine::final_reads::reads;
 use hearsay_engine::gossip::Observation;
-use hearsay_engine::load::{Load, keys_of, operations_by_client};
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::store::Observed;
+use hearsay_engine::v2::final_reads::reads;
+use hearsay_engine::v2::load::{Load, keys_of, operations_by_client};
 use hearsay_engine::{Environment, FaultLine, UnstartedOperations};
 use hearsay_faults::{HarnessResult, Primitives};
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 
 /// The timeout for all nodes to become ready at the start.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -178,7 +178,7 @@ impl TaskWake for Woken {
 impl<'a> Simulation<'a> {
     /// Creates the environment for a world whose nodes have been started.
     pub(crate) fn new(plan: &'a Plan, world: World) -> Simulation<'a> {
-        let load = Load::of(plan);
+        let load = Load::for_plan(plan);
         let timeout_ms = u64::try_from(load.timeout().as_millis()).unwrap_or(u64::MAX);
         let state = State {
             world,

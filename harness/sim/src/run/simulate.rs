@@ -17,7 +17,6 @@ use crate::run::environment::{Simulation, State};
 use crate::settings::{SECOND, Settings};
 use crate::world::{LogLine, World};
 use hearsay_engine::gossip::Observation;
-use hearsay_engine::judge::build_report;
 use hearsay_engine::metrics::sampled_counters;
 use hearsay_engine::report::marks::by_name;
 use hearsay_engine::report::{ProblemKind, RunReport, Simulation as Summary};
@@ -25,9 +24,10 @@ use hearsay_engine::store::log_times::LogClock;
 use hearsay_engine::store::{
     Observed, RunDirectory, StoreError, needs_recording, recording_of, write_atomically, write_json,
 };
+use hearsay_engine::v2::judge::build_report;
 use hearsay_engine::{Records, RunOutcome};
 use hearsay_faults::RingChange;
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 
 /// The result of a simulated run.
 #[derive(Debug)]
@@ -88,7 +88,7 @@ impl Simulated {
 
     /// Checks the history and returns the report. `directory` is the location of the run's files,
     /// and `replay` is the command that reproduces the run.
-    pub fn report(&self, plan: &Plan, directory: String, replay: String) -> RunReport {
+    pub fn to_report(&self, plan: &Plan, directory: String, replay: String) -> RunReport {
         let case = self.case.as_ref().map(Result::as_ref);
         build_report(plan, case, (directory, replay), self.ran.clone(), &[], &self.records())
     }
@@ -146,7 +146,7 @@ fn run_plan(plan: &Plan, settings: Settings, watch: Watch, inspector: Option<Sha
     }
 
     let simulation = Simulation::new(plan, world);
-    let ran = simulation.drive(hearsay_engine::run(plan, &simulation));
+    let ran = simulation.drive(hearsay_engine::v2::run(plan, &simulation));
     let mut simulated = collect_results(simulation.state.into_inner(), ran);
     if !plan.limits.is_empty() {
         simulated.ran.counted = sampled_counters(simulated.metrics.as_slice());

@@ -1,9 +1,11 @@
 //! `convergence` and `acknowledged-writes` on simulated runs, as they ended and with edited results.
 
 use hearsay_checkers::{Case, FinalEntry, Function, Judgement, Outcome, Verdict};
-use hearsay_plan::{Plan, campaign, make_plan};
+use hearsay_plan::campaign;
+use hearsay_plan::v2::{Plan, make_plan};
 
-use crate::{Settings, simulate};
+use crate::Settings;
+use crate::v2::simulate;
 
 const PARTITION: &str = "kinds: [partition: {shapes: isolate-one, for: 2500ms}]";
 const MODELS: [&str; 2] = ["convergence", "acknowledged-writes"];
@@ -16,13 +18,13 @@ fn plan(cluster: &str, workload: &str, faults: &str) -> Plan {
          phases: {{warmup: 1s, faults: 6s, healed: 1s}}\nfaults: {{between: 200ms, {faults}}}\n\
          expect: {{convergence: holds, acknowledged-writes: holds}}"
     );
-    make_plan(&campaign::parse("replicas.yaml", &text).unwrap_or_else(|error| panic!("{error}")), 1)
+    make_plan(&campaign::v2::parse("replicas.yaml", &text).unwrap_or_else(|error| panic!("{error}")), 1)
 }
 
 fn verdicts(plan: &Plan, edit: impl Fn(&mut Case)) -> [Verdict; 2] {
     let mut simulated = simulate(plan, Settings::default());
     edit(simulated.case.as_mut().unwrap().as_mut().unwrap());
-    let report = simulated.report(plan, String::new(), String::new());
+    let report = simulated.to_report(plan, String::new(), String::new());
     MODELS.map(|model| report.verdicts.iter().find(|judged| judged.verdict.checker == model).unwrap().verdict.clone())
 }
 

@@ -2,10 +2,12 @@
 
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
-use hearsay_plan::{Fault, Plan, campaign, make_plan};
+use hearsay_plan::campaign;
+use hearsay_plan::v2::{Fault, Plan, make_plan};
 use hearsay_report::render;
 
-use crate::{Settings, simulate};
+use crate::Settings;
+use crate::v2::simulate;
 
 const REGISTER: &str = "register: {keys: 4, clients: 4, rate: 40}";
 
@@ -15,11 +17,11 @@ fn plan(cluster: &str, workload: &str, (seconds, faults): (u32, &str), seed: u64
         "campaign: defaults\ncluster: {{{cluster}}}\nworkload: {{{workload}}}\n\
          phases: {{warmup: 2s, faults: {seconds}s, healed: 1s}}\nfaults: {{between: 500ms, {faults}}}\n{expect}"
     );
-    make_plan(&campaign::parse("defaults.yaml", &text).unwrap_or_else(|error| panic!("{error}")), seed)
+    make_plan(&campaign::v2::parse("defaults.yaml", &text).unwrap_or_else(|error| panic!("{error}")), seed)
 }
 
 fn run(plan: &Plan) -> RunReport {
-    simulate(plan, Settings::default()).report(plan, String::new(), String::new())
+    simulate(plan, Settings::default()).to_report(plan, String::new(), String::new())
 }
 
 #[track_caller]
@@ -187,7 +189,7 @@ fn a_retirement_is_verified_after_the_nodes_have_restarted() {
     let mut plan = plan("nodes: 4", REGISTER, (8, "kinds: [retire: {for: 3s}]"), 1);
     let mut crash = plan.faults[0].clone();
     (crash.id, crash.at_ms) = ("f2".to_owned(), crash.at_ms + 2_000);
-    crash.fault = Fault::Crash { nodes: hearsay_plan::members_at_end(&plan) };
+    crash.fault = Fault::Crash { nodes: hearsay_plan::v2::members_at_end(&plan) };
     plan.faults.push(crash);
     passes(&plan);
 }
@@ -202,5 +204,5 @@ fn siblings_are_not_lost_writes_but_a_missing_sibling_is() {
     for entry in &mut simulated.case.as_mut().unwrap().as_mut().unwrap().final_state.as_mut().unwrap().entries {
         entry.content = Some(format!("1 siblings: [{}]", entry.value.unwrap()));
     }
-    assert_eq!(simulated.report(&plan, String::new(), String::new()).outcome, Outcome::Violation);
+    assert_eq!(simulated.to_report(&plan, String::new(), String::new()).outcome, Outcome::Violation);
 }

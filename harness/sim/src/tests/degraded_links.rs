@@ -5,11 +5,12 @@ use hearsay_core::Lane;
 use super::links::{NUMBERS, received, send};
 use super::*;
 use crate::settings::{IDLE_TIMEOUT, MILLISECOND};
-use hearsay_plan::{Fault, LinkConditions, LinkScope, PlannedFault};
+use hearsay_plan::v2::{Fault, PlannedFault};
+use hearsay_plan::{LinkConditions, LinkScope};
 
 fn link_fault(id: &str, impaired: &[Pair], conditions: LinkConditions) -> PlannedFault {
     let fault = Fault::Links { scope: LinkScope::Nodes, impaired: impaired.to_vec(), conditions };
-    PlannedFault { id: id.to_owned(), at_ms: 0, duration_ms: 1, fault }
+    PlannedFault::new(id.to_owned(), 0, 1, fault)
 }
 
 fn lossless() -> Settings {

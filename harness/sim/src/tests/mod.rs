@@ -19,7 +19,8 @@ use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, CoverageProbe, 
 
 use hearsay_engine::settled::unsettled;
 use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Injector, Requirements, phases_after};
-use hearsay_plan::{Endpoint, Fault, Plan, PlannedFault, make_plan};
+use hearsay_plan::Endpoint;
+use hearsay_plan::v2::{Fault, Plan, PlannedFault, make_plan};
 
 use crate::connection::{ConnectionId, Party, Side};
 use crate::observe::run_hash::Watch;
@@ -100,7 +101,7 @@ impl Faults {
             let joining = |node| (node, Joining { replaces: change.leaving_node(), address: Vec::new() });
             world.joining.extend(change.joining_node().map(joining));
         }
-        Faults::act(world, async |simulation| self.0.inject(simulation, &planned.id, &planned.fault).await)
+        Faults::act(world, async |simulation| self.0.inject_fault(simulation, &planned.id, &planned.fault).await)
     }
 
     fn heal(&mut self, world: &mut World, planned: &PlannedFault) -> Evidence {
@@ -126,9 +127,9 @@ fn empty_world() -> World {
 fn any_plan() -> Plan {
     let text = "campaign: any\ncluster: {nodes: 1}\nworkload: {register: {keys: 1, clients: 1, rate: 1, mix: {read: 1}, \
                 read_level: one, write_level: one}}\nphases: {warmup: 1s}\nexpect: {convergence: any}\n";
-    make_plan(&hearsay_plan::campaign::parse("any", text).expect("a campaign"), 1)
+    make_plan(&hearsay_plan::campaign::v2::parse("any", text).expect("a campaign"), 1)
 }
 
 fn fault(id: &str, fault: Fault) -> PlannedFault {
-    PlannedFault { id: id.to_owned(), at_ms: 0, duration_ms: 1, fault }
+    PlannedFault::new(id.to_owned(), 0, 1, fault)
 }

@@ -13,7 +13,8 @@ use crate::settings::MILLISECOND;
 use crate::world::ClientEvent;
 use crate::world::node::Process;
 use hearsay_engine::client::{ClientSettings, encode_value};
-use hearsay_plan::{Fault, PlannedOperation};
+use hearsay_plan::PlannedOperation;
+use hearsay_plan::v2::Fault;
 
 #[test]
 fn heartbeats_go_out_at_their_interval() {

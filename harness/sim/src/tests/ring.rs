@@ -3,13 +3,13 @@
 use hearsay_core::ring::topology::Phase;
 
 use super::*;
-use crate::simulate;
+use crate::v2::simulate;
 use crate::world::node::Process;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::ProblemKind;
 use hearsay_faults::RingChange;
 use hearsay_plan::campaign;
-use hearsay_plan::{Fault, make_plan};
+use hearsay_plan::v2::{Fault, make_plan};
 use hearsay_report::render;
 
 /// Returns a world with four members that have run for two seconds, and one spare node.
@@ -41,8 +41,8 @@ fn ring_changes_is_as_expected() {
     let mut completed = 0;
     let seeds = soak::seeds(6);
     for seed in 1..=seeds {
-        let plan = make_plan(&campaign::load("ring-changes").unwrap(), seed);
-        let report = simulate(&plan, Settings::default()).report(&plan, String::new(), String::new());
+        let plan = make_plan(&campaign::v2::load("ring-changes").unwrap(), seed);
+        let report = simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new());
         assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
         let is_valid = |fault: &hearsay_engine::report::FaultReport| fault.left_out || (fault.bit && fault.healed);
         assert!(report.faults.iter().all(is_valid), "{}", render(&report));
@@ -55,7 +55,7 @@ fn ring_changes_is_as_expected() {
 /// The join's planned duration ends before any node can have learned of it.
 #[test]
 fn a_ring_change_takes_effect_if_nodes_learn_of_it_before_verification_times_out() {
-    let mut plan = make_plan(&campaign::load("ring-changes").unwrap(), 1);
+    let mut plan = make_plan(&campaign::v2::load("ring-changes").unwrap(), 1);
     plan.operations.clear();
     plan.faults.retain(|planned| planned.fault.kind() == "join");
     (plan.faults[0].at_ms, plan.faults[0].duration_ms) = (3_000, 1);
@@ -66,7 +66,7 @@ fn a_ring_change_takes_effect_if_nodes_learn_of_it_before_verification_times_out
 
     // The joining node loses power before it sends anything, and restarts too late.
     let cut = Fault::PowerCut { nodes: vec![spare], hold_ms: 40, torn: false, seed: 0 };
-    plan.faults.push(PlannedFault { at_ms: 3_001, duration_ms: 70_000, ..fault("cut", cut) });
+    plan.faults.push(PlannedFault::new("cut".to_owned(), 3_001, 70_000, cut));
     let ran = simulate(&plan, Settings::default()).ran;
     assert!(!ran.faults[0].bit && ran.faults[1].bit, "{ran:#?}");
     assert_eq!(ran.problems[0].kind, ProblemKind::FaultDidNotBite);

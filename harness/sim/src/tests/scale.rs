@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use hearsay_core::{ClientResponse, Key, Level};
 
 use super::*;
-use crate::simulate;
+use crate::v2::simulate;
 use crate::world::ClientEvent;
 use hearsay_engine::exit::Outcome;
 use hearsay_plan::campaign;
-use hearsay_plan::make_plan;
+use hearsay_plan::v2::make_plan;
 use hearsay_report::render;
 
 /// Returns a world of `nodes` nodes that have run for five seconds.
@@ -107,13 +107,13 @@ fn a_small_cluster_keeps_a_full_mesh() {
 
 #[test]
 fn the_large_campaign_is_as_expected_at_a_size_for_tests() {
-    let mut campaign = campaign::load("ten-thousand").unwrap();
+    let mut campaign = campaign::v2::load("ten-thousand").unwrap();
     campaign.cluster.members = (1..=300).map(NodeId).collect();
     let mut plan = make_plan(&campaign, 3);
     // The final reads query every node, so use fewer keys.
     plan.operations.retain(|operation| operation.action.key().ends_with('7'));
     let simulated = simulate(&plan, Settings::default());
-    let report = simulated.report(&plan, String::new(), String::new());
+    let report = simulated.to_report(&plan, String::new(), String::new());
     assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
     assert!(report.faults.len() >= 4 && report.faults.iter().all(|fault| fault.bit && fault.healed));
 }

@@ -24,9 +24,10 @@ pub(crate) mod wire;
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use hearsay_core::v2::Planted;
 use hearsay_core::{
     ClientRequest, ClientResponse, Cluster, ClusterConfig, ConfigError, CoverageCounts, Input, Joining, MessageKind,
-    NodeId, Output, Planted, Replica, RequestId, Send, planted,
+    NodeId, Output, Replica, RequestId, Send, planted,
 };
 
 use crate::connection::{ConnectionId, Frame, Packet, Party, Side};
@@ -142,7 +143,7 @@ impl World {
             request_timeout_ms: config.request_timeout_ms,
             link_idle_timeout_ms: hearsay_core::links::limits::link_idle_timeout_ms(config),
             cluster,
-            planted: Planted::NONE,
+            planted: Planted::default(),
             joining: BTreeMap::new(),
             queue: EventQueue::new(),
             nodes: members.iter().map(node).map(CacheAligned::new).collect(),

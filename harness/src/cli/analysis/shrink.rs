@@ -8,17 +8,16 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use hearsay_analysis::shrink::{
-    Anomaly, Budget, Choice, Ended, PlanSize, Search, Shrunk, Simulator, Trial, choose, render,
-};
+use hearsay_analysis::shrink::v2::{Search, Trial, render};
+use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, PlanSize, Shrunk, Simulator, choose};
 use hearsay_batch::watch_signals;
-use hearsay_engine::judge::shell_word;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, load_json, write_atomically, write_json};
+use hearsay_engine::v2::judge::shell_word;
 use hearsay_node::cli::parse_time;
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use hearsay_report::escape;
-use hearsay_sim::simulate;
+use hearsay_sim::v2::simulate;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::shrink_real;
@@ -202,8 +201,8 @@ pub(crate) fn report_result(
         run: target.name.clone(),
         anomaly: target.anomaly.clone(),
         world: world.to_owned(),
-        before: PlanSize::of(&target.plan),
-        after: PlanSize::of(&plan),
+        before: PlanSize::for_plan(&target.plan),
+        after: PlanSize::for_plan(&plan),
         ended,
         tried,
         kept,
@@ -289,7 +288,7 @@ fn load_target(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget,
             ));
         }
         // The plan has no verdict yet.
-        None => simulate(&plan, simulator.settings).report(&plan, String::new(), String::new()),
+        None => simulate(&plan, simulator.settings).to_report(&plan, String::new(), String::new()),
     };
 
     let anomaly = choose(&name, &report, &choice).map_err(|error| error.to_string())?;
@@ -315,7 +314,7 @@ fn store_shrunk_run(
     plan.save(&directory.plan()).map_err(|error| error.to_string())?;
     let simulated = simulate(plan, simulator.settings);
     let replay = format!("hearsay run --sim --plan {}", shell_word(&directory.plan()));
-    let mut report = simulated.report(plan, path.display().to_string(), replay);
+    let mut report = simulated.to_report(plan, path.display().to_string(), replay);
     let written = simulated.write(&directory).and_then(|()| write_reports(&directory, plan, &mut report));
     written.map_err(|error| error.to_string())?;
     // Verify that the saved plan replays exactly and still reproduces the anomaly.
@@ -380,7 +379,7 @@ impl Progress {
 
     /// Shows the size of the plan that was just accepted.
     pub(crate) fn kept(&self, plan: &Plan, tried: u64) {
-        let PlanSize { faults, operations, nodes, seconds, .. } = PlanSize::of(plan);
+        let PlanSize { faults, operations, nodes, seconds, .. } = PlanSize::for_plan(plan);
         let size = format!("{faults} faults, {operations} operations, {nodes} nodes, {seconds:.1} s");
         let elapsed_s = self.began.elapsed().as_secs_f64();
         self.bar.set_message(format!("{size}; tried {tried} plans in {elapsed_s:.0} s"));

@@ -9,10 +9,11 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use hearsay_analysis::shrink::{Budget, RealProcesses, Search, Simulator, Trial, anomalies_of, with_more_time};
+use hearsay_analysis::shrink::v2::{Search, Trial, with_more_time};
+use hearsay_analysis::shrink::{Budget, RealProcesses, Simulator, anomalies_of};
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 
 use super::shrink::{Found, Progress, ShrinkArgs, ShrinkTarget, report_result};
 use crate::cli::output::{failed, report_unknown, report_usage_error};
@@ -127,7 +128,7 @@ fn shrink_on_processes(
     let at_once = u32::try_from(args.jobs()).unwrap_or(u32::MAX);
     let mut real = RealProcesses::new(program.clone(), counts, until, plan_dir.path().to_owned()).with_at_once(at_once);
     if target.plan.can_be_simulated().is_err() {
-        real = real.with_stored(target.plan.clone(), target.plan_dir.clone());
+        real = real.with_stored_run(target.plan.clone(), target.plan_dir.clone());
     }
     let (anomaly, budget) = (&target.anomaly, Budget { until, processor: None, trials_max: u64::MAX });
     let mut tried = 0;
@@ -227,5 +228,5 @@ fn store_final_runs(
 }
 
 fn replay(file: &Path) -> String {
-    format!("hearsay run --plan {}", hearsay_engine::judge::shell_word(file))
+    format!("hearsay run --plan {}", hearsay_engine::v2::judge::shell_word(file))
 }

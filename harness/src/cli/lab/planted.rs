@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use clap::Args;
 use hearsay_batch::watch_signals;
-use hearsay_core::Bug;
-use hearsay_lab::planted::{CASES, Case, case, shrink_survey, survey};
+use hearsay_core::v2::Bug;
+use hearsay_lab::planted::v2::{CASES, Case, case};
+use hearsay_lab::planted::{shrink_survey, survey};
 use hearsay_node::cli::parse_time;
 use indicatif::ProgressStyle;
 use serde::Serialize;
@@ -39,24 +40,28 @@ pub(crate) struct PlantedArgs {
 }
 
 pub(crate) fn run(args: &PlantedArgs) -> ExitCode {
-    let cases: Vec<&Case> = match args.bugs.as_slice() {
-        [] => CASES.iter().collect(),
-        names => {
-            Bug::ALL.into_iter().filter(|bug| names.iter().any(|name| name == bug.name())).filter_map(case).collect()
-        }
+    let cases: Vec<Case> = match args.bugs.as_slice() {
+        [] => CASES.to_vec(),
+        names => Bug::ALL
+            .iter()
+            .copied()
+            .filter(|bug| names.iter().any(|name| name == bug.name()))
+            .filter_map(case)
+            .copied()
+            .collect(),
     };
     let jobs = args.jobs.map_or_else(crate::cli::cores, usize::from);
     if args.shrink {
         return shrink(args, &cases, jobs);
     }
-    match survey::run(&cases, jobs) {
+    match survey::run_cases(&cases, jobs) {
         Ok(summary) => print_survey(args, &summary, survey::text, summary.exit_code),
         Err(error) => failed(&error),
     }
 }
 
 /// Shrinks the failing plan of each bug, with a progress bar.
-fn shrink(args: &PlantedArgs, cases: &[&'static Case], jobs: usize) -> ExitCode {
+fn shrink(args: &PlantedArgs, cases: &[Case], jobs: usize) -> ExitCode {
     let interrupted = match watch_signals(Arc::default()) {
         Ok(interrupted) => interrupted,
         Err(error) => return failed(&error),
@@ -64,7 +69,8 @@ fn shrink(args: &PlantedArgs, cases: &[&'static Case], jobs: usize) -> ExitCode 
     let bar = progress_bar(Some(cases.len() as u64));
     bar.set_style(ProgressStyle::with_template("{spinner} {pos} of {len} bugs, {msg}").expect("the template is valid"));
     let (on_start, on_end) = (|bug| bar.set_message(bug), || bar.inc(1));
-    let summary = shrink_survey::run(cases, jobs, args.budget, args.out.as_deref(), &interrupted, on_start, on_end);
+    let summary =
+        shrink_survey::run_cases(cases, jobs, args.budget, args.out.as_deref(), &interrupted, on_start, on_end);
     bar.finish_and_clear();
     match summary {
         Ok(summary) => print_survey(args, &summary, shrink_survey::text, summary.exit_code),

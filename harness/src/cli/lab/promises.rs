@@ -13,13 +13,15 @@ use hearsay_analysis::trace;
 use hearsay_checkers::Judgement;
 use hearsay_core::{ClusterConfig, Conflict, Hints, NodeId, ReadRepair};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::judge::shell_word;
-use hearsay_lab::promises::{Measured, Measurement, Tally, all_cells, measure, measure_scenario, page, shrink};
+use hearsay_engine::v2::judge::shell_word;
+use hearsay_lab::promises::v2::{Measured, Measurement, measure_scenario, shrink};
+use hearsay_lab::promises::{Tally, all_cells, measure, page};
 use hearsay_node::cli::parse_time;
-use hearsay_plan::Plan;
 use hearsay_plan::promises::{Configuration, Promise, Scenario, Standing};
-use hearsay_runs::make_directory;
-use hearsay_sim::{Settings, simulate};
+use hearsay_plan::v2::Plan;
+use hearsay_runs::v2::make_directory;
+use hearsay_sim::Settings;
+use hearsay_sim::v2::simulate;
 use hearsay_workloads::{LEVELS_ALLOWED, Level};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -223,7 +225,7 @@ fn run_measured(args: &PromisesArgs, scenario: &Scenario) -> Result<Outcome, Str
     bar.set_message("shrinking counterexamples");
     let counterexamples = counterexamples(args, &measurement.models)?;
     bar.finish_and_clear();
-    let (outcome, Measurement { models, problems }) = (measurement.outcome(), &measurement);
+    let (outcome, Measurement { models, problems, .. }) = (measurement.outcome(), &measurement);
     let run_dir = |model: &Measured| counterexamples.get(model.promise.model).cloned();
     if args.json {
         let to_json = |measured| ModelJson { measured, counterexample: run_dir(measured) };
@@ -297,7 +299,7 @@ fn store(store: &Path, plan: &Plan) -> Result<(PathBuf, Vec<String>), String> {
     plan.save(&directory.plan()).map_err(|error| error.to_string())?;
     let simulated = simulate(plan, Settings::default());
     let replay = format!("hearsay run --sim --plan {}", shell_word(&directory.plan()));
-    let mut report = simulated.report(plan, directory.path().display().to_string(), replay);
+    let mut report = simulated.to_report(plan, directory.path().display().to_string(), replay);
     let written = simulated.write(&directory).and_then(|()| write_reports(&directory, plan, &mut report));
     written.and_then(|()| directory.remove_data()).map_err(|error| error.to_string())?;
     let broken = report.verdicts.into_iter().map(|judged| judged.verdict);

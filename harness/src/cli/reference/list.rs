@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
 
-use hearsay_faults::{KINDS, KindDoc};
-use hearsay_plan::campaign::parse;
+use hearsay_faults::KindDoc;
+use hearsay_faults::v2::KINDS;
+use hearsay_plan::campaign::v2::parse;
 use hearsay_plan::{LinkScope, PartitionShape, subject};
 use hearsay_workloads::WorkloadSpec;
 use serde::Serialize;

@@ -119,19 +119,23 @@ fn choose(args: &RunArgs) -> Result<Vec<Chosen>, String> {
     let variation = Variation::new(&args.set, &args.matrix, args.swarm);
     let chosen = match &args.plan {
         Some(path) => campaigns::of_plan(path).map(|chosen| vec![chosen]),
-        None => campaigns::choose(args.campaign.iter().chain(&args.more), variation),
+        None => campaigns::choose_all(args.campaign.iter().chain(&args.more), variation),
     };
     let chosen = chosen.map_err(|error| error.to_string())?;
     let mut warnings = BTreeSet::new();
-    for (name, campaign) in chosen.iter().filter_map(|chosen| Some((&chosen.name, chosen.campaign.as_ref()?))) {
-        campaign.warnings.iter().filter(|warning| warnings.insert(*warning)).for_each(|warning| warn(warning));
-        let plan = || args.plan_of(campaign, args.seed.unwrap_or_default());
+    for (name, campaign) in chosen.iter().filter_map(|chosen| Some((&chosen.name, chosen.loaded()?))) {
+        campaign
+            .warnings
+            .iter()
+            .filter(|warning| warnings.insert((*warning).clone()))
+            .for_each(|warning| warn(warning));
+        let plan = || args.plan_of(&campaign, args.seed.unwrap_or_default());
         // A campaign that has its own process fails without affecting the others.
         let checked = match (is_pooled(args), args.sim) {
             (true, true) => super::check_simulated(&plan()),
             (true, false) => super::real::check_plan(&plan()),
             (false, true) => Ok(()),
-            (false, false) => campaigns::fits_processes(&plan()).map_err(|error| error.to_string()),
+            (false, false) => campaigns::check_process_count(&plan()).map_err(|error| error.to_string()),
         };
         checked.map_err(|error| if is_pooled(args) { format!("{name}: {error}") } else { error })?;
     }

@@ -10,10 +10,10 @@ use hearsay_batch::explore::{Coverage, Explorer, Options, Progress, ReportedFind
 use hearsay_batch::reports::{Outputs, ResultsFile};
 use hearsay_batch::seeds::executors::{Job, Processes};
 use hearsay_batch::{BatchError, Shard};
-use hearsay_engine::judge::shell_word;
+use hearsay_engine::v2::judge::shell_word;
 use hearsay_node::cli::parse_time;
 use hearsay_plan::campaign::overrides::Override;
-use hearsay_plan::make_plan;
+use hearsay_plan::v2::make_plan;
 use hearsay_report::batch::Retries;
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::batch::unavailable_clause;
@@ -139,12 +139,13 @@ impl ExploreArgs {
         if campaigns::is_directory(&self.campaign) {
             return Err(format!("{} is a directory\nhelp: name one campaign", self.campaign));
         }
-        let chosen = campaigns::choose([&self.campaign], Variation::new(&self.set, &[], false)).map_err(describe)?;
-        let campaign = chosen[0].campaign.clone().expect("the argument is a campaign");
+        let chosen =
+            campaigns::choose_all([&self.campaign], Variation::new(&self.set, &[], false)).map_err(describe)?;
+        let campaign = chosen[0].loaded().expect("the argument is a campaign");
         campaign.warnings.iter().for_each(|warning| warn(warning));
         super::real::check_plan(&make_plan(&campaign, 0))?;
 
-        let mut options = Options::new(&campaign, &self.set, self.shard, &self.store, self.time);
+        let mut options = Options::for_campaign(&campaign, &self.set, self.shard, &self.store, self.time);
         options.seed = self.seed.unwrap_or_else(super::random_seed);
         (options.jobs, options.stop_after) = (self.jobs.into(), self.stop_after.map(usize::from));
         (options.disk_problem, options.require_faults) = (platform::disk_problem(), self.require_faults);
@@ -157,7 +158,7 @@ impl ExploreArgs {
         {
             return Err(describe(BatchError::SameFile("--state", "a report")));
         }
-        let search = Search::open(campaign, options.clone()).map_err(describe)?;
+        let search = Search::for_campaign(campaign, options.clone()).map_err(describe)?;
         let outputs = self.open_outputs(&options, &chosen).map_err(describe)?;
         Ok((options, search, outputs))
     }

@@ -50,10 +50,10 @@ fn validate(arguments: &str) -> Result<(), String> {
         _ => (!name.contains(['.', '/']) && name != "latest").then(|| name.clone()),
     };
     let names: Vec<String> = args.campaign.iter().chain(&args.more).filter_map(locate).collect();
-    let chosen = campaigns::choose(&names, Variation::new(&args.set, &args.matrix, args.swarm));
+    let chosen = campaigns::choose_all(&names, Variation::new(&args.set, &args.matrix, args.swarm));
 
     let mut simulated =
-        chosen.map_err(|error| error.to_string())?.into_iter().filter_map(|it| it.campaign).filter(|_| args.sim);
+        chosen.map_err(|error| error.to_string())?.into_iter().filter_map(|it| it.loaded()).filter(|_| args.sim);
     simulated.try_for_each(|campaign| super::check_simulated(&args.plan_of(&campaign, 1)))
 }
 
@@ -98,7 +98,7 @@ fn every_complete_campaign_is_valid() {
     for (page, text) in blocks {
         let path = directory.path().join("campaign.yaml");
         fs::write(&path, text).unwrap();
-        hearsay_plan::campaign::load(path.to_str().unwrap())
+        hearsay_plan::campaign::v2::load(path.to_str().unwrap())
             .unwrap_or_else(|error| panic!("{}: {error}", page.display()));
     }
 }

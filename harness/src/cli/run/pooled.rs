@@ -7,10 +7,10 @@ use hearsay_batch::BatchError;
 use hearsay_batch::campaigns::Chosen;
 use hearsay_batch::reports::Outputs;
 use hearsay_batch::runner::{Entry, Finished, run_pooled};
-use hearsay_batch::seeds::executors::{Executor, Job, Processes, Simulations};
+use hearsay_batch::seeds::executors::{Executor, Job, Processes, SimulatedJobs};
 use hearsay_batch::seeds::pool::Pool;
 use hearsay_engine::report::RunReport;
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use hearsay_report::counted;
 use hearsay_sim::Simulated;
 
@@ -26,14 +26,14 @@ pub(super) fn run(args: &RunArgs, chosen: &[Chosen], outputs: &mut Outputs) -> R
         let child = |job: &Job| each[job.series].job_command(job, true);
         return run_with(args, chosen, &each, &Processes::new(child, !args.matrix.is_empty())?, outputs);
     }
-    let plan_of = |job: &Job| {
-        args.plan_of(chosen[job.series].campaign.as_ref().expect("a pool does not run plan files"), job.seed)
-    };
+    let campaigns =
+        Vec::from_iter(chosen.iter().map(|chosen| chosen.loaded().expect("a pool does not run plan files")));
+    let plan_of = |job: &Job| args.plan_of(&campaigns[job.series], job.seed);
     let store = |job: &Job, plan: &Plan, simulated: &Simulated, report: &mut RunReport| {
         store_run(&each[job.series], plan, simulated, report)
     };
     // As for one campaign, a run without --seeds is always stored.
-    let simulations = Simulations::new(plan_of, store, args.store_all || args.runs_max().is_none())?;
+    let simulations = SimulatedJobs::new(plan_of, store, args.store_all || args.runs_max().is_none())?;
     run_with(args, chosen, &each, &simulations, outputs)
 }
 

@@ -2,23 +2,24 @@
 
 use std::process::ExitCode;
 
-use hearsay_batch::campaigns::fits_processes;
+use hearsay_batch::campaigns::check_process_count;
 use hearsay_batch::seeds::executors::{Job, Processes, record_store_failure};
 use hearsay_batch::seeds::pool::Pool;
 use hearsay_batch::seeds::series::Series;
 use hearsay_checkers::CheckOptions;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::judge::{about, report_with};
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
 use hearsay_engine::unavailable::require_faults;
+use hearsay_engine::v2::judge::{about, report_with};
 use hearsay_inputs::model_program;
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use hearsay_report::header;
-use hearsay_runs::make_directory;
-use hearsay_sandbox::doctor::{Check, examine_for};
+use hearsay_runs::v2::make_directory;
+use hearsay_sandbox::Sandbox;
+use hearsay_sandbox::doctor::{Check, examine_plan};
 use hearsay_sandbox::progress::Progress;
-use hearsay_sandbox::{Sandbox, execute};
+use hearsay_sandbox::v2::execute;
 
 use super::args::RunArgs;
 use super::progress::Display;
@@ -34,9 +35,9 @@ pub(super) fn check_plan(plan: &Plan) -> Result<(), String> {
     if let Some(missing) = plan.subject.as_ref().and_then(hearsay_subjects::missing) {
         return Err(missing);
     }
-    fits_processes(plan).map_err(|error| error.to_string())?;
+    check_process_count(plan).map_err(|error| error.to_string())?;
     model_program::verify_model(&plan.workload).map_err(|error| error.to_string())?;
-    hearsay_subjects::prepare(plan, |message| announce_wrapped(&format!("{message}\n")))
+    hearsay_subjects::v2::prepare(plan, |message| announce_wrapped(&format!("{message}\n")))
         .map_err(|error| error.to_string())
 }
 
@@ -54,7 +55,7 @@ pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitC
     match inside {
         Some(sandbox) => run_inside(args, plan, &sandbox),
         None => {
-            let missing = examine_for(plan, args.firewall, args.disks).into_iter().filter(Check::is_blocking);
+            let missing = examine_plan(plan, args.firewall, args.disks).into_iter().filter(Check::is_blocking);
             let (names, missing): (Vec<_>, Vec<_>) =
                 missing.map(|check| (check.name.clone(), check.to_string())).unzip();
             if !missing.is_empty() {
@@ -101,7 +102,9 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     let _heartbeat = args.single_run_heartbeat(&plan.campaign);
     let mut outcome = runtime.block_on(async {
         match plan.subject {
-            Some(_) => hearsay_subjects::execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
+            Some(_) => {
+                hearsay_subjects::v2::execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await
+            }
             None => execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
         }
     });

@@ -6,20 +6,22 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::thread;
 
-use hearsay_analysis::trace::{EventsHeader, record_events, run_both};
+use hearsay_analysis::trace::EventsHeader;
+use hearsay_analysis::trace::v2::{record_events, run_both};
 use hearsay_batch::seeds::executors::record_store_failure;
 use hearsay_batch::seeds::simulated::{Progress, Workers};
 use hearsay_batch::{BatchError, block_signals};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::judge::{about, shell_word};
 use hearsay_engine::report::marks::never_hit;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::Plan;
-use hearsay_plan::campaign::Campaign;
+use hearsay_engine::v2::judge::{about, shell_word};
+use hearsay_plan::campaign::v2::Campaign;
+use hearsay_plan::v2::Plan;
 use hearsay_report::simulated_header;
-use hearsay_runs::make_directory;
-use hearsay_sim::{Settings, Simulated, simulate};
+use hearsay_runs::v2::make_directory;
+use hearsay_sim::v2::simulate;
+use hearsay_sim::{Settings, Simulated};
 use serde::Serialize;
 
 use super::args::RunArgs;
@@ -61,7 +63,7 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
         Ok(simulated) => simulated,
         Err(error) => return failed(&error),
     };
-    let mut report = simulated.report(plan, String::new(), String::new());
+    let mut report = simulated.to_report(plan, String::new(), String::new());
     if args.require_marks {
         require_marks(&mut report);
     }
@@ -219,7 +221,7 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
         }
         Ok::<(), Infallible>(())
     };
-    let Ok(summary) = workers.run(&seed_loop, &mut recorder, |seed| args.plan_of(campaign, seed), store, on_run);
+    let Ok(summary) = workers.run_seeds(&seed_loop, &mut recorder, |seed| args.plan_of(campaign, seed), store, on_run);
     bar.finish_and_clear();
 
     if args.json {

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 
 use super::args::RunArgs;
 use crate::cli::platform::Sandbox;

@@ -11,14 +11,15 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use clap::Args;
-use hearsay_batch::campaigns::fits_processes;
+use hearsay_batch::campaigns::check_process_count;
 use hearsay_engine::store::RunDirectory;
 use hearsay_node::cli::parse_time;
-use hearsay_plan::campaign::Campaign;
-use hearsay_plan::campaign::overrides::{Override, load_with};
-use hearsay_plan::{Fault, Plan, PlannedFault, make_plan};
+use hearsay_plan::campaign::overrides::Override;
+use hearsay_plan::campaign::v2::Campaign;
+use hearsay_plan::campaign::v2::load_with;
+use hearsay_plan::v2::{Fault, Plan, PlannedFault, make_plan};
 use hearsay_sandbox::disk::DiskKind;
-use hearsay_sandbox::doctor::examine_for;
+use hearsay_sandbox::doctor::examine_plan;
 use hearsay_sandbox::{FirewallKind, Sandbox, shell};
 
 use crate::cli::output::{Verbosity, failed, print_error, print_stderr, report_usage_error, verbosity, warn};
@@ -73,7 +74,7 @@ pub(crate) fn run(args: &ShellArgs, inside: Option<Sandbox>) -> ExitCode {
     if let Err(error) = prepare(&plan) {
         return report_usage_error(&error);
     }
-    let checks = examine_for(&plan, args.firewall, args.disks);
+    let checks = examine_plan(&plan, args.firewall, args.disks);
     let missing = Vec::from_iter(checks.iter().filter(|check| check.is_blocking()).map(ToString::to_string));
     if !missing.is_empty() {
         return failed(&format!("this machine cannot run the cluster:\n{}", missing.join("\n")));
@@ -111,7 +112,7 @@ fn cluster_plan(campaign: &Campaign, seed: u64) -> Plan {
     plan.faults.retain(|planned| planned.fault.changes_ring() || planned.fault.is_procedure());
 
     let fault = Fault::Clock { clocks: Vec::new() };
-    plan.faults.push(PlannedFault { id: "clock".to_owned(), at_ms: 0, duration_ms: 1, fault });
+    plan.faults.push(PlannedFault::new("clock".to_owned(), 0, 1, fault));
     plan
 }
 
@@ -141,8 +142,8 @@ fn prepare(plan: &Plan) -> Result<(), String> {
     if let Some(missing) = plan.subject.as_ref().and_then(hearsay_subjects::missing) {
         return Err(missing);
     }
-    fits_processes(plan).map_err(|error| error.to_string())?;
-    hearsay_subjects::prepare(plan, inform).map_err(|error| error.to_string())
+    check_process_count(plan).map_err(|error| error.to_string())?;
+    hearsay_subjects::v2::prepare(plan, inform).map_err(|error| error.to_string())
 }
 
 /// Starts the cluster in the sandbox, and serves it until the sandbox ends.
@@ -153,11 +154,11 @@ fn serve(args: &ShellArgs, plan: &Plan, sandbox: &Sandbox) -> Result<Infallible,
     let (on_ready, on_exit) = (|| greet(args, plan), |message: &str| warn(&message));
     let served = tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
         if plan.subject.is_some() {
-            let started = hearsay_subjects::Cluster::start(plan, &directory, sandbox, args.disks)?;
-            shell::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit).await
+            let started = hearsay_subjects::Cluster::launch(plan, &directory, sandbox, args.disks)?;
+            hearsay_sandbox::v2::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit).await
         } else {
-            let started = hearsay_sandbox::cluster::Cluster::start(plan, &directory, sandbox, args.disks)?;
-            shell::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit).await
+            let started = hearsay_sandbox::cluster::Cluster::launch(plan, &directory, sandbox, args.disks)?;
+            hearsay_sandbox::v2::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit).await
         }
     });
     served.map_err(|error| format!("{error:#}").into())

@@ -7,8 +7,9 @@ use futures::future::BoxFuture;
 use hearsay_checkers::{Case, Outcome};
 use hearsay_core::NodeId;
 use hearsay_engine::client::Next;
-use hearsay_engine::load::{Load, operations_by_client};
-use hearsay_plan::{Plan, make_plan, subject};
+use hearsay_engine::v2::load::{Load, operations_by_client};
+use hearsay_plan::subject;
+use hearsay_plan::v2::{Plan, make_plan};
 use hearsay_sandbox::{Client, LiveHistory};
 use serde_json::{Value, json};
 
@@ -34,7 +35,7 @@ fn plan(workload: &str, model: &str) -> Plan {
 
 /// Runs two operations with a timeout of one second.
 async fn run_twice(plan: &Plan, system: Constant) -> Case {
-    let (directory, load) = (tempfile::tempdir().unwrap(), Load::of(plan));
+    let (directory, load) = (tempfile::tempdir().unwrap(), Load::for_plan(plan));
     let history = History::new(directory.path());
     let (_, mut operations) = operations_by_client(plan).into_iter().next().unwrap();
     operations.iter_mut().for_each(|operation| operation.at_ms = 0);

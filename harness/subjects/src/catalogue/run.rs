@@ -8,12 +8,14 @@ use std::time::Duration;
 use hearsay_checkers::{Case, Phase};
 use hearsay_engine::RunOutcome;
 use hearsay_engine::client::Next;
-use hearsay_engine::judge::judged_report;
-use hearsay_engine::load::{Load, operations_by_client};
 use hearsay_engine::report::RunReport;
-use hearsay_plan::campaign::{self, Campaign};
-use hearsay_plan::{Plan, make_plan};
-use hearsay_sandbox::{Client, LiveHistory, read_final_state};
+use hearsay_engine::v2::judge::judged_report;
+use hearsay_engine::v2::load::{Load, operations_by_client};
+use hearsay_plan::campaign;
+use hearsay_plan::campaign::v2::Campaign;
+use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_sandbox::v2::read_final_state;
+use hearsay_sandbox::{Client, LiveHistory};
 use tokio::task::JoinSet;
 
 use super::history::History;
@@ -51,7 +53,7 @@ pub(super) fn campaign(workload: &str, model: &str, subject_keys: &str) -> Campa
     fs::write(directory.path().join("subject.yaml"), subject).unwrap();
     fs::write(&path, campaign).unwrap();
 
-    campaign::load(path.to_str().unwrap()).unwrap_or_else(|error| panic!("{error}"))
+    campaign::v2::load(path.to_str().unwrap()).unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// Runs a campaign with every seed.
@@ -86,7 +88,7 @@ pub(super) fn run_through(campaign: &Campaign, flaw: Option<Flaw>, seed: u64, pr
 async fn execute(plan: &Plan, flaw: Option<Flaw>, directory: &Path, proxy: Proxy<'_>) -> Case {
     let (store, history) =
         (Arc::new(Store::new(flaw, plan.seed, plan.phases.load_ms())), Arc::new(History::new(directory)));
-    let (load, factory) = (Load::of(plan), ClientFactory::new(plan));
+    let (load, factory) = (Load::for_plan(plan), ClientFactory::new(plan));
     let connect = |slot: (u64, u64), settings, operations| {
         let is_final_reader = slot.0 >= u64::from(plan.workload.clients());
         factory.client(slot, settings, operations, proxy(Connection::new(store.clone()), is_final_reader))

@@ -16,12 +16,12 @@ use hearsay_engine::RunOutcome;
 use hearsay_engine::client::ClientSettings;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::{Plan, PlannedOperation, subject};
+use hearsay_plan::v2::Plan;
+use hearsay_plan::{PlannedOperation, subject};
 use hearsay_sandbox::firewall::{Firewall, FirewallKind};
 use hearsay_sandbox::progress::Progress;
-use hearsay_sandbox::{
-    DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Place, Sandbox, System, execute_on,
-};
+use hearsay_sandbox::v2::execute_on;
+use hearsay_sandbox::{DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Place, Sandbox, System};
 use hearsay_workloads::WorkloadSpec;
 use serde_json::Value;
 use tokio::sync::mpsc;

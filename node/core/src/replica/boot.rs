@@ -23,7 +23,7 @@ use crate::gossip::Gossip;
 use crate::membership::Membership;
 use crate::membership::view_change::view_fingerprint;
 use crate::planted;
-use crate::planted::Planted;
+use crate::planted::{Planted, v2};
 use crate::repair::Repair;
 use crate::repair::handoff::HintedHandoff;
 use crate::ring::topology::{MemberMap, Phase, RingMember, Topology, View, merge_members, unknown_predecessor};
@@ -100,7 +100,25 @@ impl Replica {
         seed: [u8; 32],
         now: Now,
     ) -> Result<(Replica, Output), ConfigError> {
-        let config = &cluster.config;
+        Replica::boot_with(cluster, joining, planted.into(), identity, incarnation, recovered, seed, now)
+    }
+
+    /// Works like [`Replica::boot_joining`], and accepts every planted bug.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Replica::boot_in`].
+    #[allow(clippy::too_many_arguments)] // The arguments of `boot_joining`.
+    pub fn boot_with(
+        cluster: &Cluster,
+        joining: Option<Joining>,
+        any_planted: v2::Planted,
+        identity: NodeId,
+        incarnation: u64,
+        recovered: RecoveredState,
+        seed: [u8; 32],
+        now: Now,
+    ) -> Result<(Replica, Output), ConfigError> {
+        let (config, planted) = (&cluster.config, any_planted.frozen());
         let mut content = recovery::decode(recovered, config.conflict)?;
         let topology = boot_topology(cluster, joining, identity, content.ring.as_ref())?;
         let is_initial_view = topology.view() == View::INITIAL;
@@ -136,6 +154,7 @@ impl Replica {
             let causal =
                 CausalConfig { merkle_depth: config.merkle_depth, log_max: config.dot_log_max as usize, planted };
             storage.open_causal(causal, &topology, identity, incarnation, content.causal, &mut node.output.durable);
+            storage.causal_mut().plant(any_planted);
             storage.causal_mut().start_writing(content.epoch, now.wall);
             storage.causal_mut().set_late_dots(content.late_dots);
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_faults::Fault;
+use hearsay_faults::v2::Fault;
 
 use super::{MILLISECOND, Nemesis};
 use crate::RunOutcome;

@@ -33,11 +33,12 @@ use rand::Rng;
 use crate::cluster_probe::{ClusterProbe, Proof};
 use crate::environment::{Environment, unless_ended};
 use crate::fault_line::FaultLine;
-use crate::non_members::left_before;
 use crate::report::FaultReport;
-use crate::timeline::{FaultStep, targets, timeline};
-use hearsay_faults::{ActiveFaults, Evidence, Fault, HarnessResult, Requirements, RingChange, Step};
-use hearsay_plan::{Plan, PlannedFault};
+use crate::schedule::non_members::left_before;
+use crate::schedule::timeline::{FaultStep, targets, timeline};
+use hearsay_faults::v2::Fault;
+use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, RingChange, Step};
+use hearsay_plan::v2::{Plan, PlannedFault};
 use triggers::Triggers;
 
 /// The maximum time to wait for all other nodes to be ready before a disk is emptied.
@@ -281,7 +282,7 @@ impl<'a> Nemesis<'a> {
         let (id, fault) = (&planned.id, &self.fault(index).clone());
         let mut report = new_report(id, fault);
 
-        let only_target = self.probe.non_members.borrow().only_target(fault);
+        let only_target = self.probe.non_members.borrow().only_target_of(fault);
         if let Some(node) = only_target.filter(|node| !self.environment.runs(*node)) {
             return self.skip(index, report, left_before(node), None);
         }
@@ -302,14 +303,14 @@ impl<'a> Nemesis<'a> {
 
         // A node whose disk is held may not respond.
         if fault.restarts() && !is_triggered {
-            let statuses = self.probe.brief_statuses(ActiveFaults::of([fault]).absent).await;
+            let statuses = self.probe.brief_statuses(ActiveFaults::combined([fault]).absent).await;
             let known = statuses.into_iter().filter_map(|(node, status)| Some((node, status.ok()?.incarnation)));
             self.incarnations_before.insert(index, known.collect());
         }
 
         self.environment.fault_begins(id, &format!("{} {}", report.name, report.nodes));
         let began = self.environment.primitives().now();
-        let evidence = self.probe.injector.inject(self.environment.primitives(), id, fault).await?;
+        let evidence = self.probe.injector.inject_fault(self.environment.primitives(), id, fault).await?;
         if let Some(reason) = evidence.left_out.clone() {
             self.environment.fault_ends(id);
             return self.skip(index, report, format!("so the evidence is weaker: {reason}"), Some(&evidence));
@@ -320,7 +321,7 @@ impl<'a> Nemesis<'a> {
             return self.skip(index, report, left_before(node), None);
         }
 
-        self.probe.note_injection(fault, &evidence);
+        self.probe.record_injection(fault, &evidence);
 
         report.from = Some(if fault.acts_during_injection() { began } else { self.environment.primitives().now() });
         report.bit_evidence = fault.effect_summary(&evidence, None);

@@ -15,13 +15,14 @@ use std::time::Duration;
 use futures::future::{Either, select};
 use hearsay_core::NodeId;
 use hearsay_faults::{Event, HarnessResult, Step, Trigger};
-use hearsay_plan::{Plan, Wait};
+use hearsay_plan::Wait;
+use hearsay_plan::v2::Plan;
 
 use super::{MILLISECOND, Nemesis, new_report};
 use crate::RunOutcome;
 use crate::environment::unless_ended;
 use crate::report::{FaultReport, ProblemKind};
-use crate::timeline::FaultStep;
+use crate::schedule::timeline::FaultStep;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The number of acknowledged writes that show progress. The first may have been in flight already.

@@ -42,6 +42,7 @@ macro_rules! faults {
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[serde(from = "Stored", into = "Stored")]
         #[expect(missing_docs, reason = "the struct of each kind documents its fields")]
+        #[non_exhaustive]
         pub enum Fault {
             $(#[doc = concat!("A [`", stringify!($Kind), "`].")] $Kind { $targets: $Targets $(, $field: $Field)* },)*
         }
@@ -242,7 +243,7 @@ impl Fault {
 
 impl ActiveFaults {
     /// Returns the combined effects of these faults.
-    pub fn of<'a>(faults: impl IntoIterator<Item = &'a Fault>) -> ActiveFaults {
+    pub fn combined<'a>(faults: impl IntoIterator<Item = &'a Fault>) -> ActiveFaults {
         let mut active = ActiveFaults::default();
         faults.into_iter().for_each(|fault| fault.take_effect(&mut active));
         active

@@ -30,6 +30,7 @@ use crate::{Disk, FaultName, PartitionShape, Size, When};
 /// The parameters of a fault, before its targets are chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[expect(missing_docs, reason = "the `Kind::Variant` of each kind documents its fields")]
+#[non_exhaustive]
 pub enum Variant {
     /// A [`Partition`].
     Partition(PartitionShape),
@@ -103,7 +104,7 @@ macro_rules! dispatch {
 /// is invalid.
 ///
 /// # Panics
-/// Panics if `name` is not in [`KINDS`](crate::KINDS).
+/// Panics if `name` is not in [`KINDS`](crate::v2::KINDS).
 pub fn read_kind(name: &str, parameters: &Node, nodes: Option<u16>, reader: &mut Reader) -> Option<FaultKind> {
     match name {
         Partition::NAME => read::<Partition>(parameters, nodes, Variant::Partition, reader),
@@ -171,6 +172,7 @@ impl Variant {
 
 /// One entry in a campaign's list of faults, with its variants and scheduling parameters.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct FaultKind {
     /// The variants to choose from. They are all of the same kind.
     pub variants: Vec<Variant>,
@@ -189,6 +191,12 @@ pub struct FaultKind {
 }
 
 impl FaultKind {
+    /// Creates an entry that occurs once for each variant, and has no quiet time, target or trigger.
+    pub fn new(variants: Vec<Variant>, duration: Span) -> FaultKind {
+        let at_least = u32::try_from(variants.len()).unwrap_or(u32::MAX);
+        FaultKind { variants, duration, quiet_ms: 0, at_least, weight: 1, target: None, when: None }
+    }
+
     /// Whether these faults may overlap with all others ([`Kind::IS_BACKGROUND`]). A quiet time forbids that.
     pub fn is_background(&self) -> bool {
         self.quiet_ms == 0 && self.variants.iter().any(Variant::is_background)

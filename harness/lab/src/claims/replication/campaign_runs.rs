@@ -13,8 +13,10 @@ use hearsay_checkers::{Case, Function, Outcome as OperationOutcome};
 use hearsay_core::ClusterConfig;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::load_case;
-use hearsay_plan::{Plan, campaign, make_plan};
-use hearsay_sim::{Settings, simulate};
+use hearsay_plan::campaign;
+use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_sim::Settings;
+use hearsay_sim::v2::simulate;
 use hearsay_workloads::Expectation;
 
 use crate::claims::{Figure, Options};
@@ -102,7 +104,7 @@ pub(super) fn run_variants<T: Send>(
     variants: &[Variant],
     measure: impl Fn(&Run) -> T + Sync,
 ) -> Result<Vec<Measurements<T>>, String> {
-    let campaign = campaign::load(campaign).map_err(|error| error.to_string())?;
+    let campaign = campaign::v2::load(campaign).map_err(|error| error.to_string())?;
     let plan = |variant: &Variant, seed: u64| {
         let mut plan = make_plan(&campaign, seed);
         (variant.change)(&mut plan.cluster);
@@ -158,7 +160,7 @@ pub(super) fn no_problems_figure<T>(claim: u8, measurements: &[Measurements<T>])
 /// Runs a plan in the simulator.
 fn run_simulated(plan: &Plan) -> Result<Run, String> {
     let simulated = simulate(plan, Settings::default());
-    let report = simulated.report(plan, String::new(), String::new());
+    let report = simulated.to_report(plan, String::new(), String::new());
     match simulated.case {
         Some(Ok(case)) => Ok(Run { report, case }),
         Some(Err(error)) => Err(error),

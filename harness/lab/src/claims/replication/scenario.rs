@@ -51,7 +51,7 @@ enum Backend {
 
 /// Returns a campaign's cluster settings, which a claim's scenarios share.
 pub(super) fn cluster_of(campaign: &str) -> Result<ClusterConfig, String> {
-    campaign::load(campaign).map(|campaign| campaign.cluster).map_err(|error| error.to_string())
+    campaign::v2::load(campaign).map(|campaign| campaign.cluster).map_err(|error| error.to_string())
 }
 
 /// The summed counters of all running nodes. A restart resets a node's counters, so a difference
@@ -94,7 +94,7 @@ impl ScenarioCluster {
             let cluster = Box::new(cluster.map_err(|error| format!("the nodes did not start: {error:#}"))?);
             Backend::Real { runtime, cluster, connections: BTreeMap::new() }
         } else {
-            Backend::Simulated(Box::new(SimulatedCluster::new(config, SEED, options.planted())?))
+            Backend::Simulated(Box::new(SimulatedCluster::with_bug(config, SEED, options.planted())?))
         };
         let mut scenario = ScenarioCluster { backend, down: Vec::new(), nodes };
         scenario.wait_until_settled()?;

@@ -176,8 +176,9 @@ fn read_constant(node: &Node, reader: &mut Reader) -> Option<serde_json::Value> 
 mod tests {
     use std::path::Path;
 
-    use crate::campaign::{Campaign, parse};
-    use crate::{Plan, make_plan};
+    use crate::campaign::v2::Campaign;
+    use crate::campaign::v2::parse;
+    use crate::v2::{Plan, make_plan};
 
     fn campaign(operations: &str) -> Result<Campaign, String> {
         let directory = tempfile::tempdir().unwrap();

@@ -9,9 +9,10 @@ use crate::bounds::FAULTS_MAX;
 use crate::campaign::keys::FAULTS_KEYS;
 use crate::campaign::types::FaultSchedule;
 use crate::subject::Subject;
-use hearsay_faults::kinds::{self, FAULT_KINDS};
+use hearsay_faults::Target;
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Place, Reader, show_ms};
-use hearsay_faults::{FaultKind, Target, Variant};
+use hearsay_faults::v2::FAULT_KINDS;
+use hearsay_faults::v2::{FaultKind, Variant};
 
 const KINDS_EXAMPLE: &str = "a list such as [{crash: {nodes: one, for: 2s}}, {wipe: {for: 2s}}]";
 
@@ -104,7 +105,7 @@ fn read_kind(item: &Node, nodes: Option<u16>, subject: Option<&Subject>, reader:
     }
     let (key, parameters) = reader.choice(item, "fault", FAULT_KINDS)?;
     let errors_before = reader.mistakes.len();
-    let mut kind = kinds::read_kind(&key.name, parameters, nodes, reader)?;
+    let mut kind = hearsay_faults::v2::read_kind(&key.name, parameters, nodes, reader)?;
     if let Some(nodes) = nodes.filter(|_| reader.mistakes.len() == errors_before) {
         kind.target = read_target(&Entry { name: &key.name, parameters, kind: &kind, nodes, subject }, reader);
         let entry = Entry { name: &key.name, parameters, kind: &kind, nodes, subject };

@@ -13,7 +13,7 @@ use crate::campaign::types::FaultSchedule;
 use crate::diagnostic::Diagnostic;
 use crate::subject::{self, Deletes, Subject};
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value, join};
-use hearsay_faults::{FaultKind, Variant};
+use hearsay_faults::v2::{FaultKind, Variant};
 
 /// Reads `subject`. The path of a subject file is relative to `directory`.
 pub(super) fn read_subject(node: &Node, directory: &Path, reader: &mut Reader) -> Option<Subject> {

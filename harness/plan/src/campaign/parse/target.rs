@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
 use hearsay_faults::reading::{Mistake, Node, Reader, Value, join};
-use hearsay_faults::{Endpoint, Fault, FaultKind, Target, kinds};
+use hearsay_faults::v2::{Fault, FaultKind};
+use hearsay_faults::{Endpoint, Target, kinds};
 use hearsay_workloads::stream;
 
 use crate::subject::Subject;

@@ -8,8 +8,8 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use hearsay_batch::campaigns::{self, Chosen, Variation};
 use hearsay_batch::reports::OutputPaths;
 use hearsay_kubernetes::Batch;
-use hearsay_plan::campaign::Campaign;
-use hearsay_plan::{Plan, make_plan};
+use hearsay_plan::campaign::v2::Campaign;
+use hearsay_plan::v2::{Plan, make_plan};
 
 use super::KubernetesArgs;
 use crate::cli::output::warn;
@@ -98,7 +98,8 @@ impl Task {
         self.seeds = run.describe_seeds(seed);
         self.load(Variation::new(&run.set, &run.matrix, run.swarm), |campaign| run.plan_of(campaign, seed))?;
 
-        if let ([name], [Chosen { campaign: Some(campaign), .. }]) = (&self.batch.campaigns[..], &self.batch.chosen[..])
+        if let ([name], [chosen]) = (&self.batch.campaigns[..], &self.batch.chosen[..])
+            && let Some(campaign) = &chosen.loaded()
             && hearsay_workloads::campaign(name).is_none()
         {
             warn_about_unchecked_guarantees(name, campaign);
@@ -122,13 +123,18 @@ impl Task {
 
     /// Loads the campaigns, and checks everything that does not depend on the image.
     fn load(&mut self, variation: Variation<'_>, plan_of: impl Fn(&Campaign) -> Plan) -> Result<(), String> {
-        self.batch.chosen = campaigns::choose(&self.batch.campaigns, variation).map_err(|error| error.to_string())?;
+        self.batch.chosen =
+            campaigns::choose_all(&self.batch.campaigns, variation).map_err(|error| error.to_string())?;
         let mut warnings = std::collections::BTreeSet::new();
-        for campaign in self.batch.chosen.iter().flat_map(|chosen| &chosen.campaign) {
-            campaign.warnings.iter().filter(|warning| warnings.insert(*warning)).for_each(|warning| warn(warning));
+        for campaign in &Vec::from_iter(self.batch.chosen.iter().filter_map(Chosen::loaded)) {
+            campaign
+                .warnings
+                .iter()
+                .filter(|warning| warnings.insert((*warning).clone()))
+                .for_each(|warning| warn(warning));
             match self.batch.is_simulated {
                 true => check_simulated(&plan_of(campaign))?,
-                false => campaigns::fits_processes(&plan_of(campaign)).map_err(|error| error.to_string())?,
+                false => campaigns::check_process_count(&plan_of(campaign)).map_err(|error| error.to_string())?,
             }
         }
         Ok(())

@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hearsay_engine::gossip::Item;
 use hearsay_faults::{ActiveFaults, Endpoint};
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use serde_json::json;
 use tokio::time::Instant;
 
@@ -61,14 +61,14 @@ pub(super) struct Store {
 impl Store {
     pub(super) fn new(bug: Option<Bug>, nodes: &[NodeId]) -> Store {
         let replicas = nodes.iter().map(|node| (*node, Replica::default())).collect();
-        Store { bug, start: Instant::now(), replicas, faults: ActiveFaults::of([]), hint: None, last_stamp: 0 }
+        Store { bug, start: Instant::now(), replicas, faults: ActiveFaults::combined([]), hint: None, last_stamp: 0 }
     }
 
     /// Applies the faults and does the background work of the time up to `now_ms`.
     pub(super) fn advance(&mut self, plan: &Plan, previous_ms: u64, now_ms: u64) {
         let (bug, now) = (self.bug, now_ms * 1_000);
         let active = plan.faults.iter().filter(|planned| (planned.at_ms..planned.until_ms()).contains(&now_ms));
-        self.faults = ActiveFaults::of(active.clone().map(|planned| &planned.fault));
+        self.faults = ActiveFaults::combined(active.clone().map(|planned| &planned.fault));
         for fault in active.filter(|planned| planned.at_ms > previous_ms).map(|planned| &planned.fault) {
             for node in fault.processes() {
                 match fault.kind() {

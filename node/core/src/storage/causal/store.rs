@@ -31,7 +31,7 @@ use super::{ActorId, Container, Dot, DotLog, NodeClock, RangeClocks, VersionVect
 use crate::common::counters::counters;
 use crate::common::types::{Key, NodeId, Value};
 use crate::planted;
-use crate::planted::Planted;
+use crate::planted::{Planted, v2};
 use crate::ring::Ring;
 use crate::storage::batch::WriteBatch;
 use crate::storage::disk_format;
@@ -122,7 +122,7 @@ pub struct CausalStore {
     pub(super) ring: Arc<Ring>,
     /// Present while the ring differs from the configured ring.
     pub(super) changed: Option<ChangedRing>,
-    pub(super) planted: Planted,
+    pub(super) planted: v2::Planted,
     pub(super) clock: NodeClock,
     pub(super) range_clocks: RangeClocks,
     /// The dots that deletes were waiting for at the last call of [`CausalStore::is_behind`].
@@ -175,7 +175,7 @@ impl CausalStore {
             writer: actor,
             epochs: Epochs::default(),
             incarnation: life,
-            planted,
+            planted: planted.into(),
             clock: content.whole_clock(),
             range_clocks: content.range_clocks,
             awaited: VersionVector::default(),
@@ -206,6 +206,11 @@ impl CausalStore {
         }
         store.note_contact();
         store
+    }
+
+    /// Enables a bug that [`CausalConfig::planted`] cannot hold.
+    pub(crate) fn plant(&mut self, planted: v2::Planted) {
+        self.planted = planted;
     }
 
     /// Returns the actor that creates this store's dots.

@@ -2,7 +2,7 @@
 //! dot logs, gossip counters and the result of a second anti-entropy exchange.
 //!
 //! The run collects this data only if the campaign uses a checker that needs it. Like
-//! [`super::convergence`], this module does no I/O.
+//! [`crate::convergence`], this module does no I/O.
 //!
 //! A *hint* is a write that a node stores for an unreachable replica. `dcc` (dotted causal
 //! containers) is the conflict mode that keeps concurrent values. In that mode, a *dot* identifies
@@ -14,11 +14,8 @@ use std::time::Duration;
 use hearsay_checkers::{DotLog, FinalNode, Gossip, SecondExchange};
 use hearsay_core::{ClientResponse, Conflict, NodeId, StatusReport};
 
-use super::proof::Statuses;
-use hearsay_plan::{Plan, members_at_end};
-
-#[allow(deprecated)]
-pub use crate::compat::{compares_twice, is_asked};
+use crate::proof::Statuses;
+use hearsay_plan::v2::{Plan, members_at_end};
 
 /// Returns whether any of the plan's checkers needs the end state.
 pub fn is_needed(plan: &Plan) -> bool {
@@ -48,7 +45,7 @@ pub struct Pruning {
 
 impl Pruning {
     /// Creates a waiter that does not wait unless the plan checks `dot-log-bounded`.
-    pub fn new(plan: &Plan) -> Pruning {
+    pub fn for_plan(plan: &Plan) -> Pruning {
         let checks_dot_log = plan.expect.contains_key("dot-log-bounded");
         let nodes = u64::try_from(members_at_end(plan).len()).expect("the node count is in range");
         Pruning {
@@ -132,7 +129,7 @@ fn read_counter(status: &StatusReport, name: &str) -> u64 {
 mod tests {
     use hearsay_core::{RepairReport, WallTime};
 
-    use super::*;
+    use crate::ending::end_state::*;
 
     #[test]
     fn second_exchange_sums_all_peers() {

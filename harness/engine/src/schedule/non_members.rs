@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
 
-use hearsay_faults::Fault;
-use hearsay_plan::Plan;
+use hearsay_faults::v2::Fault;
+use hearsay_plan::v2::Plan;
 
 /// Returns the plan's initial members and spare nodes.
 pub fn all_nodes(plan: &Plan) -> BTreeSet<NodeId> {
@@ -25,14 +25,14 @@ pub struct NonMembers {
 
 impl NonMembers {
     /// Returns the non-members at the start of a plan.
-    pub fn of(plan: &Plan) -> NonMembers {
+    pub fn for_plan(plan: &Plan) -> NonMembers {
         let members: BTreeSet<NodeId> = plan.cluster.members.iter().copied().collect();
         let changes = plan.faults.iter().any(|planned| planned.fault.changes_ring());
         NonMembers { nodes: all_nodes(plan).difference(&members).copied().collect(), changes }
     }
 
     /// Applies the membership change of `fault`, if it has one.
-    pub fn begin(&mut self, fault: &Fault) {
+    pub fn begin_fault(&mut self, fault: &Fault) {
         let Some(change) = fault.ring_change() else { return };
         self.nodes.extend(change.leaving_node());
         if let Some(node) = change.joining_node() {
@@ -57,7 +57,7 @@ impl NonMembers {
 
     /// Returns the target of a single-process fault if that node is outside the cluster. Such a
     /// fault is skipped if it cannot be injected, rather than reported as ineffective.
-    pub fn only_target(&self, fault: &Fault) -> Option<NodeId> {
+    pub fn only_target_of(&self, fault: &Fault) -> Option<NodeId> {
         match fault.processes()[..] {
             [node] if self.contains(node) => Some(node),
             _ => None,

@@ -3,21 +3,19 @@
 //!
 //! A cluster has *converged* when all replicas of each key store the same version. In an
 //! *anti-entropy exchange*, two replicas compare their Merkle trees and repair the differences.
-//! Like [`super::convergence`] and [`super::proof`], this module does no I/O.
+//! Like [`crate::convergence`] and [`crate::proof`], this module does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::ring::Ring;
 use hearsay_core::{ClusterConfig, Key, LocalEntry, NodeId, StatusReport};
 
-use super::client::decode_value;
-use super::convergence::{Scans, stores_hints, undelivered_hints};
+use crate::client::decode_value;
+use crate::convergence::{Scans, stores_hints, undelivered_hints};
 use hearsay_faults::{ActiveFaults, Requirements};
-use hearsay_plan::{Plan, topology_at_end};
+use hearsay_plan::v2::{Plan, topology_at_end};
 
-use super::proof::{Neighbourhood, Statuses, counted, list, missing};
-
-pub use crate::compat::LastLook;
+use crate::proof::{Neighbourhood, Statuses, counted, list, missing};
 
 /// The maximum number of keys listed for each group of nodes.
 const KEYS_NAMED_MAX: usize = 5;
@@ -55,7 +53,7 @@ pub fn pending(plan: &Plan, snapshot: &LastPoll<'_>) -> Vec<String> {
     if plan.workload.kind().is_fully_replicated() && usize::from(plan.cluster.replication) != snapshot.scans.len() {
         // The ring does not place this data.
         return truncate_messages(
-            super::convergence::differing(snapshot.scans, snapshot.scans.len(), false),
+            crate::convergence::differing(snapshot.scans, snapshot.scans.len(), false),
             "differences",
         );
     }
@@ -267,8 +265,8 @@ fn describe_exchanges(nodes: &BTreeSet<NodeId>, snapshot: &LastPoll<'_>) -> Vec<
 mod tests {
     use hearsay_core::{PeerStatus, WallTime};
 
-    use super::super::client::encode_value;
-    use super::*;
+    use crate::client::encode_value;
+    use crate::ending::pending::*;
 
     fn n(number: u16) -> NodeId {
         NodeId(number)

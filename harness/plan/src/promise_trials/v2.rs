@@ -9,7 +9,7 @@ use hearsay_core::Conflict;
 use hearsay_faults::PartitionShape;
 use hearsay_workloads::Expectation;
 
-use crate::campaign::{Campaign, parse};
+use crate::campaign::v2::{Campaign, parse};
 use crate::promises::{Configuration, Scenario, Standing};
 
 /// The names and settings of the workloads that check the models of last-write-wins.
@@ -28,6 +28,7 @@ const DCC_WORKLOADS: &[(&str, &str)] = &[
 
 /// A campaign that tests some of a configuration's guarantees.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct PromiseTrial {
     /// The campaign. It expects the guaranteed models to hold, and checks the other models without
     /// an expectation.
@@ -36,16 +37,8 @@ pub struct PromiseTrial {
     pub clocks_off: bool,
 }
 
-/// Returns campaigns that together check every model. With last-write-wins, an additional campaign
-/// skews the wall clocks.
-///
-/// # Panics
-/// Panics if the configuration is invalid ([`Configuration::problem`]).
-pub fn trials(configuration: &Configuration) -> Vec<PromiseTrial> {
-    scenario_trials(&configuration.clone().into())
-}
-
-/// Returns the campaigns like [`trials`], with the further faults of a scenario.
+/// Returns campaigns that together check every model under the faults of a scenario. With
+/// last-write-wins, an additional campaign skews the wall clocks.
 ///
 /// # Panics
 /// Panics if the configuration is invalid ([`Configuration::problem`]).

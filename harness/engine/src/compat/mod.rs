@@ -1,17 +1,16 @@
 //! Deprecated names that keep programs written for earlier releases compiling.
 
+pub(crate) mod modules;
+pub(crate) mod plans;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use hearsay_core::ClusterConfig;
-use hearsay_plan::Plan;
 
 use crate::proof::Statuses;
 use crate::store::StoreError;
-use crate::{ClusterProbe, convergence, end_state, store};
-
-/// The former name of `LastPoll`.
-pub use crate::pending::LastPoll as LastLook;
+use crate::{ClusterProbe, convergence, store};
 
 impl ClusterProbe<'_> {
     /// The former name of [`ClusterProbe::wait_until_healthy`].
@@ -31,18 +30,6 @@ pub fn keeps(cluster: &ClusterConfig) -> bool {
 #[deprecated(note = "use `undelivered_hints`")]
 pub fn kept(statuses: &Statuses) -> Vec<String> {
     convergence::undelivered_hints(statuses)
-}
-
-/// The former name of [`end_state::is_needed`].
-#[deprecated(note = "use `is_needed`")]
-pub fn is_asked(plan: &Plan) -> bool {
-    end_state::is_needed(plan)
-}
-
-/// The former name of [`end_state::needs_second_exchange`].
-#[deprecated(note = "use `needs_second_exchange`")]
-pub fn compares_twice(plan: &Plan) -> bool {
-    end_state::needs_second_exchange(plan)
 }
 
 /// The former name of [`store::write_atomically`].

@@ -1,8 +1,14 @@
-//! Deprecated names that keep programs written for earlier releases compiling.
+//! The frozen types and deprecated names that keep programs written for earlier releases compiling.
+
+mod fault;
+mod variant;
 
 use hearsay_core::NodeId;
 
-use crate::{Evidence, Fault, FaultKind, RingChange};
+use crate::{Evidence, RingChange};
+
+pub use fault::{FAULT_KINDS, FAULT_SPECS, Fault, KINDS};
+pub use variant::{FaultKind, Variant, read_kind};
 
 impl Fault {
     /// The former name of [`Fault::is_background`].

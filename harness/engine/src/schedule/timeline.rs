@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use hearsay_faults::{Endpoint, Fault, Pair, RingChange};
-use hearsay_plan::PlannedFault;
+use hearsay_faults::v2::Fault;
+use hearsay_faults::{Endpoint, Pair, RingChange};
+use hearsay_plan::v2::PlannedFault;
 
-use super::proof::list;
+use crate::proof::list;
 
 /// A step in the lifetime of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -88,7 +89,7 @@ fn format_groups(pairs: &[Pair]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use crate::schedule::timeline::*;
     use hearsay_core::NodeId;
 
     use hearsay_plan::PartitionShape;
@@ -97,7 +98,7 @@ mod tests {
         Endpoint::Node(NodeId(number))
     }
     fn crash(at_ms: u64, duration_ms: u64) -> PlannedFault {
-        PlannedFault { id: "f".to_owned(), at_ms, duration_ms, fault: Fault::Crash { nodes: vec![NodeId(1)] } }
+        PlannedFault::new("f".to_owned(), at_ms, duration_ms, Fault::Crash { nodes: vec![NodeId(1)] })
     }
     fn partition(blocked: Vec<(Endpoint, Endpoint)>) -> Fault {
         Fault::Partition { shape: PartitionShape::Halves, blocked }

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use hearsay_checkers::{Case, Outcome};
-use hearsay_faults::Fault;
-use hearsay_plan::Plan;
+use hearsay_faults::v2::Fault;
+use hearsay_plan::v2::Plan;
 use hearsay_workloads::{DataType, WorkloadSpec};
 
-use crate::final_reads;
+use crate::ending::final_reads;
 use crate::report::{Problem, ProblemKind};
 use crate::spans::{Span, spans};
 
@@ -291,8 +291,8 @@ impl<'a> Tally<'a> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::store::recording_of;
+    use crate::verdicts::unexercised::*;
 
     #[test]
     fn an_operation_that_stops_succeeding_is_refused() {

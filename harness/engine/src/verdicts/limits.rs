@@ -53,8 +53,8 @@ pub(super) fn judge_limits(limits: &BTreeMap<String, (u64, u64)>, totals: &BTree
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::exit::Outcome::{AsExpected, Unknown, Violation};
+    use crate::verdicts::limits::*;
 
     #[test]
     fn bounds_are_inclusive_and_an_unreported_counter_is_unknown() {

@@ -16,20 +16,22 @@ use hearsay_workloads::{Expectation, MEMBERSHIP, MODEL_PROGRAM, RESTARTS, Worklo
 use crate::report::{JudgedVerdict, Problem, ProblemKind, RunReport, operations_of_case, outcome_of, required_outcome};
 use crate::store::{RunDirectory, load_case, open_lines, plain_or_compressed};
 use hearsay_faults::ActiveFaults;
-use hearsay_plan::{FORBIDDEN_LOGS, Plan};
+use hearsay_plan::FORBIDDEN_LOGS;
+use hearsay_plan::v2::Plan;
 
-use super::blame::Circumstances;
-use super::final_reads::require_final_reads;
-use super::forbidden_logs::judge_logs;
-use super::gossip::{self, Topic};
-use super::limits::judge_limits;
-use super::load::availability;
-use super::metrics::{sampled_counters, sampled_marks};
-use super::records::Records;
-use super::restarts::judge_restarts;
-use super::semantics::{orders_writes_by_time, qualify_pass, semantics_of};
-use super::unexercised::{stuck_node, unexercised_faults, unexercised_operations, unexercised_upgrades};
-use super::{RunOutcome, tombstones_collected};
+use crate::RunOutcome;
+use crate::blame::rules::Circumstances;
+use crate::ending::final_reads::require_final_reads;
+use crate::forbidden_logs::judge_logs;
+use crate::gossip::{self, Topic};
+use crate::metrics::{sampled_counters, sampled_marks};
+use crate::outcome::tombstones_collected;
+use crate::records::Records;
+use crate::schedule::load::availability;
+use crate::semantics::{orders_writes_by_time, qualify_pass, semantics_of};
+use crate::verdicts::limits::judge_limits;
+use crate::verdicts::restarts::judge_restarts;
+use crate::verdicts::unexercised::{stuck_node, unexercised_faults, unexercised_operations, unexercised_upgrades};
 
 /// Runs the checkers in `expect` and compares each verdict with its expectation.
 ///
@@ -95,7 +97,7 @@ pub fn judge_run(
         });
         Ok(verdict)
     })?;
-    crate::evidence::require_evidence(plan, case, &mut verdicts);
+    crate::verdicts::evidence::require_evidence(plan, case, &mut verdicts);
     Ok(verdicts)
 }
 
@@ -134,7 +136,7 @@ fn not_checked(checker: &str) -> Verdict {
 
 /// Returns whether a checker of this plan needs more than the run's [`Case`].
 pub fn needs_more_than_case(plan: &Plan, checker: &str) -> bool {
-    checker == MODEL_PROGRAM || Topic::of(plan).is_some_and(|topic| topic.checkers().contains(&checker))
+    checker == MODEL_PROGRAM || Topic::for_plan(plan).is_some_and(|topic| topic.checkers().contains(&checker))
 }
 
 /// Returns a checker's options for a run of `plan` that ended at `ended` nanoseconds.
@@ -144,7 +146,7 @@ pub fn needs_more_than_case(plan: &Plan, checker: &str) -> bool {
 /// rely on the real-time order of writes, unless [`judge_run`] tells it when the clocks were wrong.
 pub fn options_of(plan: &Plan, ended: u64, checker: &str) -> CheckOptions {
     let clocks_agree = orders_writes_by_time(plan)
-        && ActiveFaults::of(plan.faults.iter().map(|planned| &planned.fault)).skewed.is_empty();
+        && ActiveFaults::combined(plan.faults.iter().map(|planned| &planned.fault)).skewed.is_empty();
     CheckOptions {
         real_time_writes: clocks_agree || ABOUT_REAL_TIME.contains(&checker),
         siblings: plan.cluster.conflict == Conflict::Dcc,
@@ -206,21 +208,10 @@ pub fn judged_report(
     (directory, replay): (String, String),
     run_outcome: RunOutcome,
 ) -> RunReport {
-    judged_report_with(plan, case, (directory, replay), run_outcome, &[])
+    build_report(plan, case, (directory, replay), run_outcome, &[], &Records::default())
 }
 
-/// Builds a report like [`judged_report`], with the `given` verdicts of [`judge_case_with`].
-pub fn judged_report_with(
-    plan: &Plan,
-    case: Option<Result<&Case, &String>>,
-    (directory, replay): (String, String),
-    run_outcome: RunOutcome,
-    given: &[Verdict],
-) -> RunReport {
-    build_report(plan, case, (directory, replay), run_outcome, given, &Records::default())
-}
-
-/// Builds a report like [`judged_report_with`], with all records of the run.
+/// Builds a report like [`judged_report`], with the `given` verdicts and all records of the run.
 pub fn build_report(
     plan: &Plan,
     case: Option<Result<&Case, &String>>,
@@ -348,7 +339,7 @@ pub fn about(plan: &Plan) -> String {
     };
 
     let faults = counted(plan.faults.len(), "fault");
-    match (Topic::of(plan), &plan.workload) {
+    match (Topic::for_plan(plan), &plan.workload) {
         (_, WorkloadSpec::Membership(membership)) => {
             return format!("{system}; views polled every {} ms; {faults}{planted}{drawn}", membership.interval_ms);
         }
@@ -380,7 +371,7 @@ pub fn shell_word(path: &Path) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use crate::verdicts::judge::*;
 
     #[test]
     fn a_path_is_one_word_for_the_shell() {

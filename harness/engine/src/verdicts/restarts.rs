@@ -35,9 +35,9 @@ pub(super) fn judge_restarts(expectation: Expectation, problems: &mut Vec<Proble
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::exit::Outcome;
     use crate::report::outcome_of;
+    use crate::verdicts::restarts::*;
 
     #[test]
     fn an_unexpected_exit_is_compared_with_the_expectation() {

@@ -1,6 +1,8 @@
 //! Deprecated methods that keep programs written for earlier releases compiling. The harness does
 //! not use them.
 
+pub(crate) mod plans;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 

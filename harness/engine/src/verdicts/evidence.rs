@@ -6,11 +6,11 @@ use std::cell::LazyCell;
 use hearsay_checkers::{
     Case, Judgement, Opportunity, Reason, Verdict, export, implies, judge, lost_writes, opportunities,
 };
-use hearsay_plan::Plan;
+use hearsay_plan::v2::Plan;
 use hearsay_workloads::{DataType, WorkloadSpec, single_append_steps};
 use serde_json::Value;
 
-use crate::final_reads::{checks_commits, require_every_key};
+use crate::ending::final_reads::{checks_commits, require_every_key};
 use crate::report::{JudgedVerdict, required_outcome};
 
 /// The other models that a lost write violates, provided that its key is read again.

@@ -9,8 +9,9 @@ use hearsay_checkers::AvailabilityBounds;
 use hearsay_core::{Conflict, NodeId};
 use hearsay_workloads::{Action, Level};
 
-use super::client::ClientSettings;
-use hearsay_plan::{Plan, PlannedOperation, members_at_end};
+use crate::client::ClientSettings;
+use hearsay_plan::PlannedOperation;
+use hearsay_plan::v2::{Plan, members_at_end};
 
 /// The client configuration of a run.
 #[derive(Clone, Debug)]
@@ -31,7 +32,7 @@ const SCANNED_READERS_MAX: usize = 12;
 
 impl Load {
     /// Extracts the configuration from a plan.
-    pub fn of(plan: &Plan) -> Load {
+    pub fn for_plan(plan: &Plan) -> Load {
         let workload = plan.workload.load();
         let settings = ClientSettings {
             kind: plan.workload.kind(),

@@ -9,10 +9,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hearsay_checkers::{Case, Judgement, KindCount, Reason, Verdict, has_complete_final_polls, judge, lost_writes};
 use hearsay_core::NodeId;
-use hearsay_plan::{Plan, PlannedOperation};
+use hearsay_plan::PlannedOperation;
+use hearsay_plan::v2::Plan;
 use hearsay_workloads::{Action, DataType, WorkloadSpec};
 
-use super::client::ClientSettings;
+use crate::client::ClientSettings;
 
 /// The name of the phase. A run has this phase only if its final reads ran to completion.
 pub const PHASE: &str = "final-reads";
@@ -195,7 +196,7 @@ fn successes_by_key(case: &Case) -> Option<BTreeMap<String, bool>> {
 mod tests {
     use hearsay_checkers::Phase;
 
-    use super::*;
+    use crate::ending::final_reads::*;
     use crate::store::recording_of;
 
     /// An operation: its function, key, completion type and value.

@@ -1,0 +1,203 @@
+//! Applies the overrides to the tree of a campaign, and parses the result.
+
+use hearsay_faults::reading::{Key, Mistake, Mistakes, Node, Place, Value};
+
+use super::key_history::{FIRST_RELEASE, added_in};
+use super::paths::{Paths, Step, assign, dotted, entry, switched_workload};
+use crate::campaign::CampaignError;
+use crate::campaign::load::{Source, find, load};
+use crate::campaign::parse::parse_tree;
+use crate::campaign::v2::Campaign;
+
+use super::{Override, OverrideError};
+
+/// The line number of the first override.
+const FIRST_LINE: u64 = 1 << 32;
+
+/// Loads a campaign like [`load`](load()), and applies the overrides. `is_swarm` states
+/// whether plans will be generated with [`make_swarm_plan`](crate::v2::make_swarm_plan).
+///
+/// The order of the overrides does not matter: a section is replaced before the keys in it.
+///
+/// # Errors
+/// Returns an error if a key is unknown, ambiguous, given twice or without effect, or if the
+/// resulting campaign is invalid.
+pub fn load_with(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Result<Campaign, OverrideError> {
+    if overrides.is_empty() {
+        return Ok(load(name_or_path)?);
+    }
+    let source = find(name_or_path, overrides.iter().find_map(node_count))?;
+    let root = match Node::parse(&source.text) {
+        Ok(root) if matches!(root.value, Value::Map(_)) => root,
+        _ => return Ok(load(name_or_path)?),
+    };
+    let mut editor = Editor { source, overrides, is_swarm, root, applied: Vec::new() };
+    // The top-level keys, such as `workload` and `subject`, determine which other keys exist.
+    // Those of later releases wait for the second pass, because a parameter may have their name.
+    let is_top_level = |index: &usize| added_in("", overrides[*index].key()) == FIRST_RELEASE;
+    let (top_level, nested): (Vec<usize>, Vec<usize>) = (0..overrides.len()).partition(is_top_level);
+    for (index, path) in editor.resolve(&top_level, &[])? {
+        editor.apply(index, &path)?;
+    }
+    let mut resolved = editor.resolve(&nested, &editor.parameters()?)?;
+    // Expectations come last, because the derived ones depend on the other keys.
+    resolved.sort_by_key(|(_, path)| (path[0].name == "expect", path.len()));
+    for (index, path) in resolved {
+        if path[0].name == "expect" {
+            editor.write_derived_expectations(index)?;
+        }
+        editor.apply(index, &path)?;
+    }
+    editor.parse()
+}
+
+/// Returns the number of nodes, if the override sets it.
+fn node_count(setting: &Override) -> Option<u16> {
+    setting.value().parse().ok().filter(|_| matches!(setting.key(), "nodes" | "cluster.nodes"))
+}
+
+fn place_of(index: usize) -> Place {
+    Place { line: FIRST_LINE + index as u64, column: 1 }
+}
+
+/// A campaign's tree while the overrides are applied. Methods identify an override by its index.
+struct Editor<'a> {
+    source: Source,
+    overrides: &'a [Override],
+    is_swarm: bool,
+    root: Node,
+    /// The overrides so far, each with its complete path.
+    applied: Vec<(usize, String)>,
+}
+
+impl Editor<'_> {
+    fn error(&self, index: usize, message: &str) -> OverrideError {
+        OverrideError::Invalid(format!("{}: {message}", self.overrides[index].option()))
+    }
+
+    /// Returns the names of the subject's parameters.
+    fn parameters(&self) -> Result<Vec<String>, OverrideError> {
+        let Some(Node { value: Value::Text(name), .. }) = entry(&self.root, "subject") else { return Ok(Vec::new()) };
+        match crate::subject::load(name, &self.source.directory) {
+            Ok(subject) => Ok(subject.parameters.keys().cloned().collect()),
+            // The parser reports the subject's error at the right position.
+            Err(error) => self.parse().and(Err(CampaignError::from(error).into())),
+        }
+    }
+
+    fn resolve(&self, indexes: &[usize], parameters: &[String]) -> Result<Vec<(usize, Vec<Step>)>, OverrideError> {
+        let paths = Paths::of(&self.root, parameters);
+        let resolve = |&index: &usize| {
+            let setting = &self.overrides[index];
+            let path = paths.resolve(setting.key(), setting.value.value != Value::Null);
+            path.map(|path| (index, path)).map_err(|message| self.error(index, &message))
+        };
+        indexes.iter().map(resolve).collect()
+    }
+
+    fn apply(&mut self, index: usize, path: &[Step]) -> Result<(), OverrideError> {
+        let (setting, name, place) = (&self.overrides[index], dotted(path), place_of(index));
+        if let Some((other, _)) = self.applied.iter().find(|(_, other)| *other == name) {
+            let other = self.overrides[*other].option();
+            return Err(self.error(index, &format!("`{name}` is already set by {other}\nhelp: set each key once")));
+        }
+        if let Some(message) = self.conflict_with_swarm(path) {
+            return Err(self.error(index, &message));
+        }
+        let value = match &setting.value.value {
+            Value::Text(workload) if name == "workload" => switched_workload(&self.root, workload, place),
+            // A parameter is text, so `3.10` must not become `3.1`.
+            Value::Float(_) | Value::Integer(_) if path[0].name == "parameters" && path.len() == 2 => {
+                Value::Text(setting.value().to_owned())
+            }
+            value => value.clone(),
+        };
+        assign(&mut self.root, path, &value, place);
+        self.applied.push((index, name));
+        Ok(())
+    }
+
+    /// Returns an error message if `--swarm`, or its absence, would make the key ineffective.
+    fn conflict_with_swarm(&self, path: &[Step]) -> Option<String> {
+        let names: Vec<&str> = path.iter().map(|step| step.name.as_str()).collect();
+        match names[..] {
+            ["swarm", ..] if !self.is_swarm => {
+                Some("the `swarm` section has no effect without --swarm\nhelp: add --swarm".to_owned())
+            }
+            ["cluster", key] | ["workload", _, key] if self.is_swarm && key != "mix" => {
+                let swarm_key = format!("swarm.{key}");
+                let is_removed = |setting: &Override| setting.key() == swarm_key && setting.value.value == Value::Null;
+                entry(entry(&self.root, "swarm")?, key).filter(|_| !self.overrides.iter().any(is_removed))?;
+                Some(format!("`{key}` has no effect, because --swarm varies it\nhelp: set `{swarm_key}` instead"))
+            }
+            _ => None,
+        }
+    }
+
+    /// Adds an `expect` section with the derived expectations if the campaign lists none. An override
+    /// of one expectation would otherwise discard all the others.
+    fn write_derived_expectations(&mut self, index: usize) -> Result<(), OverrideError> {
+        if entry(&self.root, "expect").is_some_and(|node| matches!(node.value, Value::Map(_))) {
+            return Ok(());
+        }
+        // A campaign whose expectations cannot be derived is invalid until the override is applied.
+        let Ok((campaign, _)) = parse_tree(&self.root, &self.source.text, &self.source.directory) else {
+            return Ok(());
+        };
+        if self.is_swarm && campaign.by_promise {
+            return Err(self.error(
+                index,
+                "with --swarm, the expectations of this campaign are derived anew for each seed\n\
+                 help: remove --swarm, or set all expectations with `expect={...}`",
+            ));
+        }
+        let place = place_of(index);
+        let pair = |name: &str, value| (Key { place, name: name.to_owned() }, Node { place, value });
+        let derived = campaign.expect.iter().map(|(checker, verdict)| pair(checker, Value::Text(verdict.to_string())));
+        if let Value::Map(entries) = &mut self.root.value {
+            entries.retain(|(key, _)| key.name != "expect");
+            entries.push(pair("expect", Value::Map(derived.collect())));
+        }
+        Ok(())
+    }
+
+    /// Parses the edited tree. A warning about an override is an error.
+    fn parse(&self) -> Result<Campaign, OverrideError> {
+        let (mut campaign, warnings) = parse_tree(&self.root, &self.source.text, &self.source.directory)
+            .map_err(|errors| self.describe_errors(errors))?;
+        let (errors, warnings): (Vec<_>, Vec<_>) =
+            warnings.into_iter().partition(|warning| self.override_at(warning.place).is_some());
+        if !errors.is_empty() {
+            return Err(self.describe_errors(errors));
+        }
+        campaign.warnings = warnings.into_iter().map(|warning| self.describe_in_file(warning)).collect();
+        Ok(campaign.with_concealed_patterns())
+    }
+
+    fn override_at(&self, place: Place) -> Option<&Override> {
+        self.overrides.get(usize::try_from(place.line.checked_sub(FIRST_LINE)?).ok()?)
+    }
+
+    fn describe_in_file(&self, diagnostic: Mistake) -> String {
+        Mistakes::new(&self.source.file, &self.source.text, vec![diagnostic]).to_string()
+    }
+
+    /// Renders each error at its override. An error in the file names all overrides, unless the
+    /// file has the same error without them.
+    fn describe_errors(&self, errors: Vec<Mistake>) -> OverrideError {
+        let original =
+            Node::parse(&self.source.text).map(|root| parse_tree(&root, &self.source.text, &self.source.directory));
+        let original_errors = original.ok().and_then(Result::err).unwrap_or_default();
+        let options = self.overrides.iter().map(Override::option).collect::<Vec<_>>().join(" ");
+        let describe = |error: Mistake| match self.override_at(error.place) {
+            Some(setting) => {
+                let allowed = error.allowed.map_or(String::new(), |allowed| format!("\nallowed: {allowed}"));
+                let help = error.mend.map_or(String::new(), |help| format!("\nhelp: {help}"));
+                format!("{}: {}{allowed}{help}", setting.option(), error.what)
+            }
+            None if original_errors.contains(&error) => self.describe_in_file(error),
+            None => format!("with {options}: {}", self.describe_in_file(error)),
+        };
+        OverrideError::Invalid(errors.into_iter().map(describe).collect::<Vec<_>>().join("\nerror: "))
+    }
+}

@@ -1,0 +1,35 @@
+//! Generates campaigns that test the guarantees of a configuration. The items of this module hold a
+//! frozen [`Campaign`], and [`v2`] has their successors.
+
+pub mod v2;
+
+use crate::campaign::Campaign;
+use crate::promises::{Configuration, Scenario};
+
+/// The frozen form of [`v2::PromiseTrial`].
+#[derive(Clone, Debug)]
+#[expect(missing_docs, reason = "the successor documents the fields")]
+pub struct PromiseTrial {
+    pub campaign: Campaign,
+    pub clocks_off: bool,
+}
+
+/// Returns the campaigns of [`scenario_trials`] for a scenario without further faults.
+///
+/// # Panics
+/// Panics if the configuration is invalid ([`Configuration::problem`]).
+pub fn trials(configuration: &Configuration) -> Vec<PromiseTrial> {
+    scenario_trials(&configuration.clone().into())
+}
+
+/// The released form of [`v2::scenario_trials`].
+///
+/// # Panics
+/// Panics if the configuration is invalid, or if the scenario has a fault that [`Campaign`] cannot hold.
+pub fn scenario_trials(scenario: &Scenario) -> Vec<PromiseTrial> {
+    let freeze = |v2::PromiseTrial { campaign, clocks_off }| PromiseTrial {
+        campaign: campaign.try_into().expect("the scenario needs `v2::scenario_trials`"),
+        clocks_off,
+    };
+    v2::scenario_trials(scenario).into_iter().map(freeze).collect()
+}
