@@ -5,6 +5,7 @@ one campaign within bounds that its author chose, whereas these campaigns have n
 
 The profile `wide` varies every setting in clusters of all sizes. The profile `promises` writes small
 campaigns on both sides of each condition of `hearsay promises`, which check every guaranteed model.
+The profile `restores` adds two or three `restore` faults to those campaigns.
 The profile `anomalies` is the exception: its campaigns expect more than the node guarantees, so that
 tests/tests/oracle can count the violations that the checkers find.
 """
@@ -13,6 +14,7 @@ import argparse
 import json
 import pathlib
 import random
+from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any
 
@@ -245,6 +247,7 @@ def faults(rng: random.Random, workload_name: str) -> Section:
     # The other workloads write nothing to disk.
     if workload_name in DATA_WORKLOADS:
         kinds |= {name: {"nodes": rng.choice(SIZES)} for name in ["slow-disk", "failing-disk", "full-disk"]}
+        kinds["restore"] = {"age": ["500ms", "10s"]}
 
     chosen = rng.sample(sorted(kinds), rng.randint(2, 4))
     listed = [{name: {**kinds[name], "for": "5s" if name == "replace-and-return" else ["1s", "3s"]}} for name in chosen]
@@ -280,7 +283,7 @@ def promise_workload(rng: random.Random, choice: SimpleNamespace) -> Section:
     return {name: section}
 
 
-def promise_faults(rng: random.Random, choice: SimpleNamespace, nodes: int) -> tuple[Section, int]:
+def promise_faults(rng: random.Random, choice: SimpleNamespace, nodes: int, restores: bool) -> tuple[Section, int]:
     """Returns a schedule, and the length of a phase in which each of its faults fits."""
     kinds: dict[str, Section] = {name: {"nodes": rng.choice(SIZES)} for name in OUTAGES}
     kinds |= {name: {} for name in CHURN} | {"wipe": {"quiet": "1s", "weight": 0}}
@@ -303,6 +306,10 @@ def promise_faults(rng: random.Random, choice: SimpleNamespace, nodes: int) -> t
     if choice.restarts:
         chosen["crash"], lengths["crash"] = {"nodes": ["one", "majority"], "at_least": choice.restarts}, 1000
         phase_ms += 1500 * choice.restarts
+    if restores:
+        count, age = rng.randint(2, 3), rng.choice([["100ms", "1s"], ["1s", "5s"], ["3s", "1m"]])
+        chosen["restore"], lengths["restore"] = {"age": age, "quiet": rng.choice(["0s", "500ms"]), "at_least": count, "weight": 0}, 300
+        phase_ms += 1400 * count
     if choice.jitter:
         chosen["links"], lengths["links"] = {"jitter": "40ms", "loss": rng.choice(["0%", "3%"])}, phase_ms - 500
 
@@ -311,13 +318,13 @@ def promise_faults(rng: random.Random, choice: SimpleNamespace, nodes: int) -> t
     return {"between": "200ms", "max_concurrent": choice.max_concurrent, "spares": spares, "kinds": listed}, phase_ms
 
 
-def promise_campaign(seed: int, nodes_max: int) -> Section:
+def promise_campaign(seed: int, nodes_max: int, restores: bool = False) -> Section:
     rng = random.Random(seed)
     boundary = list(BOUNDARIES)[seed % len(BOUNDARIES)]
     choice = SimpleNamespace(**{name: rng.choice(values) for name, values in (CHOICES | BOUNDARIES[boundary]).items()})
     nodes = max(3, min(choice.replication + choice.other_nodes, 6, nodes_max))
     choice.replication = min(choice.replication, nodes)
-    schedule, phase_ms = promise_faults(rng, choice, nodes)
+    schedule, phase_ms = promise_faults(rng, choice, nodes, restores)
 
     near_ms = phase_ms + choice.skew_ms + nodes * choice.anti_entropy_ms + rng.randint(300, 1000)
     grace_ms, interval = {"short": 1000, "near": near_ms, "long": 60_000}[choice.grace], f"{choice.anti_entropy_ms}ms"
@@ -398,7 +405,16 @@ def anomaly_campaign(seed: int, nodes_max: int) -> Section:
     }
 
 
-PROFILES = {"wide": campaign, "promises": promise_campaign, "anomalies": anomaly_campaign}
+def restore_campaign(seed: int, nodes_max: int) -> Section:
+    return promise_campaign(seed, nodes_max, restores=True) | {"campaign": f"restores-{seed}"}
+
+
+PROFILES: dict[str, Callable[[int, int], Section]] = {
+    "wide": campaign,
+    "promises": promise_campaign,
+    "restores": restore_campaign,
+    "anomalies": anomaly_campaign,
+}
 
 
 def main() -> None:

@@ -4,7 +4,7 @@ campaign: node-faults
 cluster: {nodes: 3, replication: 3, request_timeout: 2s, merkle_interval: 500ms}
 workload:
   register: {keys: 20, clients: 12, rate: 25, mix: {read: 30, write: 70}, read_level: quorum, write_level: quorum, client_timeout: 4s}
-phases: {warmup: 2s, faults: 60s, healed: 3s}
+phases: {warmup: 2s, faults: 66s, healed: 3s}
 faults:
   between: 2s
   kinds:
@@ -12,6 +12,7 @@ faults:
     - crash: {nodes: one, for: 1s}
     - pause: {nodes: one, for: 1s}
     - wipe: {for: 1s}
+    - restore: {for: 1s}
     - power-cut: {nodes: one, for: 1s}
     - slow-disk: {nodes: one, sync: 20ms, for: 3s}
     - failing-disk: {nodes: one, for: 3s}

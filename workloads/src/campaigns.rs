@@ -3,6 +3,8 @@
 //! To add one, create a file in `campaigns/` and list it here. The campaign in the subdirectory
 //! file `claims/NAME` is named `claims-NAME`.
 
+use std::sync::LazyLock;
+
 const CAMPAIGNS: &[(&str, &str)] = &[
     ("absent-siblings", include_str!("../campaigns/absent-siblings.yaml")),
     ("any-level", include_str!("../campaigns/any-level.yaml")),
@@ -106,6 +108,7 @@ const CAMPAIGNS: &[(&str, &str)] = &[
     ("redis-removals", include_str!("../campaigns/redis-removals.yaml")),
     ("removals", include_str!("../campaigns/removals.yaml")),
     ("removed", include_str!("../campaigns/removed.yaml")),
+    ("restores", include_str!("../campaigns/restores.yaml")),
     ("returning-nodes", include_str!("../campaigns/returning-nodes.yaml")),
     ("ring-changes", include_str!("../campaigns/ring-changes.yaml")),
     ("ring-scans", include_str!("../campaigns/ring-scans.yaml")),
@@ -144,9 +147,19 @@ const CAMPAIGNS: &[(&str, &str)] = &[
     ("zookeeper-unsynced-log", include_str!("../campaigns/zookeeper-unsynced-log.yaml")),
 ];
 
+/// The campaigns that only `hearsay_plan::campaign::v2` can load.
+const NOT_FROZEN: &[&str] = &["restores"];
+
 /// Returns the name and YAML text of every built-in campaign, sorted by name.
-pub fn campaigns() -> &'static [(&'static str, &'static str)] {
+pub fn all_campaigns() -> &'static [(&'static str, &'static str)] {
     CAMPAIGNS
+}
+
+/// Returns the entries of [`all_campaigns`] that the released `campaign::load` accepts.
+pub fn campaigns() -> &'static [(&'static str, &'static str)] {
+    static FROZEN: LazyLock<Vec<(&str, &str)>> =
+        LazyLock::new(|| CAMPAIGNS.iter().copied().filter(|(name, _)| !NOT_FROZEN.contains(name)).collect());
+    &FROZEN
 }
 
 /// Returns the YAML text of the built-in campaign called `name`.
@@ -171,9 +184,9 @@ mod tests {
         files.retain(|name| name != "claims");
         files.extend(listed(&format!("{directory}/claims")).into_iter().map(|name| format!("claims/{name}")));
         files.sort();
-        let registered: Vec<String> = campaigns().iter().map(|(name, _)| format!("{name}.yaml")).collect();
+        let registered: Vec<String> = all_campaigns().iter().map(|(name, _)| format!("{name}.yaml")).collect();
         assert_eq!(files, registered, "register it in campaigns.rs, in the order of the names");
-        for (name, text) in campaigns() {
+        for (name, text) in all_campaigns() {
             let name_line = format!("campaign: {}", name.replace('/', "-"));
             assert!(text.lines().any(|line| line == name_line), "{name} declares a different name");
         }

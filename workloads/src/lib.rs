@@ -2,7 +2,7 @@
 //!
 //! A [`WorkloadSpec`] turns its parameters and a seed into a list of [`GeneratedOperation`]s, and
 //! names the checkers that apply to the resulting history. Every workload derives its timing and
-//! keys from a [`RegisterSpec`]. [`campaigns()`] and [`subjects()`] list the embedded YAML files.
+//! keys from a [`RegisterSpec`]. [`all_campaigns`] and [`subjects()`] list the embedded YAML files.
 //!
 //! The crate is deterministic: it uses no clock and no I/O, and all randomness comes from
 //! [`stream()`]. The engine adds the final reads, and the recorder and the checkers interpret the
@@ -30,7 +30,7 @@ mod subjects;
 mod workload;
 
 pub use action::{ACTIONS_ALLOWED, Action, KEY_LENGTH_MAX};
-pub use campaigns::{campaign, campaigns};
+pub use campaigns::{all_campaigns, campaign, campaigns};
 pub use collections::{CounterSpec, SetSpec};
 #[allow(deprecated)]
 pub use compat::NewsSpec;

@@ -12,7 +12,7 @@ use super::state::{NodeState, State};
 use super::timeline::KeyPolls;
 use super::update::{Item, Node};
 use crate::checker::semantics::{ClockFault, Semantics};
-use crate::cluster::facts::Facts;
+use crate::cluster::facts::{Facts, Outage};
 use crate::cluster::final_state::{READ_DIFFERS, find_differing_read, find_lost_changes, format_values};
 use crate::cluster::repairs::{Arrival, Repairs};
 use crate::cluster::write_order::WriteOrder;
@@ -129,10 +129,15 @@ fn find_repairs<'a>(state: &State, changes: &'a Changes, facts: &'a Facts<'a>, k
                         .add(&Arrival { change, visible_at, node, lacked_at, seen }, |from, to| state.usable(from, to));
                 }
             };
-            let wipes =
-                || facts.outages.iter().filter(|outage| outage.emptied.contains(&node)).map(|wipe| &wipe.period);
             for step in known.timelines.of(key) {
-                let is_wiped = wipes().any(|wipe| wipe.start <= step.seen && step.after <= wipe.end);
+                let overlaps = |outage: &&Outage| outage.period.start <= step.seen && step.after <= outage.period.end;
+                let outages = || facts.outages.iter().filter(overlaps);
+                // The old value that a backup brings back is no repair.
+                if !step.is_continuous && outages().any(|outage| outage.is_rollback) {
+                    continue;
+                }
+
+                let is_wiped = outages().any(|outage| outage.emptied.contains(&node));
                 let arrivals = step.arrivals().into_iter().filter(|value| value.is_some() || !is_wiped);
                 arrivals.for_each(|value| add(value, step.after, step.seen));
             }

@@ -91,7 +91,7 @@ impl Evidence {
             ["packets_held", "packets_lost", "packets_duplicated"].map(|name| self.get(name)) == [Some(0); 3];
         let few_packets = self.get("packets").is_some_and(|packets| packets < 100);
         (unaffected && few_packets)
-            || ["syncs", "syncs_refused", "writes_refused"].iter().any(|name| self.get(name) == Some(0))
+            || ["syncs", "syncs_refused", "writes_refused", "reverted"].iter().any(|name| self.get(name) == Some(0))
     }
 
     /// Appends a sentence to the description.

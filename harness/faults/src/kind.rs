@@ -118,8 +118,8 @@ pub trait Kind: Clone + Debug + Eq {
         Self::NAME.to_owned()
     }
 
-    /// Returns whether the fault may empty its targets' disks. They must then catch up before
-    /// another fault starts.
+    /// Returns whether the fault may remove durable data from its targets' disks. They must then
+    /// catch up before another fault starts.
     fn empties(&self) -> bool {
         false
     }

@@ -14,6 +14,7 @@
 
 mod active;
 mod aim;
+mod backups;
 pub mod clock_readings;
 mod clock_skew;
 mod compat;
@@ -42,6 +43,7 @@ pub mod v2 {
 }
 
 pub use active::{ActiveFaults, Pair};
+pub use backups::Backups;
 pub use clock_readings::{Reading, Readings, still_off};
 pub use clock_skew::{CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew};
 pub use event::{Event, EventMatcher, FileOperation, Operation};

@@ -271,6 +271,23 @@ pub trait Primitives {
     /// Erases a node's disk. Returns `true` if it had data before and is empty afterward.
     async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool>;
 
+    /// Makes a backup for the fault with the ID `fault`. It holds what a crash of the node at this moment
+    /// would leave on its disk. The node keeps running.
+    async fn back_up_disk(&self, _fault: &str, node: NodeId) -> HarnessResult<()> {
+        Err(HarnessError(format!("this environment cannot back up the disk of {node}")))
+    }
+
+    /// Returns the time at which a fault's backup of a node was made, if the backup exists.
+    fn backup_time(&self, _fault: &str, _node: NodeId) -> Option<u64> {
+        None
+    }
+
+    /// Replaces the disk of a stopped node with a fault's backup, and discards all backups of that fault.
+    /// Returns the number of files or entries that differed.
+    async fn restore_disk(&self, _evidence: &mut Evidence, _fault: &str, node: NodeId) -> HarnessResult<u64> {
+        Err(HarnessError(format!("this environment cannot restore the disk of {node}")))
+    }
+
     /// Returns whether a node's disk is empty.
     async fn is_empty(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool>;
 

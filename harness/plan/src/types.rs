@@ -109,6 +109,11 @@ impl PlannedFault {
     pub fn until_ms(&self) -> u64 {
         self.at_ms.saturating_add(self.duration_ms)
     }
+
+    /// Returns the time of the backup that the fault restores, if it restores one.
+    pub fn backup_ms(&self) -> Option<u64> {
+        self.fault.backup_age_ms().map(|age_ms| self.at_ms.saturating_sub(age_ms))
+    }
 }
 
 /// A client operation with its start time.

@@ -325,9 +325,9 @@ pub(super) fn describe_conflict(earlier: &PlannedFault, later: &PlannedFault) ->
         _ if exclude_each_other(one, other) && (one.is_procedure() || other.is_procedure()) => {
             Some(format!("{overlap_message}, but only `links` faults may be active during an upgrade"))
         }
-        _ if exclude_each_other(one, other) && !(one.empties().is_empty() && other.empties().is_empty()) => Some(
-            format!("{overlap_message}, but no other fault may be active while a node with an empty disk catches up"),
-        ),
+        _ if exclude_each_other(one, other) && !(one.empties().is_empty() && other.empties().is_empty()) => {
+            Some(format!("{overlap_message}, but no other fault may be active while a node that lost data catches up"))
+        }
         _ => None,
     }
 }

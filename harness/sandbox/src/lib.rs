@@ -23,6 +23,7 @@
 //! - There is no unsafe code. Instead of forking, the program executes itself again.
 
 pub mod addresses;
+mod backup;
 pub mod cluster;
 mod compat;
 mod connections;

@@ -13,6 +13,7 @@
 //!
 //! Blocking operations run one at a time on a separate thread.
 
+mod disks;
 mod stopping;
 mod subject_faults;
 
@@ -33,20 +34,21 @@ use tokio::sync::watch;
 use super::addresses;
 use super::firewall::{AddressPair, Firewall};
 use super::links::BadLinks;
-use super::node_disk::{contents, damage, empty};
+use super::node_disk::{contents, damage};
 use super::observer::Observer;
 use super::process::{DiskPlace, Nodes, ProcessError};
 use super::process_clock;
 use super::stop::Stop;
 use crate::Operator;
+use crate::backup::Backup;
 use crate::disk::Disk;
 use crate::event_watch::EventWatch;
 use crate::recorder::Recorder;
 use hearsay_faults::kinds::FailureMode;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
-    ClockSkew, DiskMode, Event, Evidence, HarnessError, HarnessResult, KillTime, Pair, PausedProcess, Primitives,
-    Reading, Step, Syncs, Trigger, micros,
+    Backups, ClockSkew, DiskMode, Event, Evidence, HarnessError, HarnessResult, KillTime, Pair, PausedProcess,
+    Primitives, Reading, Step, Syncs, Trigger, micros,
 };
 
 /// The UDP port that probes are sent to.
@@ -81,6 +83,7 @@ pub struct Machine {
     stop: Option<watch::Receiver<Option<Stop>>>,
     /// The time at which each node first started with the subject's upgrade.
     upgraded_at: Mutex<BTreeMap<NodeId, u64>>,
+    backups: Mutex<Backups<Backup>>,
 }
 
 struct Tools {
@@ -106,6 +109,7 @@ impl Machine {
             events: Arc::default(),
             stop: None,
             upgraded_at: Mutex::default(),
+            backups: Mutex::default(),
         }
     }
 
@@ -441,22 +445,23 @@ impl Primitives for Machine {
     }
 
     async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
-        let empty_disk = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
-            let disk = machine.disk(node)?;
-            let broken = |error: io::Error| failed(&format!("the disk of {node}"), error);
-            let before = contents(&disk).map_err(broken)?;
-            empty(&disk).map_err(broken)?;
-            machine.nodes.power_off(node);
-            let after = contents(&disk).map_err(broken)?;
-            evidence.number("files_removed", before.files);
-            evidence.number("bytes_removed", before.bytes);
-            evidence.say(format!(
-                "Removed {} files ({} bytes) from the disk of {node}; {} remain.",
-                before.files, before.bytes, after.files
-            ));
-            Ok(before.files > 0 && after.files == 0)
-        };
-        self.run_blocking(evidence, empty_disk).await
+        self.run_blocking(evidence, move |machine, evidence| machine.empty_disk(evidence, node)).await
+    }
+
+    async fn back_up_disk(&self, fault: &str, node: NodeId) -> HarnessResult<()> {
+        let (time, unused) = (self.now(), &mut Evidence::new(fault, Step::Inject));
+        let backup = self.run_blocking(unused, move |machine, _| machine.back_up_disk(node)).await?;
+        lock(&self.backups).add(fault, node, time, backup);
+        Ok(())
+    }
+
+    fn backup_time(&self, fault: &str, node: NodeId) -> Option<u64> {
+        lock(&self.backups).time(fault, node)
+    }
+
+    async fn restore_disk(&self, evidence: &mut Evidence, fault: &str, node: NodeId) -> HarnessResult<u64> {
+        let backup = lock(&self.backups).take(fault, node)?;
+        self.run_blocking(evidence, move |machine, evidence| machine.restore_disk(evidence, node, backup)).await
     }
 
     async fn is_empty(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {

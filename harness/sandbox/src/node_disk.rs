@@ -57,7 +57,7 @@ pub(super) fn contents(disk: &DiskPlace) -> io::Result<Contents> {
 }
 
 /// Lists the files under a directory with their lengths, sorted by path. A missing directory is empty.
-fn files_below(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
+pub(super) fn files_below(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
     let entries = match fs::read_dir(directory) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),

@@ -28,6 +28,10 @@ pub(crate) struct CrashLoss {
     pub(crate) lost: u64,
 }
 
+/// The entries that a crash would have left on a disk.
+#[derive(Debug)]
+pub(crate) struct Backup(Disk);
+
 /// The disk of one node.
 #[derive(Debug, Default)]
 pub(crate) struct Disk {
@@ -125,6 +129,23 @@ impl Disk {
         self.content.clear();
         self.is_damaged = false;
         (entries, bytes)
+    }
+
+    /// Copies the disk, including the batches that the operating system has accepted.
+    pub(crate) fn back_up(&self) -> Backup {
+        let (content, in_flight) = (self.content.clone(), self.in_flight.clone());
+        let mut copy = Disk { content, in_flight, pending: Vec::new(), ..*self };
+        copy.crash();
+        Backup(copy)
+    }
+
+    /// Replaces the entries with a backup, and returns the number that differed. The process must be down.
+    pub(crate) fn restore(&mut self, Backup(old): Backup) -> u64 {
+        assert!(!self.has_unsynced(), "a disk is restored after its process has died");
+        let changed = self.content.iter().filter(|(key, value)| old.content.get(*key) != Some(value)).count();
+        let deleted = old.content.keys().filter(|key| !self.content.contains_key(*key)).count();
+        (self.content, self.bytes, self.is_damaged) = (old.content, old.bytes, old.is_damaged);
+        (changed + deleted) as u64
     }
 
     /// Marks the stored data as corrupted, if there is any, and returns the number of entries.

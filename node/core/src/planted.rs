@@ -392,6 +392,8 @@ bugs! {
     EvictedKeepsWrites = "evicted-keeps-writes",
 
     @later
+    /// a restarted node keeps the actor ID of its store, so that a restored node repeats its dots
+    RestoreRepeatsDots = "restore-repeats-dots",
 }
 
 #[cfg(all(test, feature = "planted-bugs"))]

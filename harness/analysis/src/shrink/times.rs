@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_plan::v2::Plan;
+use hearsay_plan::v2::{Fault, Plan};
 
 /// Returns every time that occurs in the plan, including zero, in ascending order.
 pub(super) fn instants(plan: &Plan) -> Vec<u64> {
     let operations = plan.operations.iter().map(|operation| operation.at_ms);
-    let faults = plan.faults.iter().flat_map(|fault| [fault.at_ms, fault.until_ms()]);
+    let faults =
+        plan.faults.iter().flat_map(|fault| [fault.at_ms, fault.until_ms()].into_iter().chain(fault.backup_ms()));
     let all: BTreeSet<u64> = operations.chain(faults).chain([0]).collect();
     all.into_iter().collect()
 }
@@ -33,8 +34,11 @@ pub(super) fn with_gaps(plan: &Plan, gaps: &[u64]) -> Plan {
         operation.at_ms = moved(operation.at_ms);
     }
     for fault in &mut plan.faults {
-        let until_ms = moved(fault.until_ms());
+        let (backup_ms, until_ms) = (fault.backup_ms().map(moved), moved(fault.until_ms()));
         fault.at_ms = moved(fault.at_ms);
+        if let (Fault::Restore { age_ms, .. }, Some(backup_ms)) = (&mut fault.fault, backup_ms) {
+            *age_ms = fault.at_ms - backup_ms;
+        }
         fault.duration_ms = until_ms - fault.at_ms;
     }
     with_fitting_phases(plan)

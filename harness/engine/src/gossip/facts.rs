@@ -35,6 +35,7 @@ pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, semantics: &'a Semantics) -
             plan.at_leader || plan.leader_faults.contains(&window.id) || plan.triggers.contains_key(&window.id);
         let mut outage = if is_aimed { Outage::default() } else { outage(plan, fault) };
         outage.period = window.from..window.to;
+        outage.is_rollback = fault.backup_age_ms().is_some();
         facts.outages.push(outage);
     }
     if plan.subject.is_none() && !skipped.values().any(|fault| fault.changes_ring()) {
@@ -54,7 +55,7 @@ fn reveals_conflicts(subject: &Subject) -> bool {
 
 fn outage(plan: &Plan, fault: &Fault) -> Outage {
     let (mut outage, active) = (Outage::default(), ActiveFaults::combined([fault]));
-    if matches!(fault, Fault::Crash { .. } | Fault::PowerCut { .. } | Fault::Leave { .. }) {
+    if matches!(fault, Fault::Crash { .. } | Fault::PowerCut { .. } | Fault::Leave { .. } | Fault::Restore { .. }) {
         outage.down = active.down.iter().map(|node| node.0).collect();
     }
     if matches!(fault, Fault::Wipe { .. } | Fault::Leave { .. }) {

@@ -48,6 +48,7 @@ macro_rules! frozen_faults {
             fn try_from(fault: v2::Fault) -> Result<Fault, String> {
                 match fault {
                     $(v2::Fault::$Kind { $targets $(, $field)* } => Ok(Fault::$Kind { $targets $(, $field)* }),)*
+                    v2::Fault::Restore { .. } => Err("the `restore` fault needs `v2::Fault`".to_owned()),
                 }
             }
         }

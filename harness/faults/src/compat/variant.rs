@@ -30,6 +30,7 @@ macro_rules! frozen_variants {
             fn try_from(variant: v2::Variant) -> Result<Variant, String> {
                 match variant {
                     $(v2::Variant::$Name $(($($item),*))? $({ $($field),* })? => Ok(Variant::$Name $(($($item),*))? $({ $($field),* })?),)*
+                    v2::Variant::Restore(_) => Err("the `restore` fault needs `v2::Variant`".to_owned()),
                 }
             }
         }

@@ -439,6 +439,15 @@ pub const CASES: &[Case] = &[
     Case::of(Bug::RatelessFallbackSkipped, "rateless-ring", "convergence", 2),
     // A replaced node that returns exits without handing over the writes that it acknowledged.
     Case::of(Bug::EvictedKeepsWrites, "returning-nodes", "acknowledged-writes", 3),
+    // A restarted node keeps the actor ID of its store, so that a restored node repeats its dots.
+    Case {
+        bug: Bug::RestoreRepeatsDots,
+        seen_in: "Riak",
+        source: Some("https://github.com/basho/riak_kv/issues/679"),
+        campaign: "restores",
+        checker: "set",
+        within: 2,
+    },
 ];
 
 #[cfg(test)]

@@ -104,6 +104,10 @@ fn with_faults(mut scenario: Scenario, schedule: &FaultSchedule, phases: &Phases
         scenario.configuration.lost_disks |= is_replaced || !fault.empties().is_empty();
         scenario.ring_changes |= fault.changes_ring();
         scenario.returning_nodes |= matches!(fault, Fault::ReplaceAndReturn { .. });
+        if let Variant::Restore(age) = variant {
+            // No backup is older than the workload.
+            scenario.backup_age_ms = scenario.backup_age_ms.max(age.max_ms.min(phases.faults_until_ms()));
+        }
     }
 
     // A replica may lack a write from the first fault to the last. Without anti-entropy, it may lack

@@ -324,7 +324,7 @@ mod tests {
 
     #[test]
     fn shipped_campaigns_have_no_warnings() {
-        for (name, text) in hearsay_workloads::campaigns() {
+        for (name, text) in hearsay_workloads::all_campaigns() {
             assert_eq!(parse(name, text).unwrap().warnings, [""; 0]);
         }
     }

@@ -96,7 +96,7 @@ fn text(scenario: &Scenario, (workload, keys): (&str, &str), clocks_off: bool) -
     // A replacement copies its data from another replica.
     let returns = scenario.returning_nodes && *replication > 1;
     let spares = u8::from(scenario.ring_changes) + u8::from(returns);
-    let faults_s = faults_s + 5 * spares;
+    let faults_s = faults_s + 5 * spares + 6 * u8::from(scenario.restores());
 
     let primaries =
         [("read_primaries", configuration.read_primaries), ("write_primaries", configuration.write_primaries)];
@@ -121,6 +121,10 @@ fn text(scenario: &Scenario, (workload, keys): (&str, &str), clocks_off: bool) -
     kind("pause: {nodes: one, for: [500ms, 1s]}".to_owned());
     if configuration.lost_disks {
         kind("wipe: {for: [300ms, 600ms], quiet: 1s, at_least: 2}".to_owned());
+    }
+    if scenario.restores() {
+        let age = if scenario.exceeds_grace() { "[4s, 6s]" } else { "[200ms, 3s]" };
+        kind(format!("restore: {{age: {age}, for: [100ms, 300ms], quiet: 1s, at_least: 2}}"));
     }
     if scenario.ring_changes {
         kind("join: {for: 1s}".to_owned());

@@ -24,6 +24,9 @@ pub struct Scenario {
     /// Whether a replaced node may restart with its old disk. A replacement also needs
     /// `ring_changes` and [`Configuration::lost_disks`].
     pub returning_nodes: bool,
+    /// The age of the oldest backup from which a node may restart, in milliseconds, or 0 if no node
+    /// is restored. A restore also needs [`Configuration::lost_disks`].
+    pub backup_age_ms: u64,
 }
 
 /// `Ok` if a property holds and `Err` if it does not. Both contain the reason.
@@ -38,6 +41,7 @@ impl From<Configuration> for Scenario {
             deletes: true,
             ring_changes: false,
             returning_nodes: false,
+            backup_age_ms: 0,
         }
     }
 }
@@ -56,8 +60,9 @@ impl Scenario {
         let Configuration { conflict, compares, lost_disks, .. } = self.configuration;
         let needs_grace = conflict == Conflict::Lww && !self.exceeds_grace();
         let grace = format!(
-            "an outage, {} to catch up and clock skew add up to less than the tombstone grace period \
+            "{}an outage, {} to catch up and clock skew add up to less than the tombstone grace period \
              (--outage, --skew)",
+            if self.restores() { "the age of a backup, " } else { "" },
             show_ms(self.catch_up_ms)
         );
         let assumptions = [
@@ -68,16 +73,27 @@ impl Scenario {
             (!self.ring_changes, "no node joins or leaves the ring (--ring-changes)"),
             (!self.returning_nodes, "no replaced node restarts with its old disk (--returning-nodes)"),
             (self.returning_nodes, "replaced nodes that restart cannot reach each other"),
-            (true, "no node restarts from a backup"),
+            (!self.restores(), "no node restarts from a backup (--backup-age)"),
+            (
+                self.restores(),
+                "a restored node catches up before the next disk is lost or restored, or the ring changes",
+            ),
         ];
         assumptions.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect()
+    }
+
+    /// Returns whether a node may restart from a backup. Unlike a node with an empty disk, it cannot tell
+    /// that it has lost data, so it answers reads before it has caught up.
+    pub(crate) fn restores(&self) -> bool {
+        self.backup_age_ms > 0
     }
 
     /// Returns whether a tombstone, a hint or a fallback copy may expire before every replica has it.
     /// Each node measures their age with its own wall clock. Nothing expires under `dcc`.
     pub(crate) fn exceeds_grace(&self) -> bool {
         let Configuration { conflict, outage_ms, tombstone_grace_ms, .. } = self.configuration;
-        let age_ms = outage_ms.saturating_add(self.catch_up_ms).saturating_add(self.skew_ms);
+        let age_ms =
+            outage_ms.saturating_add(self.catch_up_ms).saturating_add(self.skew_ms).saturating_add(self.backup_age_ms);
         conflict == Conflict::Lww && age_ms >= tombstone_grace_ms
     }
 
@@ -145,6 +161,9 @@ impl Scenario {
             });
         }
         self.survives_disk_loss(write)?;
+        if self.restores() && read + write == replicas + 1 {
+            return Err("a read may share only one replica with a write, and that replica may be restored".to_owned());
+        }
         Ok(format!("R + W = {read} + {write} exceeds N = {replicas}, so a read sees every acknowledged write"))
     }
 
@@ -167,6 +186,9 @@ impl Scenario {
         }
         if !is_repaired {
             return Err("without blocking read repair, a read may return a value that most replicas lack".to_owned());
+        }
+        if self.restores() && 2 * read == replicas + 1 {
+            return Err("two reads may share only one replica, and that replica may be restored".to_owned());
         }
         Ok(format!(
             "{read} of {replicas} replicas store the value that a read returns, and the next read contacts one of them"
@@ -243,6 +265,9 @@ impl Scenario {
 
     fn expiry_cause(&self) -> &'static str {
         match self.skew_ms {
+            _ if self.restores() => {
+                "the age of a backup, an outage and clock skew add up to the tombstone grace period"
+            }
             0 => "an outage and its repair take longer than the tombstone grace period",
             _ => "clock skew, an outage and its repair add up to the tombstone grace period",
         }

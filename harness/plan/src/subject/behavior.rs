@@ -52,6 +52,7 @@ pub enum Deletes {
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Survived {
     Wipe,
+    Restore,
     Join,
     Retire,
     Replace,

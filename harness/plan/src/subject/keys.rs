@@ -91,7 +91,7 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         unset "Hearsay probes the client program",
         "The effect of deleting a register. A `permanent` delete is ordered like any other write. With \
          `reveal-conflicts`, a delete may reveal a value that had lost a conflict, as in CouchDB."),
-    key!("survives", Shape::List(&Shape::Word(&["wipe", "join", "retire", "replace"])), default "[]",
+    key!("survives", Shape::List(&Shape::Word(&["wipe", "restore", "join", "retire", "replace"])), default "[]",
         "Additional faults under which the promises hold. The standard campaign injects them."),
     key!("levels", Shape::Map(LEVELS_KEYS), default "{}",
         "The system's own consistency levels and their guarantees. The client program receives their names."),

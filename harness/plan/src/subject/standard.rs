@@ -145,6 +145,10 @@ impl Faults {
                 // The node returns while clients still use the keys that it has lost. Refilling a
                 // disk can hide earlier divergence, so other faults need time after the last wipe.
                 Survived::Wipe => (35, "for: [100ms, 500ms], quiet: 4s, at_least: 2, weight: 0".to_owned()),
+                // An old backup and a recent one undo different kinds of state.
+                Survived::Restore => {
+                    (35, "age: [1s, 10s], for: [100ms, 500ms], quiet: 4s, at_least: 2, weight: 0".to_owned())
+                }
                 _ => (change_seconds + 6, format!("for: {change_seconds}s, quiet: 3s")),
             };
             self.seconds += seconds;
@@ -157,11 +161,12 @@ impl Faults {
 }
 
 impl Survived {
-    const ALL: [Survived; 4] = [Survived::Wipe, Survived::Join, Survived::Retire, Survived::Replace];
+    const ALL: [Survived; 5] = [Survived::Wipe, Survived::Restore, Survived::Join, Survived::Retire, Survived::Replace];
 
     fn name(self) -> &'static str {
         match self {
             Survived::Wipe => "wipe",
+            Survived::Restore => "restore",
             Survived::Join => "join",
             Survived::Retire => "retire",
             Survived::Replace => "replace",
@@ -172,7 +177,7 @@ impl Survived {
     fn nodes_min(self) -> u16 {
         match self {
             Survived::Join => 1,
-            Survived::Wipe | Survived::Replace => 2,
+            Survived::Wipe | Survived::Restore | Survived::Replace => 2,
             Survived::Retire => 3,
         }
     }

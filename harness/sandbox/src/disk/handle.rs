@@ -89,6 +89,10 @@ pub struct Cut {
     pub held_for: Duration,
 }
 
+/// The files of a disk at one moment. It shares the unchanged pages with the disk.
+#[derive(Debug)]
+pub(crate) struct Snapshot(Tree);
+
 /// A mounted disk. Dropping it unmounts it.
 pub struct Disk {
     shared: Arc<Shared>,
@@ -220,6 +224,17 @@ impl Disk {
     /// process may be using the disk.
     pub fn wipe(&self) -> (u64, u64) {
         self.remount_after(|state| state.volume.wipe())
+    }
+
+    /// Returns the files as processes see them, including unsynced changes.
+    pub(crate) fn snapshot(&self) -> Snapshot {
+        Snapshot(self.shared.lock().volume.tree().clone())
+    }
+
+    /// Replaces everything durably with a snapshot, and returns the number of files that differed. No
+    /// process may be using the disk.
+    pub(crate) fn roll_back(&self, Snapshot(tree): Snapshot) -> u64 {
+        self.remount_after(|state| state.volume.roll_back(tree))
     }
 
     /// Returns whether a process ever ran out of space, other than through an injected fault.

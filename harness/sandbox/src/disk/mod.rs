@@ -39,6 +39,7 @@ mod volume;
 
 #[expect(deprecated, reason = "the old name stays available")]
 pub use deprecated::SyncTimes;
+pub(crate) use handle::Snapshot;
 pub use handle::{Cut, Disk, DiskError, DiskKind, unavailable};
 pub use options::DiskOptions;
 pub use volume::Loss;

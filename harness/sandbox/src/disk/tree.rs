@@ -150,6 +150,20 @@ impl Tree {
         self.inodes.iter().map(|(&ino, inode)| (ino, inode))
     }
 
+    /// Returns the contents of the regular files that have a name.
+    pub(super) fn files_by_path(&self) -> BTreeMap<PathBuf, &Pages> {
+        let (mut files, mut directories) = (BTreeMap::new(), vec![(ROOT, PathBuf::new())]);
+        while let Some((directory, path)) = directories.pop() {
+            for (name, &ino) in self.directory(directory).into_iter().flat_map(|directory| &directory.entries) {
+                match self.file(ino) {
+                    Some(pages) => drop(files.insert(path.join(name), pages)),
+                    None => directories.push((ino, path.join(name))),
+                }
+            }
+        }
+        files
+    }
+
     /// Returns the number of pages that an inode occupies.
     pub(super) fn allocated(&self, ino: Ino) -> u64 {
         self.file(ino).map_or(0, |pages| pages.allocated().count())

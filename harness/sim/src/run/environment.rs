@@ -164,6 +164,7 @@ pub(crate) struct Simulation<'a> {
     plan: &'a Plan,
     load: Load,
     pub(crate) state: RefCell<State>,
+    pub(crate) backups: RefCell<hearsay_faults::Backups<crate::disk::Backup>>,
 }
 
 /// A flag that is set when the run's future must be polled.
@@ -192,7 +193,7 @@ impl<'a> Simulation<'a> {
             probes: BTreeMap::new(),
             next_wait_id: 0,
         };
-        Simulation { plan, load, state: RefCell::new(state) }
+        Simulation { plan, load, state: RefCell::new(state), backups: RefCell::default() }
     }
 
     /// Runs a future to completion, advancing the world whenever the future waits.

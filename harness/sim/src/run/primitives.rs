@@ -287,6 +287,24 @@ impl Primitives for Simulation<'_> {
         Ok(entries > 0)
     }
 
+    async fn back_up_disk(&self, fault: &str, node: NodeId) -> HarnessResult<()> {
+        let backup = self.world(|world| world.nodes[node_index(node)].disk.back_up());
+        self.backups.borrow_mut().add(fault, node, self.now(), backup);
+        Ok(())
+    }
+
+    fn backup_time(&self, fault: &str, node: NodeId) -> Option<u64> {
+        self.backups.borrow().time(fault, node)
+    }
+
+    async fn restore_disk(&self, evidence: &mut Evidence, fault: &str, node: NodeId) -> HarnessResult<u64> {
+        let backup = self.backups.borrow_mut().take(fault, node)?;
+        let entries = self.world(|world| world.nodes[node_index(node)].disk.restore(backup));
+        evidence.number("entries_reverted", entries);
+        evidence.say(format!("Restored the disk of {node}; {entries} entries differed from the backup."));
+        Ok(entries)
+    }
+
     async fn is_empty(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
         let found = self.world(|world| world.nodes[node_index(node)].disk.entries());
         evidence.number("entries_before_start", found);

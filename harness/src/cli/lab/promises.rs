@@ -79,6 +79,10 @@ pub(crate) struct PromisesArgs {
     /// --ring-changes
     #[arg(long)]
     returning_nodes: bool,
+    /// Assume that a node can restart from a backup of up to this age, such as 24h. Implies
+    /// --lost-disks
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_time)]
+    backup_age: Duration,
     /// Assume that clients never delete keys
     #[arg(long)]
     no_deletes: bool,
@@ -108,7 +112,7 @@ pub(crate) struct PromisesArgs {
     #[arg(long, value_name = "DIR", default_value = "store", requires = "measure")]
     store: PathBuf,
     /// Print a Markdown page that covers every pair of read and write levels
-    #[arg(long, conflicts_with_all = ["replication", "read", "write", "nodes", "read_repair", "conflict", "sloppy", "hints", "merkle_interval", "sticky", "lost_disks", "ring_changes", "returning_nodes", "no_deletes", "skew", "outage", "tombstone_grace", "budget", "store", "json"])]
+    #[arg(long, conflicts_with_all = ["replication", "read", "write", "nodes", "read_repair", "conflict", "sloppy", "hints", "merkle_interval", "sticky", "lost_disks", "ring_changes", "returning_nodes", "backup_age", "no_deletes", "skew", "outage", "tombstone_grace", "budget", "store", "json"])]
     all: bool,
     /// Print the result as one JSON object
     #[arg(long)]
@@ -149,13 +153,14 @@ impl PromisesArgs {
             read_primaries: self.read_primaries,
             write_primaries: self.write_primaries,
             sticky: self.sticky,
-            lost_disks: self.lost_disks || self.returning_nodes,
+            lost_disks: self.lost_disks || self.returning_nodes || !self.backup_age.is_zero(),
             outage_ms: ms(self.outage),
             ..Configuration::new(&cluster, self.read, self.write)
         };
 
         let mut scenario = Scenario::new(&cluster, configuration);
         scenario.skew_ms = ms(self.skew);
+        scenario.backup_age_ms = ms(self.backup_age);
         scenario.deletes = !self.no_deletes;
         scenario.ring_changes = self.ring_changes || self.returning_nodes;
         scenario.returning_nodes = self.returning_nodes;

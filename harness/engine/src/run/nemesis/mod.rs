@@ -16,6 +16,7 @@
 //! Verification runs concurrently with later faults and ignores the nodes and links that they
 //! affect.
 
+mod backups;
 mod gaps;
 mod triggers;
 
@@ -79,13 +80,17 @@ pub(super) struct Nemesis<'a> {
     has_found_leader: bool,
     /// The ids of the faults for which no leader was available.
     leader_misses: Vec<&'a str>,
-    /// The link faults, and the disk faults of Hearsay's nodes, that had nothing to act on.
+    /// The link faults, the restores and the disk faults of Hearsay's nodes that had nothing to act on.
     idle_faults: Vec<usize>,
     /// The faults that were skipped because earlier faults ran late.
     late_faults: Vec<usize>,
     /// For each healed partition, whether it dropped only probes.
     partitions_probed: Vec<bool>,
     triggers: Triggers<'a>,
+    /// The backups that are still to be made, from [`backups::schedule`].
+    backups: Vec<(u64, usize)>,
+    /// The restored nodes of Hearsay's own cluster that may not have caught up.
+    restored: BTreeSet<NodeId>,
     /// Whether the plan has triggers or waits.
     waits_for_events: bool,
     /// The faults that were redirected to other nodes, by index.
@@ -115,6 +120,8 @@ impl<'a> Nemesis<'a> {
             late_faults: Vec::new(),
             partitions_probed: Vec::new(),
             triggers: Triggers::of(plan),
+            backups: backups::schedule(&plan.faults),
+            restored: BTreeSet::new(),
             waits_for_events: plan.waits_for_events(),
             redirected: BTreeMap::new(),
             incarnations_before: BTreeMap::new(),
@@ -145,6 +152,10 @@ impl<'a> Nemesis<'a> {
         // injection.
         let (primitives, mut delay) = (environment.primitives(), 0);
         for (position, &(at_ms, step, index)) in steps.iter().enumerate() {
+            if !self.make_backups(at_ms, delay).await? {
+                return Ok(false);
+            }
+
             let due = at_ms * MILLISECOND + self.offset_ns(step, index) + delay;
             // The clients follow the planned members, so a change of the members is never skipped.
             let may_skip = step == FaultStep::Inject && delay > 0 && !self.fault(index).changes_ring();
@@ -250,6 +261,12 @@ impl<'a> Nemesis<'a> {
         let (mut earlier, mut ended) = (std::mem::take(&mut self.verifications), Vec::new());
         let done = {
             let mut stepping = pin!(async {
+                if step == FaultStep::Inject
+                    && let Err(reason) = self.repair_restored(index, upcoming).await
+                    && !self.fault(index).empties().is_empty()
+                {
+                    return self.skip(index, new_report(&self.faults[index].id, self.fault(index)), reason, None);
+                }
                 self.arm_next(upcoming).await?;
                 match step {
                     FaultStep::Inject => self.inject(index).await,
@@ -322,6 +339,9 @@ impl<'a> Nemesis<'a> {
         }
 
         self.probe.record_injection(fault, &evidence);
+        if fault.backup_age_ms().is_some() && self.environment.primitives().nodes_tell() {
+            self.restored.extend(fault.empties());
+        }
 
         report.from = Some(if fault.acts_during_injection() { began } else { self.environment.primitives().now() });
         report.bit_evidence = fault.effect_summary(&evidence, None);
@@ -401,11 +421,9 @@ impl<'a> Nemesis<'a> {
         report.bit_evidence = fault.effect_summary(&injected, Some(&evidence));
         report.heal_evidence = fault.heal_summary(&evidence);
 
-        if (self.environment.primitives().nodes_tell() || fault.is_background())
-            && !report.bit
-            && injected.bit != Some(false)
-            && evidence.met_no_activity()
-        {
+        let may_be_idle = self.environment.primitives().nodes_tell() || fault.is_background();
+        let may_be_idle = (may_be_idle && injected.bit != Some(false)) || fault.backup_age_ms().is_some();
+        if may_be_idle && !report.bit && evidence.met_no_activity() {
             self.idle_faults.push(index);
         }
         if matches!(fault, Fault::Partition { .. }) {

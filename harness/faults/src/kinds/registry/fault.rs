@@ -24,6 +24,7 @@ use crate::kinds::pause::Pause;
 use crate::kinds::power_cut::PowerCut;
 use crate::kinds::replace::Replace;
 use crate::kinds::replace_and_return::ReplaceAndReturn;
+use crate::kinds::restore::Restore;
 use crate::kinds::retire::Retire;
 use crate::kinds::slow_disk::SlowDisk;
 use crate::kinds::upgrade::Upgrade;
@@ -85,6 +86,7 @@ faults! {
     Crash { nodes: Vec<NodeId> },
     Pause { nodes: Vec<NodeId> },
     Wipe { node: NodeId },
+    Restore { node: NodeId, age_ms: u64 },
     PowerCut { nodes: Vec<NodeId>, hold_ms: u64, torn: bool, seed: u64 },
     SlowDisk { nodes: Vec<NodeId>, sync_ms: u64 },
     FailingDisk { nodes: Vec<NodeId> },
@@ -128,11 +130,16 @@ impl Fault {
         self.constants().of_pairs.map(|description| Pairs { pairs: self.targets().pairs(), ..description })
     }
 
-    /// The nodes whose disks may be empty afterward. No other fault may be active while they catch
-    /// up.
+    /// The nodes whose disks may be empty or outdated afterward. No other fault may be active while
+    /// they catch up.
     pub fn empties(&self) -> &[NodeId] {
         let nodes = self.targets().node_slice();
         if !nodes.is_empty() && self.to_kind().empties() { nodes } else { &[] }
+    }
+
+    /// The time before the injection at which the fault needs a backup of its target's disk.
+    pub fn backup_age_ms(&self) -> Option<u64> {
+        if let Fault::Restore { age_ms, .. } = self { Some(*age_ms) } else { None }
     }
 
     /// Whether healing the fault restarts processes.

@@ -19,6 +19,7 @@ use crate::kinds::pause::Pause;
 use crate::kinds::power_cut::PowerCut;
 use crate::kinds::replace::Replace;
 use crate::kinds::replace_and_return::ReplaceAndReturn;
+use crate::kinds::restore::Restore;
 use crate::kinds::retire::Retire;
 use crate::kinds::slow_disk::SlowDisk;
 use crate::kinds::upgrade::Upgrade;
@@ -70,6 +71,8 @@ pub enum Variant {
     Upgrade { size: Size, gap_ms: u64, recover_within_ms: u64 },
     /// A [`ReplaceAndReturn`].
     ReplaceAndReturn,
+    /// A [`Restore`], with the ages of its backups.
+    Restore(Span),
 }
 
 /// Calls `function::<K>(variant, arguments...)`, where `K` is the kind and `variant` is its
@@ -81,6 +84,7 @@ macro_rules! dispatch {
             Variant::Crash(size) => $function::<Crash>(size $(, $argument)*),
             Variant::Pause(size) => $function::<Pause>(size $(, $argument)*),
             Variant::Wipe => $function::<Wipe>(() $(, $argument)*),
+            Variant::Restore(age) => $function::<Restore>(age $(, $argument)*),
             Variant::PowerCut(size) => $function::<PowerCut>((size, true) $(, $argument)*),
             Variant::UntornPowerCut(size) => $function::<PowerCut>((size, false) $(, $argument)*),
             Variant::SlowDisk(size, sync) => $function::<SlowDisk>((size, sync) $(, $argument)*),
@@ -111,6 +115,7 @@ pub fn read_kind(name: &str, parameters: &Node, nodes: Option<u16>, reader: &mut
         Crash::NAME => read::<Crash>(parameters, nodes, Variant::Crash, reader),
         Pause::NAME => read::<Pause>(parameters, nodes, Variant::Pause, reader),
         Wipe::NAME => read::<Wipe>(parameters, nodes, |()| Variant::Wipe, reader),
+        Restore::NAME => read::<Restore>(parameters, nodes, Variant::Restore, reader),
         PowerCut::NAME => read::<PowerCut>(
             parameters,
             nodes,

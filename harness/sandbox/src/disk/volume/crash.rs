@@ -92,6 +92,17 @@ impl Volume {
         contents
     }
 
+    /// Replaces all contents durably with an earlier cached tree, and returns the number of files that
+    /// differed.
+    pub(in crate::disk) fn roll_back(&mut self, earlier: Tree) -> u64 {
+        let (old, new) = (earlier.files_by_path(), self.cached.files_by_path());
+        let changed = new.iter().filter(|(path, pages)| old.get(*path) != Some(pages)).count();
+        let removed = old.keys().filter(|path| !new.contains_key(*path)).count();
+        self.durable = earlier;
+        self.reboot();
+        (changed + removed) as u64
+    }
+
     /// Syncs everything, corrupts files as determined by `seed`, and returns the number of
     /// corrupted locations.
     pub(in crate::disk) fn damage(&mut self, seed: u64) -> u64 {

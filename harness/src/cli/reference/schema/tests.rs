@@ -20,7 +20,7 @@ fn validator(kind: FileKind) -> impl Fn(&str) -> Result<(), String> {
 #[test]
 fn shipped_files_are_valid() {
     for (kind, files) in
-        [(FileKind::Campaign, hearsay_workloads::campaigns()), (FileKind::Subject, hearsay_workloads::subjects())]
+        [(FileKind::Campaign, hearsay_workloads::all_campaigns()), (FileKind::Subject, hearsay_workloads::subjects())]
     {
         let validate = validator(kind);
         assert!(!files.is_empty());

@@ -86,15 +86,20 @@ impl CausalStore {
     /// Becomes a new actor if a peer or a client knows a higher `counter` of the current actor, as after
     /// a machine was reverted together with its memory. `floor` comes from the same source.
     pub(super) fn note_own_counter(&mut self, counter: u64, floor: u64) {
-        if counter > self.clock.base(self.writer) && !planted!(self.planted, CounterReused) {
+        if counter > self.clock.base(self.writer) && !self.keeps_actor() {
             self.replace_writer(self.writer.epoch().max(floor));
         }
+    }
+
+    /// Returns whether a planted bug makes every process write as the actor of its store.
+    pub(super) fn keeps_actor(&self) -> bool {
+        planted!(self.planted, CounterReused) || planted!(self.planted, RestoreRepeatsDots)
     }
 
     fn replace_writer(&mut self, epoch: u64) {
         self.epochs.writers += 1;
         let drawn = u64::from_be_bytes(hash_of(&[&self.incarnation.to_be_bytes(), &self.epochs.writers.to_be_bytes()]));
-        let (epoch, drawn) = if planted!(self.planted, CounterReused) { (EPOCH_MAX, 0) } else { (epoch, drawn) };
+        let (epoch, drawn) = if self.keeps_actor() { (EPOCH_MAX, self.actor.life) } else { (epoch, drawn) };
         self.writer = ActorId::in_epoch(self.actor.node, epoch, drawn);
         self.note_contact();
     }

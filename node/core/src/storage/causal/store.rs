@@ -369,7 +369,7 @@ impl CausalStore {
             && dots
                 .iter()
                 .all(|dot| dot.counter > 0 && container.accounts_for(*dot) && authors.contains(&dot.actor.node))
-            && !(planted!(self.planted, CounterReused) && container.dots().chain(dots.iter().copied()).any(is_reused))
+            && !(self.keeps_actor() && container.dots().chain(dots.iter().copied()).any(is_reused))
     }
 
     /// Strips a bounded number of containers that still have vector entries, and removes those that

@@ -1,0 +1,125 @@
+//! Makes the backups of `restore` faults, and lets a restored node catch up before more data is lost.
+
+use std::time::Duration;
+
+use hearsay_core::{ClientRequest, ClientResponse, NodeId};
+use hearsay_faults::HarnessResult;
+use hearsay_plan::v2::PlannedFault;
+
+use super::{MILLISECOND, Nemesis};
+use crate::environment::unless_ended;
+use crate::schedule::timeline::FaultStep;
+
+/// The nanoseconds for which incomplete repairs of a restored node are repeated.
+const REPAIR_WITHIN: u64 = 5_000 * MILLISECOND;
+const REPAIR_RETRY_DELAY: Duration = Duration::from_millis(50);
+
+/// Returns the time of each backup and the index of its fault, the latest first.
+///
+/// A backup never falls into a fault that removes data, because the disk may then be empty or corrupt.
+/// It is made at the start of that fault instead, before the injection.
+pub(super) fn schedule(faults: &[PlannedFault]) -> Vec<(u64, usize)> {
+    let destructive: Vec<&PlannedFault> = faults.iter().filter(|other| !other.fault.empties().is_empty()).collect();
+    let outside = |time_ms: u64| {
+        let previous = destructive[..destructive.partition_point(|other| other.at_ms < time_ms)].last();
+        previous.filter(|other| time_ms <= other.until_ms()).map_or(time_ms, |other| other.at_ms)
+    };
+
+    let planned = faults.iter().enumerate();
+    let mut backups: Vec<_> = planned.filter_map(|(index, fault)| Some((outside(fault.backup_ms()?), index))).collect();
+    backups.sort_unstable_by(|one, other| other.cmp(one));
+    backups
+}
+
+impl Nemesis<'_> {
+    /// Makes the backups that are due until `until_ms`, each `delay` nanoseconds after its planned time.
+    /// Returns `false` if the run ended first.
+    pub(super) async fn make_backups(&mut self, until_ms: u64, delay: u64) -> HarnessResult<bool> {
+        while let Some((time_ms, index)) = self.backups.pop_if(|(time_ms, _)| *time_ms <= until_ms) {
+            let due = time_ms * MILLISECOND + delay;
+            if unless_ended(self.environment, self.record_verifications_until(due)).await.is_none() {
+                return Ok(false);
+            }
+
+            // Any node may be the leader at the time of the injection.
+            let planned = &self.faults[index];
+            let follows_leader = self.at_leader || self.leader_faults.contains(&planned.id);
+            let mut nodes = planned.fault.processes();
+            nodes.extend(self.probe.members().into_iter().filter(|_| follows_leader));
+            nodes.sort_unstable();
+            nodes.dedup();
+            for node in nodes {
+                self.environment.primitives().back_up_disk(&planned.id, node).await?;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Repairs the restored nodes of Hearsay's own cluster if the fault at `index` is the last chance
+    /// before more data is lost or moved. A restored node reports that it is ready, so only a repair
+    /// shows that it has caught up. Returns the reason if a repair does not complete.
+    ///
+    /// `upcoming` is the rest of the schedule, including the injection of that fault.
+    pub(super) async fn repair_restored(
+        &mut self,
+        index: usize,
+        upcoming: &[(u64, FaultStep, usize)],
+    ) -> Result<(), String> {
+        if self.restored.is_empty() || self.fault(index).is_background() {
+            return Ok(());
+        }
+
+        // No other fault is active at the start of a fault that removes data. A ring change may overlap
+        // others, so its repair precedes the first fault after the restore.
+        let mut later =
+            upcoming.iter().filter(|(_, step, _)| *step == FaultStep::Inject).map(|step| self.fault(step.2));
+        let next_risk = later.find(|fault| fault.changes_ring() || !fault.empties().is_empty());
+        if self.fault(index).empties().is_empty() && !next_risk.is_some_and(|fault| fault.changes_ring()) {
+            return Ok(());
+        }
+
+        while let Some(&node) = self.restored.first() {
+            let is_member = self.probe.members().contains(&node);
+            if is_member && unless_ended(self.environment, self.repair(node)).await != Some(true) {
+                return Err(format!("{node} has not caught up since it was restored"));
+            }
+            self.restored.remove(&node);
+        }
+        Ok(())
+    }
+
+    async fn repair(&self, node: NodeId) -> bool {
+        let primitives = self.environment.primitives();
+        let deadline = primitives.now() + REPAIR_WITHIN;
+        while primitives.now() < deadline {
+            let answer = primitives.ask(node, ClientRequest::Repair).await;
+            if matches!(answer, Ok(ClientResponse::Repaired { left_out, .. }) if left_out.is_empty()) {
+                return true;
+            }
+            primitives.sleep(REPAIR_RETRY_DELAY).await;
+        }
+        false
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hearsay_faults::v2::Fault;
+
+    use super::*;
+
+    #[test]
+    fn no_backup_precedes_the_workload_or_copies_a_damaged_disk() {
+        let node = NodeId(1);
+        let plan = |at_ms, fault| PlannedFault::new(format!("f{at_ms}"), at_ms, 1_000, fault);
+        let restore = |at_ms, age_ms| plan(at_ms, Fault::Restore { node, age_ms });
+        let faults = [
+            plan(1_000, Fault::BitRot { node, seed: 1 }),
+            plan(3_000, Fault::Crash { nodes: vec![node] }),
+            restore(5_000, 3_000),
+            restore(7_000, 3_500),
+            restore(9_000, 60_000),
+        ];
+        assert_eq!(schedule(&faults), [(3_500, 3), (1_000, 2), (0, 4)]);
+    }
+}
