@@ -104,8 +104,10 @@ pub fn missing(
         if let Ok(status) = reported_status(statuses, node)
             && !status.ready
         {
-            let from = list(status.catching_up_from.iter());
-            missing.push(format!("{node} is not ready: it still has to catch up from {from}"));
+            missing.push(match list(status.catching_up_from.iter()) {
+                from if from.is_empty() => format!("{node} is not ready"),
+                from => format!("{node} is not ready: it still has to catch up from {from}"),
+            });
         }
     }
 

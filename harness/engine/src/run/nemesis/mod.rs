@@ -87,6 +87,7 @@ pub(super) struct Nemesis<'a> {
     /// For each healed partition, whether it dropped only probes.
     partitions_probed: Vec<bool>,
     triggers: Triggers<'a>,
+    has_restores: bool,
     /// The backups that are still to be made, from [`backups::schedule`].
     backups: Vec<(u64, usize)>,
     /// The restored nodes of Hearsay's own cluster that may not have caught up.
@@ -120,6 +121,7 @@ impl<'a> Nemesis<'a> {
             late_faults: Vec::new(),
             partitions_probed: Vec::new(),
             triggers: Triggers::of(plan),
+            has_restores: plan.faults.iter().any(|planned| planned.backup_ms().is_some()),
             backups: backups::schedule(&plan.faults),
             restored: BTreeSet::new(),
             waits_for_events: plan.waits_for_events(),
@@ -189,7 +191,11 @@ impl<'a> Nemesis<'a> {
                 self.take_step(FaultStep::Heal, index, &[]).await?;
                 took = took.saturating_sub(self.faults[index].duration_ms * MILLISECOND);
             }
-            if self.waits_for_events || (!primitives.nodes_tell() && took > SLOW_STEP) {
+            // With restores, an injection may have waited for nodes to catch up.
+            let is_cut_short = self.has_restores
+                && step == FaultStep::Inject
+                && took > self.faults[index].duration_ms * MILLISECOND / 2;
+            if self.waits_for_events || is_cut_short || (!primitives.nodes_tell() && took > SLOW_STEP) {
                 delay += took;
             }
         }
@@ -498,8 +504,9 @@ impl<'a> Nemesis<'a> {
         }
         let ready = self.probe.members().into_iter().filter(|&node| node != emptied).collect();
         let required = Requirements { ready, ..Requirements::default() };
-        // A subject's later faults are delayed by the wait, so it does not shorten this fault.
+        // With a subject or with restores, the wait delays later faults, so it does not shorten this fault.
         let within = match self.environment.primitives().nodes_tell() {
+            true if self.has_restores => OTHERS_READY_WITHIN,
             true => OTHERS_READY_WITHIN.min(Duration::from_millis(planned.duration_ms / 2)),
             false => recovery_timeout(&planned.fault),
         };
