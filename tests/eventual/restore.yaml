@@ -9,4 +9,4 @@ faults:
   kinds:
     - partition: {shapes: isolate-one, for: 1500ms, at_least: 3}
     - restore: {age: [3s, 6s], for: 300ms, quiet: 1500ms, at_least: 2}
-expect: {convergence: holds, acknowledged-writes: holds}
+expect: {convergence: holds}

@@ -39,6 +39,7 @@ mod promises;
 mod register_clients;
 mod released;
 mod report_page;
+mod restores;
 mod results_survive;
 mod shell;
 mod signals;

@@ -112,6 +112,14 @@ fn the_command_expresses_each_condition() {
         ("--read one --conflict dcc --returning-nodes", "convergence", "not-promised"),
         ("--read one --conflict dcc --returning-nodes", "set", "promised"),
         ("--conflict dcc --returning-nodes", "convergence", "promised"),
+        ("--backup-age 1h", "regular", "not-promised"),
+        ("--backup-age 1h", "monotonic-reads", "not-promised"),
+        ("--backup-age 1h", "convergence", "promised"),
+        ("--backup-age 1h --write one", "convergence", "not-promised"),
+        ("--backup-age 1h --write all", "regular", "while-clocks-agree"),
+        ("--backup-age 1h --replication 4", "monotonic-reads", "promised"),
+        ("--backup-age 11d", "convergence", "not-promised"),
+        ("--backup-age 11d --conflict dcc", "convergence", "promised"),
         ("--sloppy --read one --read-primaries two --write-primaries two", "scans", "not-promised"),
     ] {
         let output = Command::new(program()).args(["promises", "--json"]).args(arguments.split(' ')).output().unwrap();

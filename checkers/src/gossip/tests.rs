@@ -363,6 +363,14 @@ fn replicas_that_catch_up_before_their_first_poll_were_repaired() {
 }
 
 #[test]
+fn the_old_value_of_a_restored_replica_is_no_repair() {
+    let mut script = before_outage(Outage { down: [3].into(), is_rollback: true, ..Outage::default() });
+    script.change(300, 1, Some(8), Outcome::Ok).round(400, [&[8]; 3]).round(900, [&[8]; 3]);
+    script.down(1_000, &[3]).round(1_500, [&[8]; 3]).down(2_000, &[]).round(2_100, [&[8], &[8], &[7]]);
+    script.change(2_200, 1, Some(9), Outcome::Ok).round(2_300, [&[9]; 3]).end().expect(Unknown, &[]);
+}
+
+#[test]
 fn replicas_keep_their_values_after_the_deadline_and_serve_them() {
     let agreed = || {
         let mut script = acknowledged(Topic::Replicas);

@@ -16,10 +16,14 @@ use crate::v2::{Plan, PlannedFault};
 const MARGIN_MS: u64 = 1_500;
 
 /// Makes each fault on particular nodes include a replica of a key that is written during the fault.
+/// For a restore, the write must fall between the backup and the fault.
 pub(crate) fn aim_at_loaded_nodes(plan: &mut Plan) {
-    // In a small cluster, every node coordinates many requests, so every node is a useful target.
+    // In a small cluster, every node coordinates many requests, so every node is a useful target. Only
+    // a restore needs a replica there too.
     let is_small = plan.cluster.members.len() <= usize::from(ClusterConfig::REPLICATION_MAX);
-    if is_small || plan.subject.is_some() || plan.workload.kind().is_fully_replicated() {
+    let needs_replica = |index: &usize| !is_small || plan.faults[*index].backup_ms().is_some();
+    let indices: Vec<usize> = (0..plan.faults.len()).filter(needs_replica).collect();
+    if indices.is_empty() || plan.subject.is_some() || plan.workload.kind().is_fully_replicated() {
         return;
     }
 
@@ -34,10 +38,12 @@ pub(crate) fn aim_at_loaded_nodes(plan: &mut Plan) {
     let mut writes: Vec<(u64, &str)> = writes.map(|write| (write.at_ms, write.action.key())).collect();
     writes.sort_unstable();
 
-    for index in 0..plan.faults.len() {
+    for index in indices {
         let planned = &plan.faults[index];
         let position = |time_ms| writes.partition_point(|(at_ms, _)| *at_ms < time_ms);
-        let during = &writes[position(planned.at_ms)..position(planned.until_ms())];
+        let (from_ms, until_ms) =
+            planned.backup_ms().map_or((planned.at_ms, planned.until_ms()), |ms| (ms, planned.at_ms));
+        let during = &writes[position(from_ms)..position(until_ms)];
         let mut loaded: BTreeSet<NodeId> =
             during.iter().flat_map(|(_, key)| ring.replicas(&Key(key.as_bytes().to_vec()))).copied().collect();
 

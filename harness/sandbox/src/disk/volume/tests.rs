@@ -74,6 +74,21 @@ fn torn_outcomes<T: Ord>(
 }
 
 #[test]
+fn a_rollback_makes_the_files_of_an_earlier_moment_durable() {
+    let mut volume = volume(Semantics::Ext4);
+    volume.durable_file("same", b"old");
+    let changed = volume.new_file("unsynced", b"old");
+    let earlier = volume.tree().clone();
+    volume.write(changed, 0, b"new").unwrap();
+    volume.durable_file("added", b"new");
+
+    assert_eq!(volume.roll_back(earlier.clone()), 2);
+    assert_eq!(volume.roll_back(earlier), 0);
+    assert_eq!(volume.contents_of("added"), None);
+    assert_eq!(volume.after_cut("unsynced"), Some(b"old".to_vec()));
+}
+
+#[test]
 fn syncing_another_file_commits_a_rename_only_if_ext4_must() {
     type Step = fn(&mut Volume, Ino);
     let overwrite: Step = |volume, ino| assert_eq!(volume.write(ino, 0, b"X"), Ok(1));
