@@ -5,7 +5,7 @@ one campaign within bounds that its author chose, whereas these campaigns have n
 
 The profile `wide` varies every setting in clusters of all sizes. The profile `promises` writes small
 campaigns on both sides of each condition of `hearsay promises`, which check every guaranteed model.
-The profile `restores` adds two or three `restore` faults to those campaigns.
+The profile `restores` adds `restore` faults to those campaigns.
 The profile `anomalies` is the exception: its campaigns expect more than the node guarantees, so that
 tests/tests/oracle can count the violations that the checkers find.
 """
@@ -125,6 +125,15 @@ MISSED_DELETES: dict[str, list[Any]] = {
     "shape": ["isolate-one"],
     "replication": [3],
     "other_nodes": [0],
+}
+# A deleted value returns if successive restores bring it back and erase every record of its delete.
+OLD_DELETES: dict[str, list[Any]] = {
+    "data": [("dcc", DELETES), ("dcc", DELETES), ("dcc", REMOVALS), ("lww", DELETES)],
+    "keys": [COLD],
+    "replication": [2, 2, 3],
+    "overlap": [2],
+    "grace": ["long"],
+    "restores": [12],
 }
 # A counterexample needs several choices to coincide, so each campaign narrows them to one boundary.
 BOUNDARIES: dict[str, dict[str, list[Any]]] = {
@@ -307,7 +316,7 @@ def promise_faults(rng: random.Random, choice: SimpleNamespace, nodes: int, rest
         chosen["crash"], lengths["crash"] = {"nodes": ["one", "majority"], "at_least": choice.restarts}, 1000
         phase_ms += 1500 * choice.restarts
     if restores:
-        count, age = rng.randint(2, 3), rng.choice([["100ms", "1s"], ["1s", "5s"], ["3s", "1m"]])
+        count, age = choice.restores, rng.choice([["100ms", "1s"], ["1s", "5s"], ["1s", "15s"], ["3s", "1m"]])
         chosen["restore"], lengths["restore"] = {"age": age, "quiet": rng.choice(["0s", "500ms"]), "at_least": count, "weight": 0}, 300
         phase_ms += 1400 * count
     if choice.jitter:
@@ -321,7 +330,8 @@ def promise_faults(rng: random.Random, choice: SimpleNamespace, nodes: int, rest
 def promise_campaign(seed: int, nodes_max: int, restores: bool = False) -> Section:
     rng = random.Random(seed)
     boundary = list(BOUNDARIES)[seed % len(BOUNDARIES)]
-    choice = SimpleNamespace(**{name: rng.choice(values) for name, values in (CHOICES | BOUNDARIES[boundary]).items()})
+    narrower = {"restores": [2, 3]} | (OLD_DELETES if seed % 3 == 0 else {}) if restores else {}
+    choice = SimpleNamespace(**{name: rng.choice(values) for name, values in (CHOICES | BOUNDARIES[boundary] | narrower).items()})
     nodes = max(3, min(choice.replication + choice.other_nodes, 6, nodes_max))
     choice.replication = min(choice.replication, nodes)
     schedule, phase_ms = promise_faults(rng, choice, nodes, restores)

@@ -29,6 +29,9 @@ pub(super) struct RepairRequest {
     deadline: Time,
     /// The neighbors whose comparisons have not finished.
     waiting: BTreeSet<NodeId>,
+    /// Under `dcc`, the neighbors whose deletes this process has not learned yet. The exchange that
+    /// follows each comparison transfers them.
+    unlearned: BTreeSet<NodeId>,
     /// The neighbors that were skipped because they were not alive when the request arrived.
     left_out: Vec<NodeId>,
     /// The reports of the finished comparisons.
@@ -38,13 +41,13 @@ pub(super) struct RepairRequest {
 impl RepairRequest {
     /// Returns the neighbors whose sessions have not finished.
     pub(super) fn waiting_for(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.waiting.iter().copied()
+        self.waiting.union(&self.unlearned).copied()
     }
 
     /// Builds the response. Its `left_out` field lists the skipped and unfinished neighbors.
     fn into_response(self) -> ClientResponse {
-        let mut left_out = self.left_out;
-        left_out.extend(self.waiting);
+        let mut left_out: Vec<NodeId> = self.waiting_for().collect();
+        left_out.extend(self.left_out);
         left_out.sort_unstable();
         ClientResponse::Repaired { done: self.done, left_out }
     }
@@ -68,8 +71,13 @@ impl Repair {
             cx.membership.ring().neighbours(cx.node.identity).into_iter().partition(alive);
         let deadline = cx.node.now.time.plus_ms(REPAIR_TIMEOUT_MS);
         cx.node.timers.set(deadline, Timer::Repair);
-        let (peers, waiting) = (waiting.clone(), waiting.into_iter().collect());
-        self.requests.push(RepairRequest { request_id, deadline, waiting, left_out, done: Vec::new() });
+        let (peers, waiting) = (waiting.clone(), BTreeSet::from_iter(waiting));
+        let mut unlearned = BTreeSet::new();
+        if let Some(exchanges) = self.vector.as_mut().map(|vector| &mut vector.exchanges) {
+            unlearned.extend(peers.iter().filter(|peer| !exchanges.has_learned_from(**peer)));
+            exchanges.to_ask_for_vouch.extend(&unlearned);
+        }
+        self.requests.push(RepairRequest { request_id, deadline, waiting, unlearned, left_out, done: Vec::new() });
         Some(peers)
     }
 
@@ -93,10 +101,16 @@ impl Repair {
 
     /// Responds to the repair requests that have finished or timed out.
     pub(crate) fn answer_repairs(&mut self, cx: &mut Context<'_>) {
+        if let Some(vector) = &self.vector {
+            for repair in &mut self.requests {
+                repair.unlearned.retain(|peer| !vector.exchanges.has_learned_from(*peer));
+            }
+        }
+
         let now = cx.node.now.time;
         let (finished, in_progress): (Vec<RepairRequest>, Vec<RepairRequest>) = core::mem::take(&mut self.requests)
             .into_iter()
-            .partition(|repair| repair.waiting.is_empty() || repair.deadline <= now);
+            .partition(|repair| repair.waiting_for().next().is_none() || repair.deadline <= now);
         self.requests = in_progress;
         for repair in finished {
             if self.requests.iter().all(|other| other.deadline != repair.deadline) {

@@ -41,6 +41,7 @@ impl VectorExchange {
 
     /// Starts an exchange with `peer`, unless one is running.
     pub(super) fn start(&mut self, cx: &mut Context<'_>, peer: NodeId) {
+        self.exchanges.expire(cx.node.now.time);
         if let Some(request) = self.exchanges.start(cx.node.now.time, peer, cx.storage.causal()) {
             send(cx, peer, request);
         }
@@ -101,6 +102,7 @@ impl Repair {
         if needs_comparison {
             cx.node.counters.hit(CoverageProbe::ExchangeCompares);
         }
+        self.answer_repairs(cx);
         needs_comparison
     }
 

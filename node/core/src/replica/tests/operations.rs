@@ -71,6 +71,31 @@ fn a_node_that_was_rolled_back_catches_up_and_loses_no_write() {
 }
 
 #[test]
+fn a_restored_node_learns_its_own_deletes_before_another_node_is_restored() {
+    for exchange_interval_ms in [0, 1_000] {
+        let config = ClusterConfig { conflict: Conflict::Dcc, exchange_interval_ms, ..config(2, 2) };
+        let mut cluster = TestCluster::ready(config, 1);
+        let before_writes = cluster.backup(FIRST);
+        fill(&mut cluster, FIRST, "deleted", Level::All);
+        let before_deletes = cluster.backup(SECOND);
+        delete(&mut cluster, FIRST, "deleted");
+        cluster.call(SECOND, ClientRequest::Repair);
+        cluster.run_ms(10_000);
+
+        cluster.restore(FIRST, before_writes);
+        cluster.run_ms(300);
+        let repaired = cluster.call(FIRST, ClientRequest::Repair);
+        assert!(
+            matches!(&repaired, Some(ClientResponse::Repaired { left_out, .. }) if left_out.is_empty()),
+            "{repaired:?}"
+        );
+        cluster.restore(SECOND, before_deletes);
+        cluster.run_ms(10_000);
+        assert_eq!(count(&mut cluster, "deleted"), 0, "exchanges every {exchange_interval_ms} ms");
+    }
+}
+
+#[test]
 fn a_copy_accepts_writes_before_it_reaches_a_peer() {
     let (mut cluster, backup) = outdated_backup(ClusterConfig { conflict: Conflict::Dcc, ..config(3, 3) }, 1, FIRST);
     cluster.partition(&[FIRST]);

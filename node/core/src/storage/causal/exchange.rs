@@ -16,8 +16,8 @@
 //!         page. It claims no other entry of B's clock, because B knows the dots of other nodes
 //!         only for its own keys.
 //! B -> A  CompareFirst, instead of a page, if B's log no longer has the dots that A lacks.
-//! A -> B  After either ending, if A's clock still blocks the removal of deletes: a request to
-//!         vouch (see `range_clocks`).
+//! A -> B  A request to vouch (see `range_clocks`). It precedes the first full comparison of a process,
+//!         and follows either ending if A's clock still blocks the removal of deletes.
 //! B -> A  Vouch: the clocks that A may adopt after a full comparison.
 //! ```
 //!
@@ -154,6 +154,11 @@ pub struct Exchanges {
     unconfirmed: NodeMap<((ActorId, u64), RangeClocks)>,
     /// The peers with which this process has confirmed a full comparison.
     verified: BTreeSet<NodeId>,
+    /// The peers whose deletes this process has learned. A delete may have left no
+    /// trace but a clock entry, which a full comparison does not transfer without vouched clocks.
+    learned_from: BTreeSet<NodeId>,
+    /// The peers whose pending or unconfirmed comparison follows a request to vouch.
+    vouched: BTreeSet<NodeId>,
     question_next: u64,
 }
 
@@ -161,13 +166,15 @@ impl Exchanges {
     /// Creates the state with no exchanges. `incarnation` distinguishes answers to earlier
     /// processes.
     pub fn new(incarnation: u64) -> Exchanges {
-        let (running, to_ask_for_vouch, to_compare, unconfirmed, verified) = Default::default();
+        let (running, to_ask_for_vouch, to_compare, unconfirmed, verified, learned_from, vouched) = Default::default();
         Exchanges {
             running,
             to_ask_for_vouch,
             to_compare,
             unconfirmed,
             verified,
+            learned_from,
+            vouched,
             question_next: first_number(&[], incarnation),
         }
     }
@@ -177,6 +184,7 @@ impl Exchanges {
         self.running.clear();
         self.to_compare.clear();
         self.unconfirmed.clear();
+        self.vouched.clear();
     }
 
     /// Starts an exchange with `peer` and returns its request, or `None` if one is already running.
@@ -200,6 +208,11 @@ impl Exchanges {
         self.to_compare.contains_key(&peer)
     }
 
+    /// Returns whether this process knows the deletes that `peer` knew at their first exchange.
+    pub(crate) fn has_learned_from(&self, peer: NodeId) -> bool {
+        self.learned_from.contains(&peer)
+    }
+
     /// Returns the time at which [`Exchanges::expire`] is due.
     pub fn next_deadline(&self) -> Option<Time> {
         self.running.values().map(|running| running.deadline).min()
@@ -213,6 +226,8 @@ impl Exchanges {
     /// Abandons the exchange with `peer`, whose link was lost.
     pub fn abandon(&mut self, peer: NodeId) {
         self.running.remove(&peer);
+        // The peer may return from a backup, which lacks values that its clocks vouched for.
+        self.to_compare.remove(&peer);
     }
 
     /// Records a full comparison with `peer` that began after [`ExchangeOutcome::Compare`]. The
@@ -260,8 +275,15 @@ impl Exchanges {
                 let running = self.running.remove(&from)?;
                 self.confirm_comparison(actor, &running, store, durable);
                 self.to_compare.insert(from, ((actor, mark), clocks));
-                store.counters.exchanges_compared += 1;
-                Some(self.end_exchange(now, from, ExchangeOutcome::Compare, store))
+                let reaction = if running.compared.is_some_and(|(asked_about, _)| asked_about == store.actor) {
+                    self.vouched.insert(from);
+                    Reaction { send: None, outcome: Some(ExchangeOutcome::Compare) }
+                } else {
+                    self.vouched.remove(&from);
+                    self.end_exchange(now, from, ExchangeOutcome::Compare, store)
+                };
+                store.counters.exchanges_compared += u64::from(reaction.outcome.is_some());
+                Some(reaction)
             }
             ExchangeMessage::Page { question, actor, clock, updates, stripped, resume } => {
                 let mut running = {
@@ -303,6 +325,7 @@ impl Exchanges {
                 let is_verified = self.verified.contains(&from) || planted!(store.planted, LogGoneUnnoticed);
                 if let Some(compared) = running.compared.filter(|_| !is_verified) {
                     self.to_compare.insert(from, (compared, RangeClocks::default()));
+                    self.vouched.remove(&from);
                     return Some(self.end_exchange(now, from, ExchangeOutcome::Compare, store));
                 }
 
@@ -326,14 +349,18 @@ impl Exchanges {
         durable: &mut WriteBatch,
     ) -> Option<u64> {
         let ((entry_actor, mark), vouched) = self.unconfirmed.remove(&responder.node)?;
-        (asked.compared == Some((entry_actor, mark)) && entry_actor == responder)
-            .then(|| store.adopt(&vouched, durable))
-            .map(|()| mark)
+        (asked.compared == Some((entry_actor, mark)) && entry_actor == responder).then(|| {
+            store.adopt(&vouched, durable);
+            self.learned_from.extend(self.vouched.take(&responder.node));
+            mark
+        })
     }
 
     /// Ends an exchange with `outcome`, unless `peer` must still be asked to vouch for its clocks.
     fn end_exchange(&mut self, now: Time, peer: NodeId, outcome: ExchangeOutcome, store: &CausalStore) -> Reaction {
-        if !self.to_ask_for_vouch.contains(&peer) {
+        // A ring change has comparisons of its own, so the first request waits for its end.
+        let is_first = !self.has_learned_from(peer) && store.is_settled() && !store.omits_comparisons();
+        if !is_first && !self.to_ask_for_vouch.contains(&peer) {
             return Reaction { send: None, outcome: Some(outcome) };
         }
         self.to_ask_for_vouch.retain(|other| *other != peer);
@@ -366,6 +393,13 @@ impl Exchanges {
 }
 
 impl CausalStore {
+    /// Returns whether a planted bug omits a full comparison, for which a later one must not make up.
+    fn omits_comparisons(&self) -> bool {
+        planted!(self.planted, LogGoneUnnoticed)
+            || planted!(self.planted, KeptNewsNotCompared)
+            || planted!(self.planted, KeptNotAwaited)
+    }
+
     /// Records a neighbor's clock. Returns `false` if `actor` is an earlier incarnation of that
     /// neighbor.
     fn record_peer_clock(&mut self, actor: ActorId, clock: &NodeClock) -> bool {

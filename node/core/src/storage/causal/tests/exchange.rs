@@ -52,6 +52,7 @@ fn compared(planted: Planted) -> (Node, Node) {
     let request = a.exchanges.start(Time(0), B, &a.store).expect("no exchange is running");
     let (answer, reaction) = turn(&mut a, &mut b, request);
     assert!(matches!(answer, ExchangeMessage::CompareFirst { .. }), "non-members: {answer:?}");
+    let (_, reaction) = turn(&mut a, &mut b, reaction.send.expect("the first comparison needs vouched clocks"));
     assert_eq!(reaction.outcome, Some(ExchangeOutcome::Compare));
     a.exchanges.on_compared(B);
     (a, b)
