@@ -120,6 +120,8 @@ fn the_command_expresses_each_condition() {
         ("--backup-age 1h --replication 4", "monotonic-reads", "promised"),
         ("--backup-age 11d", "convergence", "not-promised"),
         ("--backup-age 11d --conflict dcc", "convergence", "promised"),
+        ("--backup-age 1h --conflict dcc --ring-changes", "convergence", "not-promised"),
+        ("--backup-age 1h --conflict dcc --ring-changes --no-deletes", "convergence", "promised"),
         ("--sloppy --read one --read-primaries two --write-primaries two", "scans", "not-promised"),
     ] {
         let output = Command::new(program()).args(["promises", "--json"]).args(arguments.split(' ')).output().unwrap();

@@ -164,7 +164,8 @@ impl Scenario {
         if self.restores() && read + write == replicas + 1 {
             return Err("a read may share only one replica with a write, and that replica may be restored".to_owned());
         }
-        Ok(format!("R + W = {read} + {write} exceeds N = {replicas}, so a read sees every acknowledged write"))
+        let bound = if self.restores() { format!("N + 1 = {}", replicas + 1) } else { format!("N = {replicas}") };
+        Ok(format!("R + W = {read} + {write} exceeds {bound}, so a read sees every acknowledged write"))
     }
 
     /// Checks that every read contacts a replica that has the value returned by an earlier read.
@@ -258,7 +259,10 @@ impl Scenario {
     /// Checks that deletion markers (tombstones) are kept until every replica has seen them.
     fn deletes_are_permanent(&self) -> Result<(), String> {
         if self.deletes && self.exceeds_grace() {
-            return Err(format!("a replica restores deleted keys when {}", self.expiry_cause()));
+            return Err(format!("deleted keys can return when {}", self.expiry_cause()));
+        }
+        if self.deletes && self.restores() && self.ring_changes && self.configuration.conflict == Conflict::Dcc {
+            return Err("deleted values can return from a backup that is older than a change of the ring".to_owned());
         }
         Ok(())
     }

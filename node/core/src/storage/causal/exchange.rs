@@ -18,6 +18,7 @@
 //! B -> A  CompareFirst, instead of a page, if B's log no longer has the dots that A lacks.
 //! A -> B  A request to vouch (see `range_clocks`). It precedes the first full comparison of a process,
 //!         and follows either ending if A's clock still blocks the removal of deletes.
+//! B -> A  If A asks for the first time: pages with the containers that B's clocks do not cover.
 //! B -> A  Vouch: the clocks that A may adopt after a full comparison.
 //! ```
 //!
@@ -39,6 +40,7 @@ use super::{ActorId, Container, Dot, NodeClock, RangeClocks, VersionVector};
 use crate::common::hash::first_number;
 use crate::common::types::{Key, NodeId, NodeMap, Time};
 use crate::planted;
+use crate::ring::Token;
 use crate::storage::batch::WriteBatch;
 
 /// The maximum number of bitmap words in a transmitted clock. A larger clock is truncated and
@@ -50,6 +52,11 @@ const DOTS_MAX: usize = 2_048;
 const EXAMINED_MAX: usize = 65_536;
 /// The size of keys and values in bytes at which a page is considered full.
 const PAYLOAD_MAX: usize = 256 * 1024;
+/// The approximate encoded size of one entry of a version vector.
+const VECTOR_ENTRY_BYTES: usize = 20;
+/// The mark with which a request to vouch also asks for the unstripped containers. Release 0.1.0 neither
+/// sends nor examines it.
+const WITH_UNSTRIPPED: u64 = 1;
 /// A question unanswered for this long ends its exchange.
 pub const ANSWER_TIMEOUT_MS: u64 = 5_000;
 
@@ -253,7 +260,11 @@ impl Exchanges {
                     return None;
                 }
 
-                let answer = if compared.is_some_and(|(entry_actor, _)| entry_actor == actor) {
+                let answer = if compared == Some((actor, WITH_UNSTRIPPED))
+                    && let Some(page) = store.page_of_unstripped(question, from, after)
+                {
+                    page
+                } else if compared.is_some_and(|(entry_actor, _)| entry_actor == actor) {
                     ExchangeMessage::Vouch {
                         question,
                         actor: store.actor,
@@ -297,6 +308,12 @@ impl Exchanges {
                 };
                 if !store.record_peer_clock(actor, &clock) {
                     return None;
+                }
+
+                if running.compared == Some((store.actor, WITH_UNSTRIPPED)) {
+                    store.apply_page(None, updates, durable)?;
+                    running.after = Some(resume?);
+                    return Some(Reaction { send: Some(self.build_request(now, from, running, store)), outcome: None });
                 }
 
                 if let Some(mark) = self.confirm_comparison(actor, &running, store, durable) {
@@ -365,7 +382,8 @@ impl Exchanges {
         }
         self.to_ask_for_vouch.retain(|other| *other != peer);
         self.to_compare.remove(&peer);
-        let running = RunningExchange { compared: Some((store.actor, 0)), ..RunningExchange::default() };
+        let mark = if self.has_learned_from(peer) { 0 } else { WITH_UNSTRIPPED };
+        let running = RunningExchange { compared: Some((store.actor, mark)), ..RunningExchange::default() };
         Reaction { send: Some(self.build_request(now, peer, running, store)), outcome: None }
     }
 
@@ -453,6 +471,38 @@ impl CausalStore {
         let updates = page.into_iter().map(|(key, (container, dots))| Update { key, container, dots }).collect();
         let clock = self.clock.with_words_max(CLOCK_WORDS_MAX);
         ExchangeMessage::Page { question, actor, clock, updates, stripped, resume }
+    }
+
+    /// Returns the next page of the containers of `peer` that still have vector entries, if any remain. A full
+    /// comparison skips them if the values are equal, although they may be the only record of a delete.
+    /// The pages are in token order, and the counter of `after` is the last token that was sent.
+    fn page_of_unstripped(&self, question: u64, peer: NodeId, after: Option<Dot>) -> Option<ExchangeMessage> {
+        let keys = self.unstripped.iter().map(|key| (Token::of_key(key).0, key));
+        let mut keys: Vec<_> = keys
+            .filter(|(token, key)| after.is_none_or(|dot| *token > dot.counter) && self.ring.is_replica(peer, key))
+            .collect();
+        keys.sort_unstable();
+
+        let (mut updates, mut bytes, mut last) = (Vec::new(), 0, None);
+        for (token, key) in keys.into_iter().take(DOTS_MAX) {
+            let container = self.get(key);
+            bytes += key.0.len() + container.payload_bytes() + VECTOR_ENTRY_BYTES * container.vector().len();
+            updates.push(Update { key: key.clone(), container, dots: Vec::new() });
+            last = Some(Dot { actor: self.actor, counter: token });
+            if bytes >= PAYLOAD_MAX {
+                break;
+            }
+        }
+
+        let clock = self.clock.with_words_max(CLOCK_WORDS_MAX);
+        Some(ExchangeMessage::Page {
+            question,
+            actor: self.actor,
+            clock,
+            updates,
+            stripped: false,
+            resume: Some(last?),
+        })
     }
 
     /// Fills the containers of a page with the clock that stripped them, and applies them. Returns
