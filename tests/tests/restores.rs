@@ -96,6 +96,50 @@ fn a_restore_targets_a_replica_and_is_not_verified_if_nothing_was_written() {
 }
 
 #[test]
+fn deleted_values_stay_deleted_when_every_replica_is_restored_in_turn() {
+    let place = TestDirectory::new();
+    place.file(
+        "c.yaml",
+        "campaign: deletes\ncluster: {nodes: 3, replication: 2, conflict: dcc, exchange_interval: 0s, merkle_interval: 0s}\n\
+         workload: {register: {keys: 6, key_life: 1s, clients: 6, rate: 80, mix: {read: 40, write: 30, delete: 30}}}\n\
+         phases: {warmup: 1s, faults: 12s, healed: 2s, converge_within: 1s}\nexpect: {acknowledged-writes: holds}\n\
+         faults: {between: 200ms, kinds: [restore: {age: [1s, 12s], for: 200ms, quiet: 0s}]}\n",
+    );
+    place.run(&["run", "c.yaml", "--sim", "--seed", "1", "--seeds", "30"]).expect_code(0);
+}
+
+#[test]
+fn a_restore_keeps_to_its_target() {
+    let place = TestDirectory::new();
+    place.file("c.yaml", UNREPAIRED);
+    place.run(&["run", "c.yaml", "--sim", "--seed", "1", "--set", "restore.target=n2"]).expect_code(0);
+    assert!(faults_of(&place).iter().all(|fault| fault["nodes"] == "n2"));
+}
+
+#[test]
+fn a_backup_from_before_an_upgrade_is_converted_again() {
+    require!(python);
+    let place = TestDirectory::new();
+    place.run(&["init", "."]).expect_code(0);
+    let subject = fs::read_to_string(place.path().join("subject.yaml")).unwrap();
+    let upgrade = "upgrade:\n  before: [[touch, '{data}/converted']]\n  \
+                   start: [sh, -c, 'test -f {data}/converted && exec python3 server.py {address} {data}']\n";
+    place.file("subject.yaml", &(subject + upgrade));
+    place.file(
+        "c.yaml",
+        "campaign: c\nsubject: subject.yaml\nworkload: {register: {keys: 1, clients: 1, rate: 10}}\n\
+         phases: {warmup: 1s, faults: 12s, healed: 2s}\nexpect: {linearizable: any, restarts: holds}\n\
+         faults: {between: 2s, kinds: [upgrade: {for: 2s}, restore: {age: 1m, for: 500ms, quiet: 0s, weight: 0}]}\n",
+    );
+    let campaign = campaign::v2::load(place.path().join("c.yaml").to_str().unwrap()).unwrap();
+    let seed = (1..50).find(|seed| plan::v2::make_plan(&campaign, *seed).faults[0].fault.kind() == "upgrade").unwrap();
+    place
+        .run(&["run", "c.yaml", "--seed", &seed.to_string()])
+        .expect_code(0)
+        .expect_output("restarted from the backup");
+}
+
+#[test]
 fn real_nodes_restart_from_backups_on_both_kinds_of_disk() {
     for disks in ["auto", "plain"] {
         let place = TestDirectory::new();

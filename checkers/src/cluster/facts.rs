@@ -61,8 +61,9 @@ pub struct Outage {
     pub down: BTreeSet<u16>,
     /// The nodes that had no data at the end of the period.
     pub emptied: BTreeSet<u16>,
-    /// Whether a node restarted from a backup, so that an older value can replace a newer one.
-    pub is_rollback: bool,
+    /// If a node restarted from a backup: a time after which no change can be in that backup. The node is
+    /// the one in `down`, or unknown if that is empty.
+    pub rolled_back_to: Option<u64>,
     /// The node that joined without data at the start of the period.
     pub joined: Option<u16>,
     /// The directed pairs whose packets were dropped. List them only if the node that the history

@@ -95,11 +95,24 @@ impl<'a> Repairs<'a> {
 
     /// Returns the time until which a fault kept a change from a replica, if it certainly did. No poll
     /// has to show that, because a node may catch up before its first answer.
-    fn withheld_until(&self, outage: &Outage, &Arrival { change, node, seen, .. }: &Arrival<'_>) -> Option<u64> {
+    fn withheld_until(
+        &self,
+        outage: &Outage,
+        &Arrival { change, node, lacked_at, seen, .. }: &Arrival<'_>,
+    ) -> Option<u64> {
         if outage.joined == Some(node) || outage.emptied.contains(&node) {
             // An empty replica needs no delete.
             let time = if outage.joined == Some(node) { outage.period.start } else { outage.period.end };
             return (change.f != Function::Delete).then_some(time);
+        }
+
+        if outage.rolled_back_to.is_some_and(|time| (time..outage.period.end).contains(&change.invoked)) {
+            // Until the next fault, only the restored node answers for the first time since a restart.
+            let is_latest = || {
+                !self.facts.outages.iter().any(|other| (outage.period.start + 1..seen).contains(&other.period.start))
+            };
+            let is_restored = outage.down.contains(&node) || (outage.down.is_empty() && lacked_at == 0 && is_latest());
+            return is_restored.then_some(outage.period.end);
         }
 
         let is_blocked = |from: u16, to: u16| outage.blocked.contains(&(from, to));

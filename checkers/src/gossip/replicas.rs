@@ -133,7 +133,7 @@ fn find_repairs<'a>(state: &State, changes: &'a Changes, facts: &'a Facts<'a>, k
                 let overlaps = |outage: &&Outage| outage.period.start <= step.seen && step.after <= outage.period.end;
                 let outages = || facts.outages.iter().filter(overlaps);
                 // The old value that a backup brings back is no repair.
-                if !step.is_continuous && outages().any(|outage| outage.is_rollback) {
+                if !step.is_continuous && outages().any(|outage| outage.rolled_back_to.is_some()) {
                     continue;
                 }
 

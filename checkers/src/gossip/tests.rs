@@ -360,11 +360,18 @@ fn replicas_that_catch_up_before_their_first_poll_were_repaired() {
     assert_eq!(restart(before_outage(crash()).change(900, 1, Some(8), Outcome::Ok), 8), Unknown);
     assert_eq!(restart(&mut before_outage(Outage { emptied: [3].into(), ..crash() }), 7), Holds);
     assert_eq!(restart(&mut before_outage(crash()), 7), Unknown);
+    for down in [vec![3], Vec::new()] {
+        let restore =
+            || Outage { down: down.iter().copied().collect(), rolled_back_to: Some(500 * NS_PER_MS), ..crash() };
+        assert_eq!(restart(before_outage(restore()).change(900, 1, Some(8), Outcome::Ok), 8), Holds);
+        assert_eq!(restart(before_outage(restore()).change(400, 1, Some(8), Outcome::Ok), 8), Unknown);
+    }
 }
 
 #[test]
 fn the_old_value_of_a_restored_replica_is_no_repair() {
-    let mut script = before_outage(Outage { down: [3].into(), is_rollback: true, ..Outage::default() });
+    let mut script =
+        before_outage(Outage { down: [3].into(), rolled_back_to: Some(250 * NS_PER_MS), ..Outage::default() });
     script.change(300, 1, Some(8), Outcome::Ok).round(400, [&[8]; 3]).round(900, [&[8]; 3]);
     script.down(1_000, &[3]).round(1_500, [&[8]; 3]).down(2_000, &[]).round(2_100, [&[8], &[8], &[7]]);
     script.change(2_200, 1, Some(9), Outcome::Ok).round(2_300, [&[9]; 3]).end().expect(Unknown, &[]);

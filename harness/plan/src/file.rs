@@ -77,7 +77,7 @@ impl Plan {
         let text = read_text(path, FILE_SIZE_MAX).map_err(unreadable)?;
         let plan = Plan::from_yaml(path, &text)?;
         // A file that is truncated between two operations still parses, but as a different plan.
-        if !text.ends_with(END_MARKER) {
+        if text.trim_end().lines().last() != Some(END_MARKER.trim_end()) {
             let message = "the file is truncated: a complete plan ends with the line `...`".to_owned();
             return Err(PlanError::Malformed { path: path.to_owned(), message });
         }

@@ -1,15 +1,14 @@
 //! Copies a node's disk and puts the copy back, for both FUSE disks and plain directories.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
-use std::fs::{self, File, FileTimes, Metadata};
+use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
-use std::os::unix::fs::{MetadataExt, lchown, symlink};
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use tempfile::TempDir;
-use walkdir::WalkDir;
 
 use crate::disk::{Disk, Snapshot};
 use crate::node_disk::{DiskPlace, empty, files_below};
@@ -26,9 +25,9 @@ impl Backup {
     pub(crate) fn of(disk: DiskPlace) -> io::Result<Backup> {
         match disk {
             DiskPlace::Plain(directory) => {
-                // A sibling is on the same file system, so that its files can be moved back.
+                // A sibling is on the same file system, so that it can be moved back.
                 fs::create_dir_all(&directory)?;
-                let copy = TempDir::with_prefix_in(".backup-", directory.parent().unwrap_or(&directory))?;
+                let copy = TempDir::with_prefix_in("backup-", directory.parent().unwrap_or(&directory))?;
                 copy_contents(&directory, copy.path())?;
                 Ok(Backup::Plain(directory, copy))
             }
@@ -46,18 +45,15 @@ impl Backup {
     pub(crate) fn restore(self) -> io::Result<u64> {
         match self {
             Backup::Plain(directory, copy) => {
-                let (old, new) = (hashes(copy.path())?, hashes(&directory)?);
-                let changed = new.iter().filter(|(path, hash)| old.get(*path) != Some(hash)).count();
-                let removed = old.keys().filter(|path| !new.contains_key(*path)).count();
+                // A write through a mapping need not change the modification time.
+                let files = match count_differences(copy.path(), &directory, length_and_time)? {
+                    0 => count_differences(copy.path(), &directory, hash)?,
+                    files => files,
+                };
 
-                let permissions = fs::metadata(&directory)?.permissions();
                 empty(&DiskPlace::Plain(directory.clone()))?;
-                for entry in fs::read_dir(copy.path())? {
-                    let entry = entry?;
-                    fs::rename(entry.path(), directory.join(entry.file_name()))?;
-                }
-                fs::set_permissions(&directory, permissions)?;
-                Ok((changed + removed) as u64)
+                fs::rename(copy.path(), &directory)?;
+                Ok(files)
             }
             Backup::Served(disk, snapshot) => {
                 let files = disk.roll_back(snapshot);
@@ -67,60 +63,44 @@ impl Backup {
     }
 }
 
-/// Copies directories, regular files and links with their owners, permissions and modification times.
-/// Sockets and named pipes have no contents, and their programs create them again.
+/// Copies a directory with all attributes, links, holes and special files.
 fn copy_contents(from: &Path, to: &Path) -> io::Result<()> {
-    let (mut first_names, mut directories) = (BTreeMap::new(), Vec::new());
-    for entry in WalkDir::new(from).min_depth(1) {
-        let entry = entry?;
-        let (source, metadata) = (entry.path(), entry.metadata()?);
-        let target = to.join(source.strip_prefix(from).expect("the walk stays below its root"));
-        if metadata.is_dir() {
-            fs::create_dir(&target)?;
-            directories.push((target, metadata));
-        } else if metadata.is_symlink() {
-            symlink(fs::read_link(source)?, &target)?;
-        } else if metadata.is_file() {
-            match first_names.entry(metadata.ino()) {
-                Entry::Occupied(first) => fs::hard_link(first.get(), &target)?,
-                Entry::Vacant(slot) => {
-                    fs::copy(source, &target)?;
-                    copy_attributes(&metadata, slot.insert(target))?;
-                }
-            }
-        }
-    }
-
-    // A directory may be read-only, and each new entry changes its time.
-    directories.iter().rev().try_for_each(|(target, metadata)| copy_attributes(metadata, target))
+    let output = Command::new("cp").arg("-a").arg("--").arg(from.join(".")).arg(to).stdin(Stdio::null()).output()?;
+    let error = || io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned());
+    if output.status.success() { Ok(()) } else { Err(error()) }
 }
 
-fn copy_attributes(metadata: &Metadata, target: &Path) -> io::Result<()> {
-    File::open(target)?.set_times(FileTimes::new().set_modified(metadata.modified()?))?;
-    lchown(target, Some(metadata.uid()), Some(metadata.gid()))?;
-    fs::set_permissions(target, metadata.permissions())
+/// Returns the number of regular files that differ between two directories in the property `of`.
+fn count_differences<T: PartialEq>(one: &Path, other: &Path, of: fn(&Path) -> io::Result<T>) -> io::Result<u64> {
+    let describe = |directory: &Path| -> io::Result<BTreeMap<PathBuf, T>> {
+        let mut files = files_below(directory)?;
+        files.retain(|(path, _)| path.symlink_metadata().is_ok_and(|metadata| metadata.is_file()));
+        let relative = |path: &Path| path.strip_prefix(directory).expect("the file is in the directory").to_owned();
+        files.iter().map(|(path, _)| Ok((relative(path), of(path)?))).collect()
+    };
+
+    let (old, new) = (describe(one)?, describe(other)?);
+    let changed = new.iter().filter(|(path, property)| old.get(*path) != Some(property)).count();
+    Ok((changed + old.keys().filter(|path| !new.contains_key(*path)).count()) as u64)
 }
 
-/// Hashes the regular files under a directory, by their relative paths.
-fn hashes(directory: &Path) -> io::Result<BTreeMap<PathBuf, blake3::Hash>> {
-    let mut hashes = BTreeMap::new();
-    for (path, _) in files_below(directory)? {
-        if path.symlink_metadata()?.is_file() {
-            let (mut file, mut hasher) = (BufReader::new(File::open(&path)?), blake3::Hasher::new());
-            while let length @ 1.. = file.fill_buf()?.len() {
-                hasher.update(file.buffer());
-                file.consume(length);
-            }
-            let hash = hasher.finalize();
-            hashes.insert(path.strip_prefix(directory).expect("the file is below the directory").to_owned(), hash);
-        }
+fn length_and_time(path: &Path) -> io::Result<(u64, SystemTime)> {
+    let metadata = fs::metadata(path)?;
+    Ok((metadata.len(), metadata.modified()?))
+}
+
+fn hash(path: &Path) -> io::Result<blake3::Hash> {
+    let (mut file, mut hasher) = (BufReader::new(File::open(path)?), blake3::Hasher::new());
+    while let length @ 1.. = file.fill_buf()?.len() {
+        hasher.update(file.buffer());
+        file.consume(length);
     }
-    Ok(hashes)
+    Ok(hasher.finalize())
 }
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::PermissionsExt;
+    use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
     use std::os::unix::net::UnixListener;
 
     use super::*;
@@ -135,6 +115,7 @@ mod tests {
         }
         fs::hard_link(data.join("same"), data.join("wal/linked")).unwrap();
         symlink("/nowhere", data.join("link")).unwrap();
+        File::create(data.join("sparse")).unwrap().set_len(8 << 20).unwrap();
         let _socket = UnixListener::bind(data.join("socket")).unwrap();
         for directory in [&data, &data.join("wal")] {
             fs::set_permissions(directory, fs::Permissions::from_mode(0o700)).unwrap();
@@ -144,12 +125,13 @@ mod tests {
 
         let backup = || Backup::of(DiskPlace::Plain(data.clone())).unwrap();
         let earlier = backup();
-        fs::write(data.join("changed"), "new").unwrap();
+        fs::write(data.join("changed"), "newer").unwrap();
         fs::rename(data.join("wal/removed"), data.join("added")).unwrap();
         assert_eq!(earlier.restore().unwrap(), 3);
 
         assert_eq!(["changed", "wal/removed"].map(|name| fs::read(data.join(name)).unwrap()), [b"old"; 2]);
-        assert!(!data.join("added").exists());
+        assert!(!data.join("added").exists() && data.join("socket").exists());
+        assert!(metadata("sparse").blocks() < 100);
         assert_eq!(fs::read_link(data.join("link")).unwrap(), Path::new("/nowhere"));
         assert_eq!(metadata("same").ino(), metadata("wal/linked").ino());
         assert_eq!([".", "wal"].map(|name| metadata(name).mode() & 0o777), [0o700; 2]);

@@ -220,7 +220,8 @@ impl Primitives for Machine {
 
     fn fail_held_operation(&self, mode: DiskMode) -> bool {
         let Some(node) = self.events.node_held_before_operation() else { return false };
-        served(&self.nodes, node).inspect(|disk| disk.count_single_failure());
+        let Some(disk) = served(&self.nodes, node).filter(|disk| !disk.holds_completed_write()) else { return false };
+        disk.count_single_failure();
         self.events.release(&[node], Some(if mode == DiskMode::Full { Errno::ENOSPC } else { Errno::EIO }));
         true
     }
@@ -460,6 +461,11 @@ impl Primitives for Machine {
     }
 
     async fn restore_disk(&self, evidence: &mut Evidence, fault: &str, node: NodeId) -> HarnessResult<u64> {
+        let upgraded_at = lock(&self.upgraded_at).get(&node).copied();
+        if let Some(operator) = self.operator.as_ref().filter(|_| self.backup_time(fault, node) < upgraded_at) {
+            operator.repeat_upgrade(node);
+        }
+
         let backup = lock(&self.backups).take(fault, node)?;
         self.run_blocking(evidence, move |machine, evidence| machine.restore_disk(evidence, node, backup)).await
     }

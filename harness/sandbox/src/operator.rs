@@ -40,6 +40,9 @@ pub trait Operator: Send + Sync {
         Err(format!("the subject has no upgrade for {node}"))
     }
 
+    /// Makes the next start of an upgraded node convert its data again, because the data predates the upgrade.
+    fn repeat_upgrade(&self, _node: NodeId) {}
+
     /// Describes the original or the upgraded version of a node, for the report.
     fn version(&self, _node: NodeId, _upgraded: bool) -> BoxFuture<'_, Option<String>> {
         Box::pin(std::future::ready(None))

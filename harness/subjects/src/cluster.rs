@@ -6,6 +6,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 use std::process::{Child, Command};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -281,6 +282,8 @@ fn start_command_factory(
         let (key, preparing) = ((node, versions.is_upgraded()), scratch.join(format!("preparing-{node}")));
         let was_interrupted = fs::remove_file(&preparing).is_ok();
 
+        let has_old_data = versions.has_old_data.swap(false, Ordering::Relaxed);
+
         let mut last_starts = last_starts.lock().unwrap_or_else(PoisonError::into_inner);
         let start = match last_starts.get(&key) {
             None if versions.is_upgraded() => Start::Upgraded,
@@ -288,6 +291,7 @@ fn start_command_factory(
             None => Start::First,
             // If the disk cannot be inspected, start normally and let the node report the error.
             Some(_) if disks[&node].is_empty().unwrap_or(false) => Start::Wiped,
+            Some(_) if has_old_data => Start::Upgraded,
             // The server must not be blamed for files that a fault left half prepared.
             Some(&last) if was_interrupted => last,
             Some(_) => Start::Again,

@@ -186,6 +186,10 @@ impl Operator for SubjectOperator {
         self.switch_to_upgrade(node)
     }
 
+    fn repeat_upgrade(&self, node: NodeId) {
+        self.places.versions_of(node).has_old_data.store(true, Ordering::Relaxed);
+    }
+
     fn version(&self, node: NodeId, upgraded: bool) -> BoxFuture<'_, Option<String>> {
         self.describe_version(node, upgraded).boxed()
     }

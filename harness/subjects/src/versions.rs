@@ -79,13 +79,20 @@ pub(crate) struct NodeVersions {
     /// The second version, if the plan has an upgrade.
     upgraded: Option<Version>,
     is_upgraded: AtomicBool,
+    /// Whether a restore has brought back data of the original version since the last start.
+    pub(crate) has_old_data: AtomicBool,
 }
 
 impl NodeVersions {
     /// Creates the versions from a node's settings. Their images are not loaded yet.
     pub(crate) fn new(subject: Subject, has_upgrade: bool) -> NodeVersions {
         let upgraded = subject.upgraded().filter(|_| has_upgrade).map(Version::new);
-        NodeVersions { original: Version::new(subject), upgraded, is_upgraded: AtomicBool::new(false) }
+        NodeVersions {
+            original: Version::new(subject),
+            upgraded,
+            is_upgraded: AtomicBool::new(false),
+            has_old_data: AtomicBool::new(false),
+        }
     }
 
     /// Looks up the images of both versions.

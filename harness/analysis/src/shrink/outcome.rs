@@ -132,6 +132,7 @@ fn lines(plan: &Plan) -> Vec<(u64, String)> {
         let suffix = if name.ends_with(&targets) { String::new() } else { format!(" {targets}") };
         let event = plan.triggers.get(&planned.id).map_or(String::new(), |trigger| format!(", {}", trigger.event));
         lines.push((planned.at_ms, 1, format!("{} {name}{suffix}{event}", planned.id)));
+        lines.extend(planned.backup_ms().map(|at_ms| (at_ms, 0, format!("backup for {}", planned.id))));
         lines.push((planned.until_ms(), 0, format!("{} healed", planned.id)));
     }
     for operation in &plan.operations {

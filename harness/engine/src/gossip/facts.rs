@@ -17,6 +17,8 @@ use crate::semantics::clocks_by_node;
 
 /// The shipped CouchDB client. Released subject files that run it have no `deletes` key.
 const COUCHDB_CLIENT: &str = "{scripts}/couchdb.py";
+/// The nanoseconds by which a backup can be late without delaying its restore.
+const BACKUP_DELAY_MAX: u64 = 500 * NS_PER_MS;
 
 pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, semantics: &'a Semantics) -> Facts<'a> {
     let mut facts = Facts::new(semantics);
@@ -35,7 +37,8 @@ pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, semantics: &'a Semantics) -
             plan.at_leader || plan.leader_faults.contains(&window.id) || plan.triggers.contains_key(&window.id);
         let mut outage = if is_aimed { Outage::default() } else { outage(plan, fault) };
         outage.period = window.from..window.to;
-        outage.is_rollback = fault.backup_age_ms().is_some();
+        let backup_time = |age_ms: u64| window.from.saturating_sub(age_ms.saturating_mul(NS_PER_MS));
+        outage.rolled_back_to = fault.backup_age_ms().map(|age_ms| backup_time(age_ms) + BACKUP_DELAY_MAX);
         facts.outages.push(outage);
     }
     if plan.subject.is_none() && !skipped.values().any(|fault| fault.changes_ring()) {

@@ -192,7 +192,10 @@ impl Run<'_> {
             }
             // Some systems reconnect to a peer only after a long delay, which their campaigns allow for.
             let allowed_ms = self.plan.subject.as_ref().map_or(0, |_| self.plan.phases.converge_within_ms);
-            self.probe.wait_until_healthy(RECOVERY_TIMEOUT.max(Duration::from_millis(allowed_ms))).await
+            // The verification of the last fault may have used a part of that time.
+            let used_ms = (self.now() / NS_PER_MS).saturating_sub(self.plan.phases.load_ms());
+            let allowed = Duration::from_millis(allowed_ms.saturating_sub(used_ms));
+            self.probe.wait_until_healthy(RECOVERY_TIMEOUT.max(allowed)).await
         };
         Ok(match unless_ended(self.environment, recovery).await {
             None => Ok(None),

@@ -1,13 +1,13 @@
 //! The `restore` fault kills one node and restarts it with its disk as it was earlier in the run, as
 //! after a restored backup or a reverted virtual machine.
 //!
-//! The engine backs up the disk while the node is running, and the backup holds what a crash at that
-//! moment would have left. The fault took effect if the process died from the signal and its disk
+//! The caller backs up the disk earlier, with `Primitives::back_up_disk`. The backup holds what a crash at
+//! that moment would have left.
+//!
+//! The fault took effect if the process died from the signal and its disk
 //! differed from the backup. It is healed once a new process is running.
 //!
 //! Like a wipe, a restore destroys one copy of some data. It therefore overlaps no other node fault.
-
-use std::time::Duration;
 
 use hearsay_core::NodeId;
 use rand::{Rng, RngExt};
@@ -18,7 +18,7 @@ use crate::kind::{
 };
 use crate::nodes::node_name;
 use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Reader, Shape, Span};
-use crate::{Evidence, HarnessResult, KillTime, Size, key, key_docs};
+use crate::{Evidence, HarnessError, HarnessResult, KillTime, Size, key, key_docs};
 
 /// Kills a node and replaces its disk with a backup. Healing restarts it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,13 +80,8 @@ impl Kind for Restore {
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<(bool, u64)> {
         let (primitives, node, id) = (context.primitives, self.node, evidence.fault.clone());
-        // A fault that is injected by hand has no schedule that could have made its backup.
-        if primitives.backup_time(&id, node).is_none() {
-            primitives.back_up_disk(&id, node).await?;
-            primitives.sleep(Duration::from_millis(self.age_ms)).await;
-        }
-
-        let age_ns = primitives.backup_time(&id, node).map_or(0, |time| primitives.now().saturating_sub(time));
+        let missing = || HarnessError(format!("{node} has no backup"));
+        let age_ns = primitives.now().saturating_sub(primitives.backup_time(&id, node).ok_or_else(missing)?);
         evidence.number("backup_age_ms", age_ns / 1_000_000);
         let killed = primitives.kill(evidence, &[node], KillTime::Now).await?;
         let reverted = primitives.restore_disk(evidence, &id, node).await?;

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::ops::Range;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -228,6 +229,25 @@ impl DiskFilesystem {
         self.intercepted(operation, operand, || self.with_volume(change))
     }
 
+    /// Executes a write between the interceptor's events.
+    ///
+    /// The kernel copies a buffered write into the page cache before it asks the disk. If other threads
+    /// can read those bytes, the write has already taken effect, and a fault must not undo it. Both
+    /// events then follow the write.
+    fn write_intercepted(&self, ino: Ino, offset: u64, data: &[u8], is_buffered: bool) -> Result<usize> {
+        let write = |volume: &mut Volume| volume.write(ino, offset, data);
+        let is_watched = is_buffered && self.shared.interceptor.get().is_some();
+        if !is_watched || !self.with_volume(|volume| Ok(volume.is_exposed(ino, offset)))? {
+            return self.change(Operation::Write, Operand::Inode(ino), write);
+        }
+
+        let written = self.with_volume(write)?;
+        self.shared.holds_completed_write.store(true, Ordering::SeqCst);
+        let _ = self.intercepted(Operation::Write, Operand::Inode(ino), || Ok(()));
+        self.shared.holds_completed_write.store(false, Ordering::SeqCst);
+        Ok(written)
+    }
+
     /// Gives the kernel a reference to the inode of an entry.
     fn refer(&self, volume: &mut Volume, ino: Ino, entry: Entry<'_>) -> Result<FileAttr> {
         volume.add_lookup(ino);
@@ -414,7 +434,7 @@ impl Filesystem for DiskFilesystem {
         let (mut reply_flags, is_harness) = (OPEN_FLAGS, flags.0 & WRITEBACK_FLAGS == WRITEBACK_FLAGS);
         reply_flags.set(FopenFlags::FOPEN_NOFLUSH, !is_harness);
 
-        let open = || self.with_volume(|volume| Ok(volume.open(ino.0)));
+        let open = || self.with_volume(|volume| Ok(volume.open_with(ino.0, flags.0)));
         let opened = if is_harness { open() } else { self.intercepted(Operation::Open, Operand::Inode(ino.0), open) };
         match opened {
             Ok(handle) => reply.opened(FileHandle(handle), reply_flags),
@@ -422,7 +442,16 @@ impl Filesystem for DiskFilesystem {
         }
     }
 
-    fn create(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: i32, reply: ReplyCreate) {
+    fn create(
+        &self,
+        request: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _: u32,
+        flags: i32,
+        reply: ReplyCreate,
+    ) {
         let (attributes, kind) = (new_attributes(request, mode), Kind::File(Pages::default()));
         let created = if name == TMPFILE_NAME {
             self.add_entry((parent.0, "O_TMPFILE".as_ref()), |volume| {
@@ -432,7 +461,8 @@ impl Filesystem for DiskFilesystem {
             self.create_entry((parent.0, name), attributes, kind)
         };
 
-        let result = created.and_then(|created| self.with_volume(|volume| Ok((created, volume.open(created.ino.0)))));
+        let result = created
+            .and_then(|created| self.with_volume(|volume| Ok((created, volume.open_with(created.ino.0, flags)))));
         match result {
             Ok((attributes, handle)) => {
                 reply.created(&CACHE_TIME, &attributes, Generation(0), FileHandle(handle), OPEN_FLAGS);
@@ -491,8 +521,7 @@ impl Filesystem for DiskFilesystem {
             // The kernel would ignore a short write here.
             written.and_then(|written| if written == data.len() { Ok(written) } else { Err(Errno::ENOSPC) })
         } else {
-            let written =
-                self.change(Operation::Write, Operand::Inode(ino.0), |volume| volume.write(ino.0, offset, data));
+            let written = self.write_intercepted(ino.0, offset, data, open_flags.0 & libc::O_DIRECT == 0);
             // O_SYNC includes the bit of O_DSYNC. The ID is 0 for a thread outside the sandbox.
             if written.is_ok() && open_flags.0 & libc::O_DSYNC != 0 && request.pid() != 0 {
                 let (mut writes, end) = (self.synchronous_writes(), offset + data.len() as u64);

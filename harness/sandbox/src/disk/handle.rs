@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::time::Duration;
 
@@ -163,6 +164,11 @@ impl Disk {
     /// Shows all further operations to `interceptor`.
     pub(crate) fn intercept(&self, interceptor: Interceptor) {
         assert!(self.shared.interceptor.set(interceptor).is_ok(), "a disk has one interceptor");
+    }
+
+    /// Returns whether the interceptor holds a write that can no longer fail.
+    pub(crate) fn holds_completed_write(&self) -> bool {
+        self.shared.holds_completed_write.load(Ordering::SeqCst)
     }
 
     /// Restarts the statistics with one operation that the interceptor has failed.

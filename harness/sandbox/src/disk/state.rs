@@ -9,6 +9,7 @@
 //! | off | fails with `EIO`, like all other requests | paused |
 
 use std::collections::VecDeque;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -103,6 +104,8 @@ pub(super) struct Shared {
     changed: Condvar,
     created_at: Instant,
     pub(super) interceptor: OnceLock<Interceptor>,
+    /// Whether the interceptor is seeing a write that can no longer fail.
+    pub(super) holds_completed_write: AtomicBool,
 }
 
 impl Shared {
@@ -121,6 +124,7 @@ impl Shared {
             changed: Condvar::new(),
             created_at: Instant::now(),
             interceptor: OnceLock::new(),
+            holds_completed_write: AtomicBool::new(false),
         }
     }
 

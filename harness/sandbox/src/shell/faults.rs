@@ -1,5 +1,6 @@
 //! Executes the requests of `hearsay fault` with the injector and the recovery checks of a run.
 
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
@@ -10,6 +11,7 @@ use hearsay_faults::{Evidence, Primitives, Requirements, Step};
 use hearsay_plan::Subject;
 use hearsay_plan::subject::Password;
 use hearsay_plan::v2::{ManualFault, Plan, PlannedFault};
+use tokio::time::timeout;
 
 use super::protocol::{Failure, FaultState, NodeState, Reply, Request};
 use crate::addresses;
@@ -39,16 +41,24 @@ impl<'a> Faults<'a> {
         Faults { plan, machine, nodes, probe, active: Vec::new(), injections: 0, ring_changes: 0, required }
     }
 
-    /// Executes a request. `abandoned` cancels only the wait for recovery, so no step is left half done.
+    /// Executes a request. `abandoned` cancels only waits, so no step is left half done.
     pub(super) async fn execute(
         &mut self,
         request: Request,
         reply: &mut Reply,
         abandoned: impl Future,
     ) -> Result<(), Failure> {
+        let mut abandoned = pin!(abandoned);
         match &request {
             Request::Inject { kind, arguments, .. } => {
-                self.inject(self.generate(kind, arguments).await?, reply).await?
+                let planned = self.generate(kind, arguments).await?;
+                if let (Some(age_ms), Some(node)) = (planned.fault.backup_age_ms(), planned.fault.only_node()) {
+                    self.machine.back_up_disk(&planned.id, node).await?;
+                    if timeout(Duration::from_millis(age_ms), &mut abandoned).await.is_ok() {
+                        return Ok(());
+                    }
+                }
+                self.inject(planned, reply).await?;
             }
             Request::Heal { ids, .. } => self.heal(ids, reply).await?,
             Request::Leader => reply.leader = Some(self.leader().await?.to_string()),

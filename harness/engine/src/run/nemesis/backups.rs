@@ -12,17 +12,22 @@ use crate::schedule::timeline::FaultStep;
 
 /// The nanoseconds for which incomplete repairs of a restored node are repeated.
 const REPAIR_WITHIN: u64 = 5_000 * MILLISECOND;
+/// The time that a subject's node may need to prepare an empty disk.
+const PREPARATION_MS: u64 = 3_000;
 const REPAIR_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Returns the time of each backup and the index of its fault, the latest first.
 ///
-/// A backup never falls into a fault that removes data, because the disk may then be empty or corrupt.
-/// It is made at the start of that fault instead, before the injection.
-pub(super) fn schedule(faults: &[PlannedFault]) -> Vec<(u64, usize)> {
-    let destructive: Vec<&PlannedFault> = faults.iter().filter(|other| !other.fault.empties().is_empty()).collect();
+/// A backup never falls into a fault that may leave the disk empty or corrupt.
+/// It is made at the start of that fault instead, before the injection. A subject's disk may also be
+/// half prepared after such a fault.
+pub(super) fn schedule(faults: &[PlannedFault], is_subject: bool) -> Vec<(u64, usize)> {
+    let is_destructive = |other: &&PlannedFault| !other.fault.empties().is_empty() && other.backup_ms().is_none();
+    let destructive: Vec<&PlannedFault> = faults.iter().filter(is_destructive).collect();
+    let margin_ms = if is_subject { PREPARATION_MS } else { 0 };
     let outside = |time_ms: u64| {
         let previous = destructive[..destructive.partition_point(|other| other.at_ms < time_ms)].last();
-        previous.filter(|other| time_ms <= other.until_ms()).map_or(time_ms, |other| other.at_ms)
+        previous.filter(|other| time_ms <= other.until_ms() + margin_ms).map_or(time_ms, |other| other.at_ms)
     };
 
     let planned = faults.iter().enumerate();
@@ -81,7 +86,7 @@ impl Nemesis<'_> {
         while let Some(&node) = self.restored.first() {
             let is_member = self.probe.members().contains(&node);
             if is_member && unless_ended(self.environment, self.repair(node)).await != Some(true) {
-                return Err(format!("{node} has not caught up since it was restored"));
+                return Err(format!("{node} has not caught up since it lost data"));
             }
             self.restored.remove(&node);
         }
@@ -120,6 +125,7 @@ mod tests {
             restore(7_000, 3_500),
             restore(9_000, 60_000),
         ];
-        assert_eq!(schedule(&faults), [(3_500, 3), (1_000, 2), (0, 4)]);
+        assert_eq!(schedule(&faults, false), [(3_500, 3), (1_000, 2), (0, 4)]);
+        assert_eq!(schedule(&faults, true), [(1_000, 3), (1_000, 2), (0, 4)]);
     }
 }

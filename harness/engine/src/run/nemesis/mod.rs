@@ -70,7 +70,7 @@ pub(super) struct Nemesis<'a> {
     probe: &'a ClusterProbe<'a>,
     seed: u64,
     faults: &'a [PlannedFault],
-    /// The end of the fault phase, in nanoseconds.
+    /// The time by which every fault must end, in nanoseconds.
     faults_end: u64,
     converge_within: Duration,
     /// Whether single-node faults target the leader.
@@ -90,7 +90,7 @@ pub(super) struct Nemesis<'a> {
     has_restores: bool,
     /// The backups that are still to be made, from [`backups::schedule`].
     backups: Vec<(u64, usize)>,
-    /// The restored nodes of Hearsay's own cluster that may not have caught up.
+    /// In a plan with restores, the nodes of Hearsay's own cluster that lost data and may not have caught up.
     restored: BTreeSet<NodeId>,
     /// Whether the plan has triggers or waits.
     waits_for_events: bool,
@@ -106,12 +106,16 @@ pub(super) struct Nemesis<'a> {
 impl<'a> Nemesis<'a> {
     /// Creates a nemesis that has not injected any faults.
     pub(super) fn new(plan: &'a Plan, environment: &'a dyn Environment, probe: &'a ClusterProbe<'a>) -> Nemesis<'a> {
+        // The harness itself causes the delays of Hearsay's own nodes, so they may use up the healed phase.
+        let has_restores = plan.faults.iter().any(|planned| planned.backup_ms().is_some());
+        let end_ms =
+            if has_restores && plan.subject.is_none() { plan.phases.load_ms() } else { plan.phases.faults_until_ms() };
         Nemesis {
             environment,
             probe,
             seed: plan.seed,
             faults: &plan.faults,
-            faults_end: plan.phases.faults_until_ms() * MILLISECOND,
+            faults_end: end_ms * MILLISECOND,
             converge_within: Duration::from_millis(plan.phases.converge_within_ms),
             at_leader: plan.at_leader,
             leader_faults: &plan.leader_faults,
@@ -121,8 +125,8 @@ impl<'a> Nemesis<'a> {
             late_faults: Vec::new(),
             partitions_probed: Vec::new(),
             triggers: Triggers::of(plan),
-            has_restores: plan.faults.iter().any(|planned| planned.backup_ms().is_some()),
-            backups: backups::schedule(&plan.faults),
+            has_restores,
+            backups: backups::schedule(&plan.faults, plan.subject.is_some()),
             restored: BTreeSet::new(),
             waits_for_events: plan.waits_for_events(),
             redirected: BTreeMap::new(),
@@ -345,7 +349,7 @@ impl<'a> Nemesis<'a> {
         }
 
         self.probe.record_injection(fault, &evidence);
-        if fault.backup_age_ms().is_some() && self.environment.primitives().nodes_tell() {
+        if self.has_restores && self.environment.primitives().nodes_tell() {
             self.restored.extend(fault.empties());
         }
 
@@ -473,7 +477,8 @@ impl<'a> Nemesis<'a> {
     }
 
     /// Returns the verification timeout. Third-party nodes can only be verified while no other
-    /// fault is active, so their timeout includes the rest of the fault phase.
+    /// fault is active, so their timeout includes the rest of the fault phase. It is never shorter
+    /// than `converge_within`.
     fn recovery_timeout(&self, fault: &Fault) -> Duration {
         let within = recovery_timeout(fault);
         if self.environment.primitives().nodes_tell() {
@@ -482,7 +487,8 @@ impl<'a> Nemesis<'a> {
 
         let rest = Duration::from_nanos(self.faults_end.saturating_sub(self.environment.primitives().now()));
         // A plan with waits starts no further group of faults until the cluster has recovered.
-        within + if self.triggers.has_waits() { rest.min(within + self.converge_within) } else { rest }
+        let rest = if self.triggers.has_waits() { rest.min(within + self.converge_within) } else { rest };
+        within.max(self.converge_within) + rest
     }
 
     /// Gives a subject's new members time to copy their data before a source of that data leaves. The
@@ -493,7 +499,8 @@ impl<'a> Nemesis<'a> {
         let required =
             Requirements { ready: joined.filter(|node| members.contains(node)).collect(), ..Requirements::default() };
         if !required.ready.is_empty() && !self.environment.primitives().nodes_tell() {
-            let proof = self.probe.prove(&required, recovery_timeout(&self.faults[index].fault));
+            let proof =
+                self.probe.prove(&required, recovery_timeout(&self.faults[index].fault).max(self.converge_within));
             unless_ended(self.environment, proof).await;
         }
     }
@@ -508,7 +515,7 @@ impl<'a> Nemesis<'a> {
         let within = match self.environment.primitives().nodes_tell() {
             true if self.has_restores => OTHERS_READY_WITHIN,
             true => OTHERS_READY_WITHIN.min(Duration::from_millis(planned.duration_ms / 2)),
-            false => recovery_timeout(&planned.fault),
+            false => recovery_timeout(&planned.fault).max(self.converge_within),
         };
         match unless_ended(self.environment, self.probe.prove(&required, within)).await {
             Some(proof) => proof.map(drop),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use hearsay_core::NodeId;
 use hearsay_faults::reading::{Mistake, Node, Reader, Value, join};
 use hearsay_faults::v2::{Fault, FaultKind};
-use hearsay_faults::{Endpoint, Target, kinds};
+use hearsay_faults::{Endpoint, Target};
 use hearsay_workloads::stream;
 
 use crate::subject::Subject;
@@ -77,7 +77,8 @@ fn problem(target: &Target, entry: &Entry<'_>) -> Option<(String, &'static str)>
         )),
         (Target::Nodes(nodes), _) if affects_processes => {
             let count = u16::try_from(nodes.len()).ok();
-            let fits = kinds::read_kind(entry.name, entry.parameters, count, &mut Reader::default()).is_some();
+            let fits =
+                hearsay_faults::v2::read_kind(entry.name, entry.parameters, count, &mut Reader::default()).is_some();
             let plural = if nodes.len() == 1 { "" } else { "s" };
             (!fits).then(|| {
                 (

@@ -26,6 +26,7 @@ use std::time::{Duration, SystemTime};
 
 use hearsay_plan::disk::Semantics;
 use nix::errno::Errno;
+use nix::libc;
 
 pub use crash::Loss;
 pub(super) use files::Allocation;
@@ -95,6 +96,7 @@ struct InodeState {
 #[derive(Debug)]
 struct Handle {
     ino: Ino,
+    is_readable: bool,
     /// The number of the inode's write errors that this handle does not need to report.
     reported_errors: u64,
 }
@@ -217,10 +219,24 @@ impl Volume {
         let state = self.state(ino);
         state.open_handles += 1;
         // As on Linux, a new handle reports an earlier error only if no other handle has.
-        let handle = Handle { ino, reported_errors: state.reported_errors };
+        let handle = Handle { ino, is_readable: true, reported_errors: state.reported_errors };
         self.next_handle += 1;
         self.handles.insert(self.next_handle, handle);
         self.next_handle
+    }
+
+    /// Opens a file with the flags of `open`.
+    pub(super) fn open_with(&mut self, ino: Ino, flags: i32) -> HandleId {
+        let handle = self.open(ino);
+        self.handles.entry(handle).and_modify(|handle| handle.is_readable = flags & libc::O_ACCMODE != libc::O_WRONLY);
+        handle
+    }
+
+    /// Returns whether a process could read the byte at `offset` from the page cache without a request
+    /// to the disk. A mapping keeps its handle open.
+    pub(super) fn is_exposed(&self, ino: Ino, offset: u64) -> bool {
+        self.cached.file(ino).is_some_and(|file| offset < file.length())
+            && self.handles.values().any(|handle| handle.ino == ino && handle.is_readable)
     }
 
     pub(super) fn open_files(&self) -> BTreeSet<Ino> {

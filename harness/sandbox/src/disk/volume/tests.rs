@@ -74,6 +74,19 @@ fn torn_outcomes<T: Ord>(
 }
 
 #[test]
+fn only_existing_bytes_of_a_file_that_is_open_for_reading_are_exposed() {
+    let mut volume = volume(Semantics::Ext4);
+    let ino = volume.new_file("slots", b"old");
+    volume.open_with(ino, nix::libc::O_WRONLY);
+    assert!(!volume.is_exposed(ino, 0));
+
+    let reader = volume.open_with(ino, nix::libc::O_RDWR);
+    assert!(volume.is_exposed(ino, 2) && !volume.is_exposed(ino, 3));
+    volume.close(reader);
+    assert!(!volume.is_exposed(ino, 2));
+}
+
+#[test]
 fn a_rollback_makes_the_files_of_an_earlier_moment_durable() {
     let mut volume = volume(Semantics::Ext4);
     volume.durable_file("same", b"old");
