@@ -174,6 +174,31 @@ fn reading_an_unsent_file_is_an_error_unless_the_program_wrote_it() {
 }
 
 #[test]
+fn a_hidden_or_ignored_file_is_not_sent_because_a_script_mentions_it() {
+    require!(python);
+    if !hearsay_tests::require_tool("git", "git") {
+        return;
+    }
+    let test = Fixture::new();
+    test.create_subject("# Never commit .env, .keys/id or secret.txt to Git, unlike notes.txt");
+    fs::create_dir(test.user.path().join("system/.keys")).unwrap();
+    for name in [".env", ".keys/id", "secret.txt", "notes.txt"] {
+        test.user.file(&format!("system/{name}"), "PASSWORD=1");
+    }
+    test.user.file(".gitignore", "secret.txt");
+    assert!(Command::new("git").args(["init", "--quiet"]).current_dir(test.user.path()).status().unwrap().success());
+
+    let ran = test.run(&format!("--shards 1 -- run {WITHOUT_FAULTS} --seeds 1"));
+    let all = hearsay_tests::unwrapped(&ran.expect_code(0).stderr);
+    let (sent, unsent) = all.split_once("not sent").unwrap();
+    assert!(sent.contains("notes.txt"), "{all}");
+    assert!(
+        [".env", ".keys/id", "secret.txt"].iter().all(|name| !sent.contains(name) && unsent.contains(name)),
+        "{all}"
+    );
+}
+
+#[test]
 fn only_variables_that_a_program_inherits_need_an_option() {
     require!(python);
     let test = Fixture::new();

@@ -42,6 +42,8 @@ pub(crate) struct Files {
     /// The canonical path of the local store, which is never an input.
     store: Option<PathBuf>,
     guessed_bytes: u64,
+    /// The files that scripts name, but that only the user may choose to send.
+    withheld: BTreeSet<PathBuf>,
 }
 
 impl Files {
@@ -62,7 +64,8 @@ impl Files {
         };
         let walk = |root| WalkDir::new(Path::new(".").join(root)).sort_by_key(|entry| entry.file_type().is_dir());
         let entries = self.program_directories.iter().flat_map(|root| walk(root).into_iter().filter_entry(is_relevant));
-        let paths = Vec::from_iter(entries.take(ENTRIES_MAX).flatten().map(DirEntry::into_path));
+        let paths =
+            Vec::from_iter(entries.take(ENTRIES_MAX).flatten().map(DirEntry::into_path).chain(self.withheld.clone()));
 
         let mut unsent = BTreeMap::new();
         for path in paths.into_iter().filter(|path| path.is_file() && path.to_str().is_some()) {
@@ -145,7 +148,11 @@ impl Files {
             {
                 self.variables.extend(scripts::named_variables(&text).map(str::to_owned));
                 for named in scripts::named_files(&path, &text, directory) {
-                    pending.extend(self.add_guess(&named)?.then_some(named));
+                    if scripts::may_be_secret(&named, &path, directory) {
+                        self.withheld.insert(named);
+                    } else {
+                        pending.extend(self.add_guess(&named)?.then_some(named));
+                    }
                 }
             }
         }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
+use std::process::{Command, Stdio};
 
 const EXTENSIONS: [&str; 11] = ["bash", "cjs", "js", "lua", "mjs", "php", "pl", "py", "rb", "sh", "ts"];
 /// Only this many bytes at the start of a script are searched.
@@ -45,6 +46,22 @@ pub(crate) fn named_files(script: &Path, text: &str, directory: &Path) -> Vec<Pa
     }
     paths.retain(|path| path.is_file());
     paths
+}
+
+/// Returns whether a file that a script names is hidden or ignored by Git, as files with secrets are.
+/// The directories of the script do not count, so a project may itself be in a hidden or ignored directory.
+pub(crate) fn may_be_secret(path: &Path, script: &Path, directory: &Path) -> bool {
+    let relative = script.parent().into_iter().chain([directory]).find_map(|base| path.strip_prefix(base).ok());
+    let is_hidden = |part| matches!(part, Component::Normal(name) if name.as_encoded_bytes().starts_with(b"."));
+    relative.unwrap_or(path).components().any(is_hidden) || (is_ignored_by_git(path) && !is_ignored_by_git(script))
+}
+
+/// Returns `false` if Git is not installed, or if the file is in no repository.
+fn is_ignored_by_git(path: &Path) -> bool {
+    let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else { return false };
+    let mut git = Command::new("git");
+    git.current_dir(Path::new(".").join(parent)).args(["check-ignore", "--quiet", "--"]).arg(Path::new(".").join(name));
+    git.stdin(Stdio::null()).stderr(Stdio::null()).status().is_ok_and(|status| status.success())
 }
 
 /// Returns the variables of this process that a script names.
