@@ -95,6 +95,9 @@ fn json_lists_shell_completions_and_man_pages_are_generated() {
     let listed = workdir.run(&["list", "--json"]);
     let listed: Value = serde_json::from_str(&listed.expect_code(0).stdout).expect("the output is one JSON object");
     assert!(listed["faults"].as_array().is_some_and(|faults| faults.iter().any(|fault| fault["name"] == "bit-rot")));
+    for (topic, name) in [("campaigns", "hints"), ("subjects", "etcd"), ("models", "causal"), ("workloads", "queue")] {
+        workdir.run(&["list", topic]).expect_code(0).expect_output(name);
+    }
     for shell in ["bash", "zsh", "fish"] {
         workdir.run(&["completions", shell]).expect_code(0).expect_output("shrink");
     }

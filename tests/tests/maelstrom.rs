@@ -118,7 +118,8 @@ fn forwarded_requests_reach_a_node_named_n0() {
 fn a_message_to_a_missing_n0_suggests_the_nodes_flag() {
     require!(python);
 
-    run_mode("echo", "needs-n0", "--node-count 2").expect_code(2).expect_output("--nodes n0,n1");
+    run_mode("echo", "needs-n0", "--node-count 2").expect_code(0);
+    run_mode("echo", "needs-n0", "--nodes n1,n2").expect_code(2).expect_output("--nodes n0,n1");
 }
 
 #[test]

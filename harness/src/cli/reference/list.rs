@@ -23,8 +23,16 @@ const STARTER_CAMPAIGNS: [&str; 6] = ["quickstart", "stale-reads", "lost-updates
 /// A topic to list in detail.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 enum Topic {
+    /// Every shipped campaign
+    Campaigns,
+    /// Every built-in description of another system
+    Subjects,
+    /// Every model, with its source
+    Models,
     /// Every fault, with the keys that it takes in a campaign
     Faults,
+    /// Every workload
+    Workloads,
 }
 
 /// Arguments of `hearsay list`.
@@ -109,7 +117,12 @@ pub(crate) fn run(args: &ListArgs) -> ExitCode {
         print_json(&listed());
         return ExitCode::SUCCESS;
     }
+    let rows = |entries: Vec<Entry>| entries.iter().map(row_with_details).collect::<String>();
     print(&match args.what {
+        Some(Topic::Campaigns) => rows(listed().campaigns),
+        Some(Topic::Subjects) => rows(listed().subjects),
+        Some(Topic::Models) => rows(listed().checkers),
+        Some(Topic::Workloads) => rows(listed().workloads),
         Some(Topic::Faults) => faults(),
         None => text(args.all),
     });

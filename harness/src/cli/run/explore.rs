@@ -202,9 +202,11 @@ fn summary_text(Printed { summary, page, state }: &Printed<'_>) -> String {
     text += &format!("this search: {runs}, {faults} at sites\n");
     text += &format!("all searches: {}, {} failed\n", coverage_text(summary), summary.coverage.failed);
     text + &format!(
-        "state: {state}\nevidence: {page}\nverdict: {} (exit code {}){}\n",
+        "state: {state}\nevidence: {page}\nverdict: {} (exit code {}); {} of {} pairs tried{}\n",
         summary.outcome.words(),
         summary.exit_code,
+        summary.coverage.tried,
+        summary.coverage.pairs,
         unavailable_clause(&summary.batch.campaigns)
     )
 }

@@ -58,8 +58,8 @@ struct TestArgs {
     /// The number of nodes [default: 5]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=i64::from(PROCESSES_MAX)))]
     node_count: Option<u16>,
-    /// The names of the nodes in messages, separated by commas, such as n0,n1,n2. By default, the
-    /// nodes are numbered from n1
+    /// The names of the nodes in messages, separated by commas, such as n0,n1,n2. As in Maelstrom,
+    /// the names begin at n0 with --node-count, and at n1 without either option
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     nodes: Vec<String>,
     /// The number of clients, either in total or per node (2n means two per node)
@@ -317,7 +317,9 @@ impl TestArgs {
         let name = Some(name.trim_matches('-')).filter(|name| !name.is_empty()).unwrap_or("node");
         // JSON is valid YAML, so this quotes any value correctly.
         let text = |value: serde_json::Value| value.to_string();
-        let node_names = match self.nodes.as_slice() {
+        // Maelstrom numbers the nodes from n0 with `--node-count`, and from n1 without any option.
+        let numbered: Vec<String> = (0..self.node_count.unwrap_or(0)).map(|number| format!("n{number}")).collect();
+        let node_names = match if self.nodes.is_empty() { &numbered } else { &self.nodes }.as_slice() {
             [] => String::new(),
             names => format!("node_names: {}\n", text(names.iter().map(|name| name.trim()).collect())),
         };
