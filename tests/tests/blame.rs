@@ -145,3 +145,32 @@ fn after_the_deadline_only_a_node_that_responds_is_read_completely() {
     assert!((2..=4).contains(&final_reads(true)));
     assert!(final_reads(false) >= 10);
 }
+
+#[test]
+fn a_run_that_an_allowed_exit_ends_early_does_not_pass() {
+    require!(python);
+    let place = workspace("first_start: [sleep, 600]\nstart: ['false']", "");
+    let campaign = "campaign: blame\nsubject: subject.yaml\nworkload: {register: {keys: 1, clients: 1, rate: 50}}\n\
+                    phases: {warmup: 2s, faults: 9s}\nfaults: {between: 1s, kinds: [crash: {nodes: one, for: 500ms}]}\n";
+    for (expect, code) in
+        [("monotonic-reads: holds, restarts: any", 2), ("restarts: any", 2), ("restarts: violated", 0)]
+    {
+        place.file("campaign.yaml", &format!("{campaign}expect: {{{expect}}}\n"));
+        let output = place.run(&RUN);
+        assert_eq!(output.expect_code(code).stdout.contains("the run ended after"), code == 2, "{}", output.stdout);
+    }
+}
+
+#[test]
+fn subject_check_accepts_a_read_only_standby_but_needs_one_writable_node() {
+    require!(python);
+    for (standbys, code) in [("['n1']", 0), ("['n1', 'n2']", 1)] {
+        let place = workspace(&format!("{IDLE}\npromises: {{register: linearizable}}"), "");
+        let refusal = format!(
+            "    if request['op'] == 'write' and request['node'] in {standbys}:\n        \
+             print('{{\"fail\": \"read-only\"}}', flush=True)\n        continue\n    if request[\"op\"] == \"write\":"
+        );
+        place.file("client.py", &CLIENT.replace("    if request[\"op\"] == \"write\":", &refusal));
+        place.run(&["subject", "check", "subject.yaml"]).expect_code(code);
+    }
+}

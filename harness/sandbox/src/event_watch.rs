@@ -13,6 +13,7 @@ use std::time::Instant;
 use std::{io, mem};
 
 use hearsay_core::NodeId;
+use hearsay_engine::forbidden_logs::visible_text;
 use hearsay_engine::sightings::Sightings;
 use hearsay_faults::{Event, EventMatcher, Trigger};
 use hearsay_plan::subject::Password;
@@ -144,7 +145,12 @@ impl EventWatch {
             line.extend(piece.iter().take(LINE_BYTES_MAX - line.len()));
             if piece.ends_with(b"\n") {
                 let text = Password::redact_all(String::from_utf8_lossy(&mem::take(line)).trim_end());
-                self.observe(&mut self.lock(), node, &Event::Log(text), None);
+                let (visible, raw) = (Event::Log(visible_text(&text)), Event::Log(text));
+
+                // A pattern from an earlier release may contain the escape sequences.
+                let mut state = self.lock();
+                let matches_raw = state.armed.as_ref().is_some_and(|armed| armed.matcher.matches(&raw, None));
+                self.observe(&mut state, node, if matches_raw { &raw } else { &visible }, None);
             }
         }
     }
@@ -241,6 +247,15 @@ mod tests {
             watch.release(&NODES, error);
             assert_eq!(held.join().unwrap().err(), error);
             assert_eq!(watch.on_operation(NODES[1], &write(), None), Ok(()));
+        }
+    }
+
+    #[test]
+    fn a_colored_line_matches_with_and_without_its_escape_sequences() {
+        for pattern in ["^INFO saved$", r"INFO\x1b"] {
+            let watch = armed(Event::Log(pattern.to_owned()), 1);
+            watch.on_output(NODES[0], &mut Vec::new(), b"\x1b[32mINFO\x1b[0m saved\n");
+            assert!(watch.firing().now_or_never().is_some(), "{pattern}");
         }
     }
 

@@ -539,7 +539,7 @@ impl Shared {
         // A stack trace from before the request to stop does not explain the exit.
         let shutdown_start = slot.running.as_ref().and_then(|running| running.shutdown_start);
         let last_range = shutdown_start.unwrap_or(log_range.start)..log_range.end;
-        let last_output = LazyCell::new(|| log::crash_excerpt(&log, last_range));
+        let last_output = LazyCell::new(|| log::read_range(&log, last_range));
         let has_crashed = |status: &ExitStatus| is_crash(&status.to_string(), || &last_output);
 
         // The stop signal may have killed a wrapper script, whose server then crashed.
@@ -556,7 +556,7 @@ impl Shared {
         let may_end = slot.may_end || (!status.success() && running.is_some_and(|running| running.may_fail));
         // The final shutdown reports its crashes itself.
         let may_end =
-            may_end && (asked || !is_bug(&status.to_string(), || &excerpt)) && !slot.circumstances.forbid(status);
+            may_end && (asked || !is_bug(&status.to_string(), || &last_output)) && !slot.circumstances.forbid(status);
 
         let is_orderly = |code| matches!(code, 0 | TERMINATED) || self.place.is_orderly(code);
         let was_sent = |signal| [Signal::SIGKILL as i32, self.place.stop_signal() as i32].contains(&signal);

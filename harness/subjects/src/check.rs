@@ -39,8 +39,8 @@ impl fmt::Display for Trouble {
     }
 }
 
-/// Starts the subject of a plan, writes a value through the first node, reads it through every
-/// node, and stops the subject. Returns how long the nodes took to become ready, which must be at
+/// Starts the subject of a plan, writes a value through the first node that accepts it, reads it
+/// through every node, and stops the subject. Returns how long the nodes took to become ready, which must be at
 /// most `within`.
 ///
 /// # Errors
@@ -164,10 +164,19 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
         _ => {}
     }
 
+    // A standby refuses writes. If all nodes do, the error of the first node is reported.
+    let mut writer = ask(nodes[0], request(Some(TEST_VALUE))).await.map(|_| nodes[0]);
+    for &node in &nodes[1..] {
+        if writer.is_err() && ask(node, request(Some(TEST_VALUE))).await.is_ok() {
+            writer = Ok(node);
+        }
+    }
+    let writer = writer?;
+
     for (index, &node) in nodes.iter().enumerate() {
         // Reading from a queue removes the value, so it must be written again for each node.
-        if index == 0 || request(None).data == "queue" {
-            ask(nodes[0], request(Some(TEST_VALUE))).await?;
+        if index > 0 && request(None).data == "queue" {
+            ask(writer, request(Some(TEST_VALUE))).await?;
         }
 
         // Retry the read, because an eventually consistent system must pass too.
@@ -180,7 +189,7 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
 
         if !contains_test_value(&read) {
             let message =
-                format!("{TEST_VALUE} was written through {}, but a read through {node} returned {read}", nodes[0]);
+                format!("{TEST_VALUE} was written through {writer}, but a read through {node} returned {read}");
             return Err(Trouble { key: "client", message, log: String::new() });
         }
     }

@@ -163,21 +163,21 @@ pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly,
     Err(NothingToShrink::AsExpected { run, mend })
 }
 
-/// Extracts a crashed node's panic message. Numbers become `#`, so that the messages of different
-/// runs compare equal.
+/// Extracts the message of a crashed node's panic or exception. Numbers become `#`, so that the
+/// messages of different runs compare equal.
 pub(super) fn panic_message(message: &str) -> String {
-    let text = match message.split_once("panicked at ") {
-        // In a real node's log, the message is on the line after the location.
-        Some((_, rest)) => rest.lines().nth(1).unwrap_or_default(),
+    let text = match hearsay_engine::blame::crash_message(message) {
+        Some(text) => text,
         // Stored runs of earlier releases use the second wording.
         None => match message.split_once("exited unexpectedly: ").or_else(|| message.split_once("ended by itself: ")) {
             Some((_, rest)) => rest.lines().next().unwrap_or_default(),
             None => "",
         },
     };
-    let mut normalized = String::new();
+    let (mut normalized, mut is_address) = (String::new(), false);
     for c in text.trim().chars() {
-        if !c.is_ascii_digit() {
+        is_address = (is_address && c.is_ascii_hexdigit()) || (c == 'x' && normalized.ends_with('#'));
+        if !c.is_ascii_digit() && !is_address {
             normalized.push(c);
         } else if !normalized.ends_with('#') {
             normalized.push('#');
@@ -199,5 +199,8 @@ mod tests {
         assert_eq!(panic_message("n3 exited unexpectedly: entry 17 of 5 is missing"), panic_message(simulated));
         assert_eq!(panic_message(real), panic_message(simulated));
         assert_eq!(panic_message("n1 ended by itself (signal: 9); the end of its log:\nnothing"), "");
+
+        let go = "n1 exited unexpectedly (exit status: 2); from its log:\npanic: entry 7 at 0xc0f1a8 gone\ngoroutine 1";
+        assert_eq!(panic_message(go), "panic: entry # at # gone");
     }
 }

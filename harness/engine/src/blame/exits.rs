@@ -15,6 +15,12 @@ const GO_PANICKED: u32 = 2;
 const FAILED: u32 = 1;
 /// The exceptions with which a Python program obeys a request to stop.
 const PYTHON_STOPS: [&str; 3] = ["KeyboardInterrupt", "SystemExit", "CancelledError"];
+const PYTHON_TRACEBACK: &str = "Traceback (most recent call last):\n";
+/// The lines between the traceback of a handled exception and that of its successor.
+const PYTHON_CHAINS: [&str; 2] = [
+    "During handling of the above exception, another exception occurred:",
+    "The above exception was the direct cause of the following exception:",
+];
 
 /// The ways in which a process can end, in ascending order of severity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,7 +36,7 @@ pub(super) enum Exit {
 }
 
 impl Exit {
-    /// Classifies a status such as `exit status: 1` or `signal: 11 (SIGSEGV)`. The excerpt of the log
+    /// Classifies a status such as `exit status: 1` or `signal: 11 (SIGSEGV)`. The log
     /// matters only if a language runtime reports a crash in it.
     fn of_status<'a>(status: &str, log: impl FnOnce() -> &'a str) -> Exit {
         let number_after = |prefix: &str| -> Option<u32> {
@@ -43,7 +49,7 @@ impl Exit {
             Some(signal) if ABORT_SIGNALS.contains(&signal) => Exit::Abort,
             _ if code == Some(PANICKED) => Exit::Abort,
             _ if code == Some(GO_PANICKED) => Exit::of_go_log(log()),
-            _ if code == Some(FAILED) && has_uncaught_exception(log()) => Exit::Exception,
+            _ if code == Some(FAILED) && uncaught_exception(log()).is_some() => Exit::Exception,
             _ => Exit::Deliberate,
         }
     }
@@ -69,19 +75,41 @@ impl Exit {
     }
 }
 
-/// Returns whether Java, Node.js or Python reports that an exception ended the main thread.
-fn has_uncaught_exception(log: &str) -> bool {
-    let is_java = log.lines().any(|line| line.starts_with("Exception in thread \"main\" "));
-    let is_node = log.contains("\n    at ") && log.lines().any(|line| line.starts_with("Node.js v"));
+/// Returns the exception that ended the main thread, if Java, Node.js or Python reports one.
+fn uncaught_exception(log: &str) -> Option<&str> {
+    let java = || log.lines().find_map(|line| line.strip_prefix("Exception in thread \"main\" "));
+    let node = || {
+        let (report, _) = log.rsplit_once("\nNode.js v")?;
+        let lines: Vec<&str> = report.lines().collect();
+        let is_frame = |line: &str| line.starts_with("    at ");
+        lines.windows(2).rfind(|pair| !is_frame(pair[0]) && is_frame(pair[1])).map(|pair| pair[0])
+    };
 
+    // An exit handler or another thread can print further tracebacks after the fatal one.
+    let python = || log.split(PYTHON_TRACEBACK).skip(1).filter_map(uncaught_python_exception).last();
+    java().or_else(node).or_else(python)
+}
+
+/// Returns the exception in the text from the heading of a traceback to the next, unless it was handled.
+fn uncaught_python_exception(traceback: &str) -> Option<&str> {
     // The traceback of an exception that a function caught starts in that function.
-    let is_python = log.rsplit_once("Traceback (most recent call last):\n").is_some_and(|(_, traceback)| {
-        let outermost = traceback.lines().next().unwrap_or_default();
-        (outermost.ends_with(", in <module>") || outermost.ends_with(", in _run_module_as_main"))
-            && !PYTHON_STOPS.iter().any(|name| traceback.contains(name))
-    });
+    let outermost = traceback.lines().next()?;
+    let is_top_level = outermost.ends_with(", in <module>") || outermost.ends_with(", in _run_module_as_main");
+    let is_replaced = PYTHON_CHAINS.iter().any(|link| traceback.trim_end().ends_with(link));
 
-    is_java || is_node || is_python
+    // A report may omit some of the indented frames, and puts a note in brackets in their place.
+    let exception = traceback.lines().find(|line| !line.starts_with([' ', '[']))?;
+    let name = exception.split(':').next()?.rsplit('.').next()?;
+    (is_top_level && !is_replaced && !PYTHON_STOPS.contains(&name)).then_some(exception)
+}
+
+/// Returns the message with which the runtime of Rust, Go, Java, Node.js or Python reports a crash in `log`.
+pub fn crash_message(log: &str) -> Option<&str> {
+    // The message of a Rust panic is on the line after its location.
+    let rust = || log.split_once("panicked at ")?.1.lines().nth(1);
+    let is_go_report = |line: &&str| ["panic: ", "fatal error: "].iter().any(|start| line.starts_with(start));
+    let go = || log.lines().find(is_go_report).filter(|_| Exit::of_go_log(log) > Exit::Deliberate);
+    rust().or_else(go).or_else(|| uncaught_exception(log))
 }
 
 /// Returns whether an exit status is a failure even if a fault allows the node to exit or abort.
@@ -90,14 +118,14 @@ pub fn is_bug<'a>(status: &str, log: impl FnOnce() -> &'a str) -> bool {
 }
 
 /// Returns whether an exit status, as the standard library prints it, is a failure even if the
-/// node was asked to stop. `log` returns an excerpt of the log, and is called only if the status is ambiguous.
+/// node was asked to stop. `log` returns the end of the log, and is called only if the status is ambiguous.
 pub fn is_crash<'a>(status: &str, log: impl FnOnce() -> &'a str) -> bool {
     Exit::of_status(status, log) > Exit::Deliberate
 }
 
 #[cfg(test)]
 mod tests {
-    use super::is_crash;
+    use super::{crash_message, is_crash};
 
     #[test]
     fn only_an_exception_of_the_main_thread_is_a_crash() {
@@ -112,6 +140,35 @@ mod tests {
         ] {
             assert_eq!(is_crash("exit status: 1", || log), expected, "{log}");
             assert!(!is_crash("exit status: 0", || log), "{log}");
+        }
+    }
+
+    #[test]
+    fn a_later_traceback_hides_no_crash_unless_it_replaces_the_exception() {
+        let traceback = |function, exception| {
+            format!("Traceback (most recent call last):\n  File \"a\", line 9, in {function}\n{exception}\n")
+        };
+        let crash = traceback("<module>", "KeyError: 'SystemExit'");
+        let in_handler = format!("{crash}Exception ignored in atexit callback\n{}", traceback("<lambda>", "OSError"));
+        assert_eq!(crash_message(&in_handler), Some("KeyError: 'SystemExit'"));
+
+        let stop = traceback("<module>", "asyncio.exceptions.CancelledError");
+        assert_eq!(crash_message(&format!("{crash}\n{}\n\n{stop}", super::PYTHON_CHAINS[0])), None);
+    }
+
+    #[test]
+    fn each_runtime_names_its_crash() {
+        for (log, expected) in [
+            ("thread 'main' panicked at a.rs:1:2:\nno entry\nnote: more", Some("no entry")),
+            ("panic: no entry\n\ngoroutine 1 [running]:\nmain.main()", Some("panic: no entry")),
+            ("panic: is only a word here", None),
+            ("Exception in thread \"main\" a.Gone: no entry\n\tat A.main(A.java:3)", Some("a.Gone: no entry")),
+            (
+                "Error: old\n    at a\nTypeError: no entry\n    at b\n    at c\n\nNode.js v20",
+                Some("TypeError: no entry"),
+            ),
+        ] {
+            assert_eq!(crash_message(log), expected, "{log}");
         }
     }
 }

@@ -9,7 +9,7 @@
 //! Invariants:
 //! - A failure belongs to the system unless a rule names another cause.
 //! - A rule makes a failure unknown. It never makes the failure a pass.
-//! - The words in a node's log have no influence.
+//! - A node's log matters only if a language runtime reports a crash in it.
 //!
 //! `docs/reference/verdicts.md` states the same rules as a table.
 
@@ -22,7 +22,7 @@ mod timing;
 
 pub use crate::compat::plans::Circumstances;
 pub use delays::Delays;
-pub use exits::{is_bug, is_crash};
+pub use exits::{crash_message, is_bug, is_crash};
 pub use facts::Fact;
 pub use rules::{reports_data_loss, withhold_violations};
 

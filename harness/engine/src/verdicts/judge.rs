@@ -22,6 +22,7 @@ use hearsay_plan::v2::Plan;
 use crate::RunOutcome;
 use crate::blame::rules::Circumstances;
 use crate::ending::final_reads::require_final_reads;
+use crate::exit::Outcome;
 use crate::forbidden_logs::judge_logs;
 use crate::gossip::{self, Topic};
 use crate::metrics::{sampled_counters, sampled_marks};
@@ -31,7 +32,9 @@ use crate::schedule::load::availability;
 use crate::semantics::{orders_writes_by_time, qualify_pass, semantics_of};
 use crate::verdicts::limits::judge_limits;
 use crate::verdicts::restarts::judge_restarts;
-use crate::verdicts::unexercised::{stuck_node, unexercised_faults, unexercised_operations, unexercised_upgrades};
+use crate::verdicts::unexercised::{
+    stuck_node, unexercised_faults, unexercised_operations, unexercised_upgrades, unfinished_phases,
+};
 
 /// Runs the checkers in `expect` and compares each verdict with its expectation.
 ///
@@ -277,6 +280,10 @@ pub fn build_report(
     let mut circumstances = Circumstances::new(Some(plan), case.and_then(Result::ok), &records.delays);
     circumstances.interrupted = run_outcome.interrupted;
     run_outcome.notes.extend(circumstances.assign_blame(&mut verdicts, &mut problems));
+
+    if outcome_of(&verdicts, &problems) == Outcome::AsExpected {
+        problems.extend(unfinished_phases(&run_outcome.phases, &verdicts));
+    }
 
     let outcome = outcome_of(&verdicts, &problems);
     RunReport {

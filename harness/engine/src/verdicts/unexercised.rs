@@ -6,13 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use hearsay_checkers::Phase;
 use hearsay_checkers::{Case, Outcome};
 use hearsay_faults::v2::Fault;
 use hearsay_plan::v2::Plan;
+use hearsay_workloads::Expectation;
 use hearsay_workloads::{DataType, WorkloadSpec};
 
 use crate::ending::final_reads;
-use crate::report::{Problem, ProblemKind};
+use crate::report::{JudgedVerdict, Problem, ProblemKind};
 use crate::spans::{Span, spans};
 
 /// This many successes are always enough.
@@ -112,6 +114,21 @@ pub(crate) fn unexercised_upgrades(plan: &Plan, case: &Case) -> Vec<Problem> {
         )
     });
     messages.chain(refused).map(|message| Problem { kind: ProblemKind::OperationNeverSucceeded, message }).collect()
+}
+
+/// Returns a problem if the run ended before its last phase, as after an exit that the campaign allows.
+/// Such a run is complete only if it has shown an expected violation, and no model is expected to hold.
+pub(crate) fn unfinished_phases(phases: &[Phase], verdicts: &[JudgedVerdict]) -> Option<Problem> {
+    let last = phases.last().filter(|phase| phase.name != final_reads::PHASE)?;
+    let expects = |expectation| verdicts.iter().any(|judged| judged.expectation == expectation);
+
+    (expects(Expectation::Holds) || !expects(Expectation::Violated)).then(|| Problem {
+        kind: ProblemKind::DidNotEnd,
+        message: format!(
+            "the run ended after {:.1} s, so the rest of the plan and the final reads were not executed",
+            last.to as f64 / 1e9
+        ),
+    })
 }
 
 /// Returns a problem if writes succeeded only before the first fault, although many came after the last.

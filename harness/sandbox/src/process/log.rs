@@ -49,7 +49,12 @@ pub fn log_tail(path: &Path) -> String {
 
 /// Returns the lines in a byte range of a log that best explain why their process exited.
 pub(super) fn crash_excerpt(path: &Path, range: Range<u64>) -> String {
-    excerpt(&read_end(path, range, SEARCHED_BYTES).unwrap_or_default())
+    excerpt(&read_range(path, range))
+}
+
+/// Returns a byte range of a log. The result is empty if the file is unreadable.
+pub(super) fn read_range(path: &Path, range: Range<u64>) -> String {
+    read_end(path, range, SEARCHED_BYTES).unwrap_or_default()
 }
 
 fn excerpt(log: &str) -> String {
