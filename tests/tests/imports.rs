@@ -5,8 +5,7 @@
 //! module that defines the item. It compares siblings at every level, and a directory stands for all
 //! the files in it. A cycle is allowed if it consists only of files in one directory.
 //!
-//! Test code is ignored. So are the re-exports in a crate's `compat.rs`, which keep released paths
-//! working.
+//! Test code is ignored. So are the modules named `compat`, which keep released paths working.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -129,7 +128,7 @@ fn resolve(modules: &Modules, from: &[String], path: &[String], reexports_left: 
 }
 
 fn is_compat(module: &[String]) -> bool {
-    module.first().is_some_and(|name| name == "compat")
+    module.iter().any(|name| name == "compat")
 }
 
 /// Returns the imports between sibling modules. Each module stands for itself and its descendants.

@@ -189,13 +189,8 @@ fn a_hidden_or_ignored_file_is_not_sent_because_a_script_mentions_it() {
     assert!(Command::new("git").args(["init", "--quiet"]).current_dir(test.user.path()).status().unwrap().success());
 
     let ran = test.run(&format!("--shards 1 -- run {WITHOUT_FAULTS} --seeds 1"));
-    let all = hearsay_tests::unwrapped(&ran.expect_code(0).stderr);
-    let (sent, unsent) = all.split_once("not sent").unwrap();
-    assert!(sent.contains("notes.txt"), "{all}");
-    assert!(
-        [".env", ".keys/id", "secret.txt"].iter().all(|name| !sent.contains(name) && unsent.contains(name)),
-        "{all}"
-    );
+    ran.expect_code(0).expect_output("not sent: system/.env, system/secret.txt, system/.keys/id help:");
+    ran.expect_output("system/notes.txt");
 }
 
 #[test]

@@ -34,7 +34,7 @@ print("found", count[0], flush=True)
 for _ in range(60_000):
     count[0] += 1
     print("counted", count[0], flush=True)
-    time.sleep(0.01)
+    time.sleep(0.01)  # // the case itself
 "#;
 
 /// Restores the counter once it has reached 5, and prints its log after the restart.

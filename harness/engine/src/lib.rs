@@ -26,6 +26,7 @@ mod compat;
 pub mod convergence;
 mod ending;
 mod environment;
+mod evidence;
 pub mod exit;
 mod fault_line;
 pub mod forbidden_logs;
@@ -64,11 +65,11 @@ pub use version::{COMMIT, commit, set_commit};
 pub mod v2 {
     pub use crate::blame::rules::Circumstances;
     pub use crate::ending::{end_state, final_reads, pending};
+    pub use crate::evidence::require_evidence;
     pub use crate::gossip::curves::curves;
     pub use crate::outcome::tombstones_collected;
     pub use crate::run::run;
     pub use crate::schedule::{load, non_members, timeline};
-    pub use crate::verdicts::evidence::require_evidence;
     pub use crate::verdicts::judge;
 }
 

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_core::ring::Ring;
 use hearsay_core::{ClusterConfig, NodeId, StatusReport};
 
+pub use crate::schedule::list;
 use crate::schedule::non_members::all_nodes;
 use hearsay_faults::{ActiveFaults, Endpoint, Requirements, RingChange};
 use hearsay_plan::v2::{Plan, topology_at_end};
@@ -141,11 +142,6 @@ pub fn summary(missing: &[String]) -> String {
         text.push_str(&format!("; and {} more", missing.len() - MISSING_SHOWN_MAX));
     }
     text
-}
-
-/// Joins node names with spaces.
-pub fn list<'a>(nodes: impl Iterator<Item = &'a NodeId>) -> String {
-    nodes.map(NodeId::to_string).collect::<Vec<_>>().join(" ")
 }
 
 /// Formats a count with its noun, such as `1 key` or `2 keys`.

@@ -8,8 +8,10 @@
 //!
 //! ```
 //! use hearsay_engine::exit::Outcome;
-//! use hearsay_plan::{campaign, make_plan};
-//! use hearsay_sim::{Settings, simulate};
+//! use hearsay_plan::campaign;
+//! use hearsay_plan::v2::make_plan;
+//! use hearsay_sim::Settings;
+//! use hearsay_sim::v2::simulate;
 //!
 //! let campaign = campaign::v2::load("stale-reads").expect("a shipped campaign");
 //! let plan = make_plan(&campaign, 1);

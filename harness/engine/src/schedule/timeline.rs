@@ -7,7 +7,7 @@ use hearsay_faults::v2::Fault;
 use hearsay_faults::{Endpoint, Pair, RingChange};
 use hearsay_plan::v2::PlannedFault;
 
-use crate::proof::list;
+use super::list;
 
 /// A step in the lifetime of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -10,8 +10,8 @@ use hearsay_plan::subject::WriteOrder;
 use hearsay_plan::v2::Plan;
 
 pub(crate) use self::write_order::{clocks_by_node, orders_writes_by_time};
+use crate::evidence::add_note;
 use crate::records::Records;
-use crate::verdicts::evidence::add_note;
 
 /// The models that compare the versions of a key in the system's own order of writes.
 const USE_WRITE_ORDER: [&str; 5] =

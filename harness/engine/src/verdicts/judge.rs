@@ -100,7 +100,7 @@ pub fn judge_run(
         });
         Ok(verdict)
     })?;
-    crate::verdicts::evidence::require_evidence(plan, case, &mut verdicts);
+    crate::evidence::require_evidence(plan, case, &mut verdicts);
     Ok(verdicts)
 }
 

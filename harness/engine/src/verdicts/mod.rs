@@ -1,6 +1,5 @@
 //! Turns the records of a run into verdicts and a report.
 
-pub(crate) mod evidence;
 pub mod judge;
 pub(crate) mod limits;
 pub(crate) mod restarts;

@@ -15,6 +15,7 @@ pub mod overrides;
 mod parse;
 mod types;
 mod unused_keys;
+pub mod v2;
 
 #[cfg(test)]
 mod tests;
@@ -29,13 +30,3 @@ pub use types::{Phases, Swarm};
 pub use hearsay_faults::kinds::{FAULT_KINDS, LinkRanges};
 pub use hearsay_faults::reading::{KeyDoc, Mistake, Mistakes, Place, Span};
 pub use hearsay_faults::{FaultKind, SIZES_ALLOWED, Size, Variant};
-
-/// The successors of the items of the same names in the parent module. They accept every kind of fault.
-pub mod v2 {
-    pub use super::expectations::{expected, expects_less};
-    pub use super::load::load;
-    pub use super::overrides::editor::load_with;
-    pub use super::parse::parse;
-    pub use super::types::{Campaign, FaultSchedule};
-    pub use hearsay_faults::v2::{FAULT_KINDS, FaultKind, Variant};
-}
