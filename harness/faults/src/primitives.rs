@@ -142,6 +142,12 @@ pub trait Primitives {
         false
     }
 
+    /// Returns whether the trigger fired before a write whose data other threads can already read. Such
+    /// a write cannot fail.
+    fn holds_completed_write(&self) -> bool {
+        false
+    }
+
     /// Stops watching for the event, and lets a held disk continue.
     fn disarm(&self) {}
 

@@ -226,6 +226,11 @@ impl Primitives for Machine {
         true
     }
 
+    fn holds_completed_write(&self) -> bool {
+        let disk = self.events.node_held_before_operation().and_then(|node| served(&self.nodes, node));
+        disk.is_some_and(|disk| disk.holds_completed_write())
+    }
+
     fn disarm(&self) {
         self.events.disarm();
     }

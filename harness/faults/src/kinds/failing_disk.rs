@@ -91,6 +91,13 @@ impl Kind for FailingDisk {
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
+        if context.primitives.holds_completed_write() {
+            evidence.bit = Some(false);
+            evidence
+                .say("This write cannot fail, because other threads can already read its data. Use `before: sync`.");
+            return Ok(false);
+        }
+
         for &node in &self.nodes {
             // A node may react to a failed sync by exiting.
             context.primitives.may_end(node, true)?;
