@@ -202,12 +202,12 @@ fn summary_text(Printed { summary, page, state }: &Printed<'_>) -> String {
     text += &format!("this search: {runs}, {faults} at sites\n");
     text += &format!("all searches: {}, {} failed\n", coverage_text(summary), summary.coverage.failed);
     text + &format!(
-        "state: {state}\nevidence: {page}\nverdict: {} (exit code {}); {} of {} pairs tried{}\n",
+        "state: {state}\nevidence: {page}\nverdict: {} (exit code {}){}; {} of {} pairs tried\n",
         summary.outcome.words(),
         summary.exit_code,
+        unavailable_clause(&summary.batch.campaigns),
         summary.coverage.tried,
-        summary.coverage.pairs,
-        unavailable_clause(&summary.batch.campaigns)
+        summary.coverage.pairs
     )
 }
 
