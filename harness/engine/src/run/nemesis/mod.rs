@@ -275,7 +275,7 @@ impl<'a> Nemesis<'a> {
                     && let Err(reason) = self.repair_restored(index, upcoming).await
                     && !self.fault(index).empties().is_empty()
                 {
-                    return self.skip(index, new_report(&self.faults[index].id, self.fault(index)), reason, None);
+                    return self.skip_late(index, &reason);
                 }
                 self.arm_next(upcoming).await?;
                 match step {
