@@ -2,7 +2,7 @@
 //!
 //! [`store`] is a small database with optional flaws. [`entries`] pairs the flaws with workloads and
 //! models, and [`run`] tests a store with the planner, clients and checkers of a real run. [`table`]
-//! renders the results for `docs/results/test-strength.md`. [`replicated`] has the bugs of
+//! renders the results for this directory's `README.md`. [`replicated`] has the bugs of
 //! eventually consistent stores, which need faults.
 
 mod client_tests;

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::entries::Bug;
 use super::run::SEEDS;
 
-const PAGE: &str = "docs/results/test-strength.md";
+const PAGE: &str = "harness/subjects/src/catalogue/README.md";
 const BEGIN: &str = "<!-- Start of the generated table. -->\n";
 const END: &str = "<!-- End of the generated table. -->\n";
 
