@@ -123,6 +123,7 @@ pub use selection::applicable::{applicable, closest_model, models_for, models_of
 pub use selection::check::judge;
 pub use selection::lattice::{Lattice, Standing, implies, strongest, strongest_by};
 pub use selection::linearization::linearizations;
+pub use selection::readings::shared_verdict;
 pub use selection::register_models::{REGISTER_MODELS, RegisterModel};
 pub use selection::registry::{UnknownChecker, checkers, find};
 pub use selection::sessions::{depends_on_sessions, judge_with_semantics};

@@ -39,6 +39,7 @@
 //! ```
 
 pub(crate) mod check;
+pub(crate) mod conditional;
 mod counterexample;
 mod explanation;
 pub(crate) mod frontier;

@@ -9,7 +9,7 @@ use super::frontier::Called;
 use super::specs::append::AppendCall;
 use super::specs::register::RegisterCall;
 use super::tied_times::TiedCalls;
-use crate::history::event::{Function, History, OpIndex, Operation, Outcome};
+use crate::history::event::{EventType, Function, History, OpIndex, Operation, Outcome};
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
@@ -94,7 +94,7 @@ fn decode_index(letter: char) -> usize {
 }
 
 /// Formats a value, and elides the middle of a long one.
-fn brief(value: &Datum) -> String {
+pub(super) fn brief(value: &Datum) -> String {
     match value {
         Datum::Str(text) if text.len() > CHARS_SHOWN => {
             let letters = text.chars().count();
@@ -130,9 +130,9 @@ fn has_versions(operations: &[RecordedOperation<'_>]) -> bool {
     versions.next().is_none_or(|second| second != first || versions.any(|version| version != first))
 }
 
-/// Returns the version in the completion of an operation that did not fail.
-fn version(operation: &RecordedOperation<'_>) -> Option<u64> {
-    operation.completion.filter(|_| operation.outcome != Outcome::Fail)?.version
+/// Returns the version in the completion of a successful operation. Any other has at most a default.
+pub(super) fn version(operation: &RecordedOperation<'_>) -> Option<u64> {
+    operation.completion.filter(|record| record.kind == EventType::Ok)?.version
 }
 
 /// Returns true if the operations append to a list rather than a string.

@@ -14,6 +14,8 @@
 //!
 //! Transactions have a single order for all keys (`transactions::serial_order`).
 
+use std::collections::BTreeSet;
+
 use hearsay_support::parallel;
 
 use super::preparation::{PreparedCase, as_registers};
@@ -22,6 +24,7 @@ use crate::checker::case::Case;
 use crate::history::recording::datum::Datum;
 use crate::registers::atomicity::linearizable;
 use crate::registers::versions::witness;
+use crate::search::conditional::{self, Register};
 use crate::search::frontier::{Called, Ended, Limits, SearchHints, SequentialModel, explore};
 use crate::search::objects::{Calls, Object, objects, objects_of_history};
 use crate::search::specs::append::{AppendCall, AppendModel};
@@ -73,9 +76,12 @@ fn transactions(case: &Case, level: Level, options: &CheckOptions) -> Option<Lin
 
 /// Returns the order for each register or append-only string.
 fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
-    let objects = match &case.recording {
+    let mut conditional = Vec::new();
+    let mut objects = match &case.recording {
         Some(recording) if case.history.operations.is_empty() && case.registers.is_none() => {
-            match objects(&as_registers(recording, options)) {
+            let recording = as_registers(recording, options);
+            conditional = conditional::registers(&recording);
+            match objects(&recording) {
                 Ok(objects) if !recording.no_real_time => objects,
                 _ => return Vec::new(),
             }
@@ -93,6 +99,14 @@ fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
     let any_nil = objects.iter().any(saw_nil);
 
     let budget = &options.budget;
+    let conditional_keys: BTreeSet<_> = conditional.iter().map(|object| &object.key).collect();
+    objects.retain(|object| !conditional_keys.contains(&object.key));
+    let with_conditions = parallel::map(&conditional, options.threads, |object| {
+        let Register { model, initial, calls, .. } = &object.calls;
+        let orders = initial.iter().filter_map(|initial| search_order(model, initial, calls, budget));
+        Some(orders.min_by_key(|order| order.omitted.len())?.of(object))
+    });
+
     let found = parallel::map(&objects, options.threads, |object| {
         let order = match &object.calls {
             Calls::Text { calls, .. } => append_order(calls, budget)?,
@@ -105,7 +119,7 @@ fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
         };
         Some(order.of(object))
     });
-    found.into_iter().flatten().collect()
+    found.into_iter().chain(with_conditions).flatten().collect()
 }
 
 /// Returns an order of the calls on an append-only string.

@@ -2,7 +2,8 @@
 //! every check.
 //!
 //! A check passes through `preparation`, `nil_reads` and `uncertain_order` before it reaches the
-//! model. `relabel` and `unrecognized` then adjust the verdict.
+//! model. `relabel` and `unrecognized` then adjust the verdict, and `readings` compares it with the
+//! verdicts on the other readings of the file.
 
 pub(crate) mod aliases;
 pub(crate) mod applicable;
@@ -12,6 +13,7 @@ pub mod linearization;
 pub(crate) mod nil_reads;
 pub(crate) mod preparation;
 pub(crate) mod promised;
+pub(crate) mod readings;
 pub(crate) mod register_models;
 pub(crate) mod registry;
 pub(crate) mod relabel;

@@ -11,7 +11,9 @@
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
+use std::convert::Infallible;
 
+use super::readings::shared_verdict;
 use super::{applicable, uncertain_order, unrecognized, vocabularies};
 use crate::checker::Checker;
 use crate::checker::case::Case;
@@ -20,6 +22,7 @@ use crate::checker::read_results::{is_final_read, is_read, is_write};
 use crate::checker::vocabulary::{self, Mismatch, Vocabulary};
 use crate::history::event::EventType;
 use crate::history::nil_reads;
+use crate::history::recording::conditions::is_conditional;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::interpretation::NilReads;
 use crate::history::recording::{Record, Recording};
@@ -30,7 +33,7 @@ use crate::transactions::checker::{check_transactions, transactions};
 use crate::transactions::level::Level;
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{Inconclusive, Reason};
+use crate::verdict::reason::Inconclusive;
 use crate::verdict::{Judgement, Verdict};
 
 /// A case as the models see it.
@@ -97,18 +100,6 @@ pub(crate) fn upgrade_if_observed(mut verdict: Verdict, seen: u64) -> Verdict {
     verdict
 }
 
-/// Makes a violation unknown if the importer found another plausible meaning of the log.
-fn apply_caveat(verdict: Verdict, recording: &Recording) -> Verdict {
-    let Some(caveat) = recording.reading.caveat.as_ref().filter(|_| verdict.judgement == Judgement::Violated) else {
-        return verdict;
-    };
-
-    let mut unknown = Verdict::new(&verdict.checker).unknown(Reason::Ambiguous, caveat.clone());
-    unknown.explanation.push("As it was read, the history would violate the model:".to_owned());
-    unknown.explanation.extend(verdict.explanation);
-    unknown
-}
-
 /// Returns the recording as the register models see it.
 pub(crate) fn as_registers<'r>(recording: &'r Recording, options: &CheckOptions) -> Cow<'r, Recording> {
     let filtered = Prepared::new(recording, &linearizable::OPERATIONS).filtered.and_then(|case| case.recording);
@@ -128,8 +119,15 @@ impl<'c> PreparedCase<'c> {
         self.first.get().and_then(|prepared| prepared.filtered.as_ref()).unwrap_or(self.case)
     }
 
-    /// Checks the operations that fit the model, and then accounts for those that do not.
+    /// Checks every plausible reading of the case.
     pub(crate) fn check(&self, checker: &Checker, options: &CheckOptions) -> Verdict {
+        let check = |other: &Case| Ok::<_, Infallible>(PreparedCase::of(other).check_reading(checker, options));
+        let Ok(verdict) = shared_verdict(self.case, self.check_reading(checker, options), &check);
+        verdict
+    }
+
+    /// Checks the operations that fit the model, and then accounts for those that do not.
+    fn check_reading(&self, checker: &Checker, options: &CheckOptions) -> Verdict {
         let is_run = self.case.is_run();
         let Some((recording, vocabulary)) = self.recording.zip(vocabularies::of(checker)).filter(|_| !is_run) else {
             return self.check_case(checker, self.case, options);
@@ -146,7 +144,6 @@ impl<'c> PreparedCase<'c> {
             }),
             None => self.check_case(checker, case, options),
         };
-        let verdict = apply_caveat(verdict, recording);
         unrecognized::account_for_mismatches(verdict, checker, (recording, vocabulary), unfit, options)
     }
 
@@ -169,6 +166,8 @@ impl<'c> PreparedCase<'c> {
         let is_linearizable = checker.name == linearizable::CHECKER.name;
         if is_linearizable {
             verdict = upgrade_vacuous(verdict, recording);
+        } else if verdict.judgement == Judgement::Holds && recording.records.iter().any(is_conditional) {
+            verdict.assume("The refusals of writes are not checked, nor any condition but that of `cas`. `linearizable` checks them.");
         }
         if applicable::is_importable_register_model(checker.name) && begins_as_zero(recording) {
             if !is_linearizable && verdict.judgement == Judgement::Violated {

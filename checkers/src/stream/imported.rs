@@ -22,6 +22,7 @@ use crate::history::event::{EventType, Function, ProcessId};
 use crate::history::nil_reads;
 use crate::history::recording::Record;
 use crate::history::recording::clients::ByProcess;
+use crate::history::recording::conditions::is_conditional;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::interpretation::NilReads;
 use crate::history::recording::pairing::{ClientState, Step, reused_note};
@@ -111,7 +112,10 @@ impl Survey {
 /// Whether a record of a register says more than its function, key and value do. Only the check of
 /// all records takes that into account.
 pub(super) fn has_further_meaning(record: &Record) -> bool {
-    record.details.is_some() || (record.kind == EventType::Ok && record.error.is_some()) || has_lin_kv_error(record)
+    record.details.is_some()
+        || is_conditional(record)
+        || (record.kind == EventType::Ok && record.error.is_some())
+        || has_lin_kv_error(record)
 }
 
 /// A register operation in flight.

@@ -235,7 +235,10 @@ impl<'a> Reader<'a> {
     /// Whether the settings change the meaning of fields, which only the importer supports.
     fn reinterprets_fields(&self) -> bool {
         let Settings { options, map, time_unit, .. } = self.settings;
-        options.keyed.is_some() || !map.is_empty() || time_unit.is_some()
+        options.keyed.is_some()
+            || !map.is_empty()
+            || time_unit.is_some()
+            || self.settings.synonyms.stated.has_meanings()
     }
 
     fn require_memory(&self, bytes: u64) -> Result<(), RouteError> {

@@ -35,3 +35,12 @@ pub(crate) fn capitalized(text: &str) -> String {
 
 /// Times of at least this many nanoseconds (about three years) are treated as Unix times.
 pub(crate) const UNIX_TIME_MIN: u64 = 100_000_000_000_000_000;
+
+/// Quotes an argument for a shell if that is necessary.
+pub(crate) fn shell_quoted(text: &str) -> String {
+    if text.chars().all(|letter| letter.is_alphanumeric() || "=,._-/@+:".contains(letter)) {
+        text.to_owned()
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    }
+}

@@ -18,12 +18,18 @@ mod jsonl;
 use std::io::{self, Write};
 
 use super::import::metadata::Hints;
+use crate::checker::case::Case;
 use crate::history::event::EventType;
 use crate::history::nil_reads;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::interpretation::NilReads;
 use crate::history::recording::keyed::KeyedDetector;
 use crate::history::recording::{Record, Recording};
+use crate::selection::applicable::applicable;
+use crate::selection::check::judge;
+use crate::verdict::Judgement;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
 
 /// An output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,10 +119,21 @@ fn hints(recording: &Recording) -> Hints {
     let has_nil_reads = recording.records.iter().any(nil_reads::is_nil_read);
     Hints {
         ambiguous: recording.reading.caveat.is_some(),
+        undecided: recording.reading.is_undecided || readings_disagree(recording),
         sessions_only: recording.no_real_time,
         tied: recording.reading.tied,
         unkeyed: recording.looks_keyed(),
         nil_reads_unknown: has_nil_reads && nil_reads::default_for_recording(recording) == NilReads::Unknown,
+    }
+}
+
+/// Whether the verdict of a default model depends on a reading other than the one that is written.
+fn readings_disagree(recording: &Recording) -> bool {
+    recording.reading.alternatives.is_some() && {
+        let case = Case { recording: Some(recording.clone()), ..Case::default() };
+        let verdicts = judge(&case, &applicable(recording), &CheckOptions::default()).unwrap_or_default();
+        verdicts.iter().any(|verdict| verdict.reason() == Some(Reason::Ambiguous))
+            && verdicts.iter().all(|verdict| verdict.judgement != Judgement::Violated)
     }
 }
 

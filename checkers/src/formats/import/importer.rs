@@ -6,7 +6,10 @@ use super::assembly::sort::{self, Numbered};
 use super::assembly::truncation::{self, Finding};
 use super::assembly::{intervals, merge};
 use super::error::{ImportError, LoadError};
-use super::fields::roles::Role;
+use super::fields::marks::Mark;
+use super::fields::reading::Reading;
+use super::fields::roles::{FieldMap, Role};
+use super::fields::synonyms::Synonyms;
 use super::fields::time::{Basis, Scale, TimeUnit};
 use super::fields::{functions, numbers, synonyms};
 use super::meaning::interpret::interpret;
@@ -51,6 +54,8 @@ pub struct Description {
     /// Set if a crash at the end of a file could have falsified some records. A violation is then
     /// certain only if it remains with [`Settings::drops_doubtful`]. The text explains the doubt.
     pub doubt: Option<String>,
+    /// All decisions about the meaning of the files. After an error, it has only the fields.
+    pub reading: Reading,
 }
 
 /// The result of [`Settings::read`].
@@ -75,6 +80,9 @@ pub(crate) struct StreamFacts {
 
 fn describe(scan: &Scan, settings: &Settings) -> Description {
     let mut description = Description { formats: scan.formats.clone(), is_standard: true, ..Description::default() };
+    let Settings { options, time_unit, map, synonyms, .. } = settings.clone();
+    description.reading =
+        Reading { format: options.format, keyed: options.keyed, time_unit, fields: map, ..synonyms.stated };
     let Some(rows) = &scan.rows else { return description };
     let decoder = &rows.decoder;
     // Before the first row is decoded, every field with a role counts as used.
@@ -90,6 +98,14 @@ fn describe(scan: &Scan, settings: &Settings) -> Description {
             decoder.mapping.fields(role).filter(|field| is_used(*field)).map(|field| (role.name(), name(field))),
         );
     }
+    // A guess must not become a fact when the reading is passed back.
+    let is_certain = |role: &Role| *role != Role::Ttl || !decoder.mapping.is_lease_guessed;
+    let roles = description
+        .roles
+        .iter()
+        .filter_map(|(role, field)| Some((Role::find(role).filter(is_certain)?, field.clone())));
+    description.reading.fields.fill_from(&FieldMap { entries: roles.collect() });
+
     let is_ignored = |field: &usize| match decoder.mapping.uses[*field] {
         Use::Leftover => !decoder.used[*field],
         _ => !is_used(*field),
@@ -120,7 +136,9 @@ fn field_notes(scan: &Scan, description: &Description) -> Vec<String> {
             notes.push(format!("Numbers in `{}` are read as gRPC status codes.", field.name));
         }
     }
-    notes.extend(rows.decoder.translated.iter().map(|(name, standard)| synonyms::note(name, standard)));
+    let translated =
+        rows.decoder.functions.iter().filter(|(name, standard)| synonyms::unambiguous(name) == Some(standard));
+    notes.extend(translated.map(|(name, standard)| synonyms::note(name, standard)));
     if !description.ignored.is_empty() {
         let more = if description.ignored.len() > IGNORED_MAX { " and more" } else { "" };
         let names = &description.ignored[..description.ignored.len().min(IGNORED_MAX)];
@@ -275,7 +293,8 @@ impl Settings {
         recording.take_keys(self.options.keyed.or(scan.hints.unkeyed.then_some(false)));
         recording.split_versions();
         recording.reading.is_textual = is_textual;
-        interpret(&mut recording, rows.map(|rows| &rows.decoder), &self.synonyms);
+        let synonyms = Synonyms { stated: std::mem::take(&mut description.reading), ..self.synonyms.clone() };
+        description.reading = interpret(&mut recording, rows.map(|rows| &rows.decoder), &synonyms);
         let unknown_functions = skipped_function_notes(&recording);
         recording.notes.extend(unknown_functions);
         recording
@@ -288,7 +307,10 @@ impl Settings {
         sink: Sink<'_>,
     ) -> Result<(Streamed, StreamFacts), ImportError> {
         let mut scan = Scan::default();
-        scan.run(&mut [&mut reader], self, sink)?;
+        scan.run(&mut [&mut reader], self, &mut |mut record, is_event| {
+            Mark::remove_all(&mut record);
+            sink(record, is_event)
+        })?;
         let description = describe(&scan, self);
         let mut notes: Vec<String> = scan.notes.iter().map(|(_, note)| note.clone()).collect();
         if !scan.last_lines.is_empty() {
@@ -298,6 +320,7 @@ impl Settings {
         let facts = StreamFacts {
             description,
             has_hints: scan.hints != Hints::default()
+                || self.synonyms.stated.has_meanings()
                 || scan.rows.as_ref().is_some_and(|rows| rows.decoder.needs_all_records),
             is_textual: scan.rows.as_ref().is_some_and(|rows| rows.decoder.is_textual),
             has_unterminated_line: !scan.last_lines.is_empty(),

@@ -18,15 +18,18 @@ pub(crate) struct Hints {
     pub(crate) nil_reads_unknown: bool,
     /// The original log has another plausible meaning that could explain a violation.
     pub(crate) ambiguous: bool,
+    /// The plausible readings of the original log have different verdicts.
+    pub(crate) undecided: bool,
 }
 
 impl Hints {
-    fn flags(&mut self) -> [(&'static str, &mut bool); 5] {
+    fn flags(&mut self) -> [(&'static str, &mut bool); 6] {
         [
             ("ambiguous", &mut self.ambiguous),
             ("nil-reads-unknown", &mut self.nil_reads_unknown),
             ("sessions-only", &mut self.sessions_only),
             ("tied", &mut self.tied),
+            ("undecided", &mut self.undecided),
             ("unkeyed", &mut self.unkeyed),
         ]
     }
@@ -51,7 +54,8 @@ impl Hints {
         recording.reading.tied |= self.tied;
         recording.reading.nil_reads = self.nil_reads_unknown.then_some(NilReads::Unknown);
         let caveat = "This history was converted from an ambiguous log. Check that log to see the cause.";
-        recording.reading.caveat = self.ambiguous.then(|| caveat.to_owned());
+        recording.reading.caveat = (self.ambiguous || self.undecided).then(|| caveat.to_owned());
+        recording.reading.is_undecided = self.undecided;
     }
 }
 

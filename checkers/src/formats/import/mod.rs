@@ -13,7 +13,7 @@
 //! named cells. A mapping gives each field a role, such as the process, the key or the start time.
 //! A decoder turns rows into records. An audit then refuses the history if a role is empty while an
 //! ignored field could fill it. [`Settings`] overrides the mapping and reads histories that consist
-//! of several files.
+//! of several files. The steps in `meaning` then resolve the [`Reading`] of the history.
 //!
 //! Files are read in pieces ([`stream_records`]), so a history can be larger than memory. A last
 //! record that is cut off is skipped with a warning. No input causes a panic: nesting, record
@@ -45,6 +45,7 @@ use source::Source;
 pub use crate::history::recording::format::Format;
 pub use assembly::sort::Numbered;
 pub use error::{ImportError, LoadError};
+pub use fields::reading::{Reading, ReadingError};
 pub use fields::roles::{FieldMap, FieldMapError};
 pub use fields::time::TimeUnit;
 pub use importer::{Description, Imported, Streamed};

@@ -1,5 +1,6 @@
 //! The options of an import.
 
+use super::fields::reading::Reading;
 use super::fields::roles::FieldMap;
 use super::fields::synonyms::Synonyms;
 use super::fields::time::TimeUnit;
@@ -56,7 +57,17 @@ impl Settings {
     ///
     /// This is off by default, because a model of your own expects the functions of the file.
     pub fn interpret_for_built_in_models(&mut self, ignored: &[String]) {
-        self.synonyms = Synonyms { is_enabled: true, ignored: ignored.to_vec() };
+        (self.synonyms.is_enabled, self.synonyms.ignored) = (true, ignored.to_vec());
+    }
+
+    /// Reads histories with the entries of `reading` instead of inferring them. A format, a time unit
+    /// and roles that these settings already have take precedence.
+    pub fn use_reading(&mut self, reading: Reading) {
+        self.options.format = self.options.format.or(reading.format);
+        self.options.keyed = self.options.keyed.or(reading.keyed);
+        self.time_unit = self.time_unit.or(reading.time_unit);
+        self.map.fill_from(&reading.fields);
+        self.synonyms.stated = reading;
     }
 
     /// Applies the facts of [`TestSettings::interpret`] to a history that is checked while it is read.

@@ -2,6 +2,7 @@
 
 use super::chunks::Chunks;
 use super::error::{ImportError, LoadError};
+use super::fields::reading::Initial;
 use super::fields::roles::Role;
 use super::fields::row::{Fields, Row};
 use super::fields::synonyms::Synonyms;
@@ -10,6 +11,7 @@ use super::schema::audit::{self, Audit, Context};
 use super::schema::clock::Clock;
 use super::schema::conventions::Conventions;
 use super::schema::decode::{Decoded, Decoder};
+use super::schema::expectations;
 use super::schema::flatten::Nesting;
 use super::schema::mapping::{Layout, Mapping, Use};
 use super::schema::profile::Sample;
@@ -261,7 +263,8 @@ impl Rows {
         }
 
         let synonyms = if is_textual { settings.synonyms.clone() } else { Synonyms::default() };
-        let mapping = Mapping::infer(&fields, &sample, &settings.map, &synonyms);
+        let mut mapping = Mapping::infer(&fields, &sample, &settings.map, &synonyms);
+        expectations::bind(&mut mapping, &fields, &sample, &settings.map);
         let decoder = Decoder {
             clock: Clock {
                 scale: mapping.scale(&fields, &sample, settings.time_unit),
@@ -276,7 +279,7 @@ impl Rows {
             hints: None,
             has_operation_codes: false,
             spelling: Spelling::default(),
-            translated: Default::default(),
+            functions: Default::default(),
             needs_all_records: false,
             mapping,
         };
@@ -314,7 +317,9 @@ impl Rows {
         audit::check_map(fields, mapping, map).map_err(LoadError::Mapping)?;
         let reports_success = self.decoder.conventions.confirms_any();
         let context = Context { fields, mapping, map, is_edn: self.is_edn, reports_success, has_several_files };
-        self.decoder.audit.finish(context).and_then(|()| self.decoder.spelling.finish()).map_err(LoadError::Mapping)
+        let is_preloaded = settings.synonyms.stated.initial.iter().any(|initial| *initial != Initial::Empty);
+        let check_spelling = |()| if is_preloaded { Ok(()) } else { self.decoder.spelling.finish() };
+        self.decoder.audit.finish(context).and_then(check_spelling).map_err(LoadError::Mapping)
     }
 
     /// Decodes the next row of a file.

@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::alternatives::Alternatives;
+
 /// The amount of real-time order that a check assumes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Bound {
@@ -48,9 +50,13 @@ pub struct Reading {
     pub(crate) bound: Bound,
     /// Whether the file is an application's log, to which Jepsen's conventions do not apply.
     pub(crate) is_textual: bool,
-    /// Set if the log has another plausible meaning that could explain a violation. The text says
-    /// how to settle the question.
+    /// Set if the file has other plausible readings.
+    pub(crate) alternatives: Option<Alternatives>,
+    /// Set if a plausible reading that cannot be built could explain a violation. The text says how
+    /// to settle the question.
     pub(crate) caveat: Option<String>,
+    /// Whether the caveat also applies to a pass.
+    pub(crate) is_undecided: bool,
 }
 
 /// The meaning of a successful read that returned nil.

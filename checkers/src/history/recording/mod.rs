@@ -8,8 +8,10 @@
 //! be missing or coarse. Positions start at 0. Values such as `[:append 5 1]` are interpreted by
 //! the models, not by this module.
 
+pub(crate) mod alternatives;
 mod anonymous;
 pub(crate) mod clients;
+pub(crate) mod conditions;
 pub(crate) mod datum;
 pub(crate) mod format;
 pub(crate) mod intern;
@@ -28,6 +30,7 @@ use clients::{Clients, LazyClients};
 use format::Format;
 use keyed::KeyedDetector;
 
+pub use conditions::Refusal;
 pub use datum::{Datum, Text};
 pub use interpretation::Reading;
 pub use known_outcomes::{Known, KnownError};
@@ -136,6 +139,23 @@ impl Record {
 
         let mut marks = ["final?", "final", "is_final"].into_iter().filter_map(|name| details.get(name));
         marks.any(|mark| matches!(mark, Datum::Bool(true) | Datum::Int(1)) || mark.as_name().is_some_and(is_true))
+    }
+
+    /// Adds or replaces an entry of the details.
+    pub(crate) fn set_detail(&mut self, name: Datum, value: Datum) {
+        self.retain_details(|other| *other != name);
+        if let Datum::Map(entries) = &mut **self.details.get_or_insert_with(|| Box::new(Datum::Map(Vec::new()))) {
+            entries.insert(entries.partition_point(|(other, _)| *other < name), (name, value));
+        }
+    }
+
+    /// Removes the details whose names `keeps` rejects.
+    pub(crate) fn retain_details(&mut self, keeps: impl Fn(&Datum) -> bool) {
+        let Some(Datum::Map(entries)) = self.details.as_deref_mut() else { return };
+        entries.retain(|(name, _)| keeps(name));
+        if entries.is_empty() {
+            self.details = None;
+        }
     }
 
     /// Returns the index by which models refer to the operation.

@@ -47,6 +47,7 @@ use crate::registers::versions::check::{check_guarantee, initial_verdict};
 use crate::registers::versions::deletes::explains_reads_by_time_order;
 use crate::registers::versions::graph::VersionGraph;
 use crate::search::check::{check_duplicate_writes, check_recording, confirm_by_search};
+use crate::search::conditional;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -137,9 +138,17 @@ pub(crate) fn prove_by_zones(registers: &Registers, options: &CheckOptions) -> O
     fast_path::holds(initial_verdict(CHECKER.name, GUARANTEE, options), GUARANTEE, registers)
 }
 
+fn check(case: &Case, options: &CheckOptions) -> Verdict {
+    let verdict = check_values(case, options);
+    match case.recording.as_ref().filter(|_| case.registers.is_none() && options.real_time_writes) {
+        Some(recording) => conditional::confirm(verdict, recording, options),
+        None => verdict,
+    }
+}
+
 /// Chooses between the version graph and the search, depending on the form of the history and on
 /// whether its values are unique.
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
+fn check_values(case: &Case, options: &CheckOptions) -> Verdict {
     if !options.real_time_writes {
         let reason = "Linearizability requires real-time order, but the option `real_time_writes` is false.";
         return Verdict::new(CHECKER.name).unknown(Reason::NotApplicable, reason);

@@ -44,7 +44,7 @@ mod workload;
 use std::time::Duration;
 
 use hearsay_checkers::model::{AnyOf, judge_model};
-use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict};
+use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, shared_verdict};
 
 use answers::ProgramModel;
 use process::ModelProcess;
@@ -84,13 +84,16 @@ pub fn judge_by_program(
     let Some((program, arguments)) = argv.split_first() else {
         return Err("the model program command is empty\nhelp: give a command, such as 'python3 stack.py'".to_owned());
     };
-    let child_process = ModelProcess::start(program, arguments, None).map_err(|error| {
-        format!(
-            "cannot start the model program `{program}`: {error}\n\
+    let check = |case: &Case| -> Result<Verdict, String> {
+        let child_process = ModelProcess::start(program, arguments, None).map_err(|error| {
+            format!(
+                "cannot start the model program `{program}`: {error}\n\
              help: give a command that exists, such as 'python3 stack.py'"
-        )
-    })?;
-    Ok(check_with_process(command, child_process, case, options, limits))
+            )
+        })?;
+        Ok(check_with_process(command, child_process, case, options, limits))
+    };
+    shared_verdict(case, check(case)?, &check)
 }
 
 /// Checks a case against a running model program. `command` names the program in messages.

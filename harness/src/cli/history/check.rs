@@ -86,7 +86,8 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     if args.history.has_flags() || args.known.is_some() || args.model_program.is_some() {
         let history = RunDirectory::open(path).history();
         return report_usage_error(&format!(
-            "{}: --format, --map, --time-unit, --keyed, --known and --model-program do not apply to a run directory\n\
+            "{}: --format, --map, --time-unit, --keyed, --reading, --assume, --known and --model-program do not \
+             apply to a run directory\n\
              help: check its history instead: {}",
             path.display(),
             history.display()

@@ -13,6 +13,7 @@ use hearsay_inputs::history_file::{HistoryFile, ReadProgress};
 use hearsay_yaml::read_text;
 
 use super::jepsen_store::{HISTORY_NAMES, StoredTest};
+use super::reading;
 use crate::cli::paths;
 
 /// The maximum size of the file given with `--known`.
@@ -25,8 +26,8 @@ pub(crate) struct HistoryArgs {
     #[arg(long, value_name = "FORMAT", value_parser = format)]
     pub(crate) format: Option<Format>,
     /// Assign fields to roles, such as process=client,start=t0,result=body. The roles are process, function, outcome,
-    /// error, key, value, input, expected, result, time, start, end, duration, index, node, version, offset, ttl and
-    /// applied. `key=bucket+name` joins fields, and `key=` leaves a role empty [default: inferred from the field names]
+    /// error, key, value, input, expected, result, time, start, end, duration, index, node, version,
+    /// expected-version, offset, ttl and applied. `key=bucket+name` joins fields, and `key=` leaves a role empty [default: inferred from the field names]
     #[arg(long, value_name = "ROLE=FIELD,...")]
     map: Vec<String>,
     /// Unit of numeric times: s, ms, us or ns [default: detected for Unix times, seconds for decimals, otherwise ns]
@@ -35,12 +36,25 @@ pub(crate) struct HistoryArgs {
     /// Whether each value is a pair of a key and a value, so that each key is checked separately [default: detected]
     #[arg(long, value_name = "yes|no", num_args = 0..=1, require_equals = true, default_missing_value = "yes", value_parser = yes_or_no)]
     pub(crate) keyed: Option<bool>,
+    /// YAML file with the meaning of fields, functions, errors, versions and initial values, as `inspect --save-reading`
+    /// writes it. Other options override its entries [default: inferred]
+    #[arg(long, value_name = "FILE")]
+    reading: Option<PathBuf>,
+    /// Set one entry of the reading, such as functions.stash=put, 'errors.peer not found=failed' or initial=preloaded.
+    /// Can be repeated
+    #[arg(long, value_name = "ENTRY=MEANING")]
+    assume: Vec<String>,
 }
 
 impl HistoryArgs {
     /// Whether any flag is given.
     pub(crate) fn has_flags(&self) -> bool {
-        self.format.is_some() || self.keyed.is_some() || !self.map.is_empty() || self.time_unit.is_some()
+        self.format.is_some()
+            || self.keyed.is_some()
+            || !self.map.is_empty()
+            || self.time_unit.is_some()
+            || self.reading.is_some()
+            || !self.assume.is_empty()
     }
 
     fn settings(&self, memory_bytes_max: u64) -> Result<Settings, String> {
@@ -49,6 +63,7 @@ impl HistoryArgs {
             settings.map = self.map.join(",").parse::<FieldMap>().map_err(|error| format!("invalid --map: {error}"))?;
         }
         (settings.time_unit, settings.memory_bytes_max) = (self.time_unit, memory_bytes_max);
+        settings.use_reading(reading::load(self.reading.as_deref(), &self.assume).map_err(|error| error.to_string())?);
         settings.threads = crate::cli::cores() as u64;
         Ok(settings)
     }

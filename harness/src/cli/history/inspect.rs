@@ -7,13 +7,14 @@ use std::process::ExitCode;
 
 use clap::Args;
 use comfy_table::Table;
-use hearsay_checkers::import::Description;
+use hearsay_checkers::import::{Description, Reading};
 use hearsay_checkers::record::{Datum, RecordedOperation, Recording};
 use hearsay_checkers::{Case, CheckOptions, Outcome, closest_model};
 use hearsay_inputs::default_memory_bytes;
 use serde::Serialize;
 
 use super::input::{HistoryArgs, Input};
+use super::reading;
 use crate::cli::output::{print, print_json, report_usage_error};
 
 /// The most characters of a key or value in the table of operations.
@@ -34,6 +35,9 @@ pub(crate) struct InspectArgs {
     /// Number of operations to show
     #[arg(long, value_name = "N", default_value_t = 10)]
     first: usize,
+    /// Write the reading to this new YAML file, which you can edit and pass to --reading
+    #[arg(long, value_name = "FILE")]
+    save_reading: Option<PathBuf>,
     /// Print the result as one JSON object
     #[arg(long)]
     json: bool,
@@ -48,6 +52,7 @@ struct Inspection {
     mapping: Vec<FieldMapping>,
     ignored_fields: Vec<String>,
     times: Option<String>,
+    reading: Reading,
     counts: BTreeMap<String, Counts>,
     operations: Vec<Operation>,
     models: Vec<String>,
@@ -97,6 +102,12 @@ pub(crate) fn run(args: &InspectArgs) -> ExitCode {
         inspection.notes.extend(input.test_settings.interpret(&mut recording));
         inspection.add_operations(recording, &input, args).map_err(|error| input.error(&error))
     });
+    // A partial reading is the starting point for correcting an error.
+    if let Some(path) = args.save_reading.as_deref().filter(|_| !description.formats.is_empty())
+        && let Err(error) = reading::save(&description.reading, path)
+    {
+        return report_usage_error(&error);
+    }
     // The mapping helps to understand an error, so it is shown even then.
     if !args.json && !description.formats.is_empty() {
         print(&inspection.render(result.is_ok()));
@@ -120,6 +131,7 @@ impl Inspection {
                 .map(|(role, field)| FieldMapping { role, field: field.clone() })
                 .collect(),
             ignored_fields: description.ignored.clone(),
+            reading: description.reading.clone(),
             times: description.times.clone(),
             notes: input.notes().into_iter().chain(description.doubt.clone()).collect(),
             ..Inspection::default()
@@ -188,6 +200,12 @@ impl Inspection {
         if !self.operations.is_empty() {
             let header = ["line", "process", "function", "key", "argument", "outcome", "result", "start", "end"];
             line(format!("\n{}", table(&header, self.operations.iter().map(Operation::cells))));
+        }
+
+        let reading = self.reading.to_string();
+        if !reading.is_empty() {
+            line("\nreading:".to_owned());
+            reading.lines().for_each(|entry| line(format!("  {entry}")));
         }
 
         line(format!("\nmodels:  {}", or_none(self.models.join(", "))));

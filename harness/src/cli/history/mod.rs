@@ -8,5 +8,6 @@ pub(super) mod inspect;
 mod jepsen_store;
 mod models;
 mod progress;
+mod reading;
 mod store_table;
 mod strongest;

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use hearsay_checkers::record::Refusal;
 use hearsay_core::NodeId;
 use serde_json::Value;
 
@@ -100,7 +101,7 @@ pub(super) fn failed(error: impl Display) -> Answer {
 
 /// The result of a conditional update whose condition was false.
 pub(super) fn mismatch() -> Answer {
-    failed("the current value did not match")
+    Answer::Fail(Refusal::Mismatch.error("the current value did not match"))
 }
 
 /// The result of an operation that the client does not implement.

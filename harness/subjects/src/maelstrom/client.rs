@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use hearsay_checkers::record::Refusal;
 use hearsay_core::NodeId;
 use hearsay_workloads::{Action, DataSpec, DataType, MaelstromWorkload, WorkloadSpec};
 use serde_json::{Value, json};
@@ -22,6 +23,8 @@ use crate::{Answer, Request};
 const PROBE_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 /// The error code `key-does-not-exist`.
 const MISSING_KEY: u64 = 20;
+/// The error code `precondition-failed`.
+const MISMATCH: u64 = 22;
 
 /// The connection of one client to the nodes.
 pub(super) struct MaelstromSession {
@@ -44,6 +47,10 @@ impl Session for MaelstromSession {
                     if reply["type"] == format!("{f}_ok") =>
                 {
                     corrupt(reply)
+                }
+                (Err(failure @ Failure::Error { code: code @ (MISSING_KEY | MISMATCH), .. }), "cas") => {
+                    let refusal = if code == MISMATCH { Refusal::Mismatch } else { Refusal::Absent };
+                    Answer::Fail(refusal.error(&failure.reason()))
                 }
                 // These operations change nothing on the nodes, so any failure is definite.
                 (Err(failure), "read" | "assign") => Answer::Fail(failure.reason()),

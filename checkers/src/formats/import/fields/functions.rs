@@ -67,6 +67,34 @@ const FUNCTIONS: [&str; 58] = [
     "resign",
 ];
 
+/// A write that requires an absent key.
+pub(crate) const PUT_IF_ABSENT: &str = "put-if-absent";
+/// A write that requires an existing key.
+pub(crate) const PUT_IF_PRESENT: &str = "put-if-present";
+/// A write that may report success without an effect if its key is absent.
+pub(crate) const UPDATE: &str = "update";
+/// An increment and a decrement by 1 whose value is the new total.
+pub(crate) const TO_TOTAL: [&str; 2] = ["increment-to", "decrement-to"];
+
+/// Returns the function that the models see for a meaning.
+pub(crate) fn base(meaning: &str) -> &str {
+    match meaning {
+        PUT_IF_ABSENT | PUT_IF_PRESENT | UPDATE => "put",
+        _ if TO_TOTAL.contains(&meaning) => meaning.trim_end_matches("-to"),
+        _ => meaning,
+    }
+}
+
+/// Whether the name suggests a write that creates its key.
+pub(crate) fn is_insert(f: &str) -> bool {
+    ["insert", "create", PUT_IF_ABSENT].iter().any(|name| name.eq_ignore_ascii_case(f))
+}
+
+/// Whether the name suggests a write that needs its key.
+pub(crate) fn is_update(f: &str) -> bool {
+    [UPDATE, "replace", PUT_IF_PRESENT].iter().any(|name| name.eq_ignore_ascii_case(f))
+}
+
 /// The standard spelling of a function. Returns `None` if the name is already standard or is
 /// unknown.
 pub(crate) fn function(name: &str) -> Option<&'static str> {
@@ -100,7 +128,7 @@ pub(crate) fn returns_value(f: &str) -> bool {
 }
 
 pub(crate) fn is_write(f: &str) -> bool {
-    matches!(f, "write" | "w" | "put")
+    matches!(f, "write" | "w" | "put" | PUT_IF_ABSENT | PUT_IF_PRESENT)
 }
 
 pub(crate) fn is_delete(f: &str) -> bool {
@@ -109,7 +137,7 @@ pub(crate) fn is_delete(f: &str) -> bool {
 
 /// Returns 1 for an increment and -1 for a decrement.
 pub(crate) fn counter_step(f: &str) -> Option<i64> {
-    match f {
+    match base(f) {
         "inc" | "incr" | "increment" => Some(1),
         "dec" | "decr" | "decrement" => Some(-1),
         _ => None,

@@ -9,10 +9,18 @@ use crate::history::recording::pairing::RecordedOperation;
 /// A kind of fact. Its number is its key in the details, where fields of the file have names.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Mark {
-    /// A delete, or a completion without a function, found no key.
-    NotFound,
-    /// A compare-and-set has a false flag, which could be its answer or an error.
-    Declined,
+    /// The statuses and errors of an operation that did not simply succeed.
+    Reply,
+    /// The name of the function in the file. Only rows with a reply or a condition have it.
+    Function,
+    /// The value that a write expects.
+    Expected,
+    /// The version that a write expects.
+    ExpectedVersion,
+    /// A version that is not a number.
+    Tag,
+    /// An update may have succeeded without finding its key.
+    MayMiss,
     /// The row says that the operation changed something.
     Applied,
     /// The offset of a message, or a list of offsets.
@@ -28,18 +36,26 @@ impl Mark {
     }
 
     pub(crate) fn of<'r>(self, operation: &RecordedOperation<'r>) -> Option<&'r Datum> {
-        let records = operation.completion.into_iter().chain([operation.invocation]);
-        let mut entries = records.filter_map(|record| record.details.as_deref()?.entries()).flatten();
-        entries.find(|(key, _)| *key == Datum::Int(self as i64)).map(|(_, value)| value)
+        operation.completion.into_iter().chain([operation.invocation]).find_map(|record| self.on(record))
+    }
+
+    pub(crate) fn on(self, record: &Record) -> Option<&Datum> {
+        let entries = record.details.as_deref()?.entries()?;
+        entries.iter().find(|(key, _)| *key == Datum::Int(self as i64)).map(|(_, value)| value)
+    }
+
+    pub(crate) fn set(self, record: &mut Record, value: Datum) {
+        record.set_detail(Datum::Int(self as i64), value);
     }
 
     pub(crate) fn remove_all(record: &mut Record) {
-        let Some(Datum::Map(entries)) = record.details.as_deref_mut() else { return };
-        entries.retain(|(key, _)| key.as_int().is_none());
-        if entries.is_empty() {
-            record.details = None;
-        }
+        record.retain_details(|key| key.as_int().is_none());
     }
+}
+
+/// Returns the name that the file has for the function of an operation with a reply or a condition.
+pub(crate) fn function_in_file<'r>(operation: &RecordedOperation<'r>) -> &'r str {
+    Mark::Function.of(operation).and_then(Datum::as_name).unwrap_or(operation.f())
 }
 
 /// A time to live or a lease, in the nanoseconds of the records. The bounds differ if the log does

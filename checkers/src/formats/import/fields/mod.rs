@@ -4,6 +4,8 @@ pub(crate) mod functions;
 pub(crate) mod marks;
 pub(crate) mod numbers;
 pub(crate) mod outcome;
+pub(crate) mod reading;
+pub(crate) mod reply;
 pub(crate) mod roles;
 pub(crate) mod row;
 pub(crate) mod synonyms;

@@ -7,7 +7,8 @@
 
 use std::collections::BTreeMap;
 
-use super::functions::{is_read, returns_value};
+use super::functions::{base, is_read, returns_value};
+use super::marks::Mark;
 use crate::history::event::EventType;
 use crate::history::recording::Record;
 use crate::history::recording::datum::Datum;
@@ -118,6 +119,14 @@ pub(crate) fn as_integer(value: &Datum) -> Option<i64> {
     Some(if is_negative { -magnitude } else { magnitude })
 }
 
+/// Returns a version as an integer, however it is written, or else unchanged.
+pub(crate) fn version(value: &Datum) -> Datum {
+    let mut version = value.clone();
+    unquote(&mut version);
+    to_integer(&mut version);
+    version
+}
+
 fn to_integer(value: &mut Datum) {
     if !matches!(value, Datum::Int(_))
         && let Some(integer) = as_integer(value)
@@ -134,7 +143,7 @@ fn is_result(record: &Record) -> bool {
 ///
 /// `has_result_field` says that results and arguments come from different fields.
 pub(crate) fn settle(records: &mut [Record], has_result_field: bool) -> Vec<String> {
-    let has = |functions: &[&str]| records.iter().any(|record| functions.contains(&&*record.f));
+    let has = |functions: &[&str]| records.iter().any(|record| functions.contains(&base(&record.f)));
     let reads_lists = records.iter().any(|record| is_result(record) && record.value.items().is_some());
     let concatenates = has(&["append"]) && !reads_lists && records.iter().any(|record| is_read(&record.f));
     let calculates =
@@ -155,7 +164,12 @@ pub(crate) fn settle(records: &mut [Record], has_result_field: bool) -> Vec<Stri
         let is_in_result_field = |record: &Record| has_result_field && is_result(record);
         let column = |results: bool| records.iter().filter(move |record| is_in_result_field(record) == results);
         if [false, true].into_iter().all(|results| is_uniform(column(results).map(|record| &record.value))) {
-            records.iter_mut().for_each(|record| to_integer(&mut record.value));
+            for record in records.iter_mut() {
+                to_integer(&mut record.value);
+                if let Some(expected) = Mark::Expected.on(record).and_then(as_integer) {
+                    Mark::Expected.set(record, Datum::Int(expected));
+                }
+            }
         }
     }
     let keys = two_spellings(records, "key", |record| record.key.as_ref());

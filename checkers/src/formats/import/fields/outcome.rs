@@ -61,7 +61,7 @@ pub(crate) fn event_type(name: &str) -> Option<EventType> {
 }
 
 /// The letters and digits of a text in lower case. Long texts are cut.
-fn letters(text: &str) -> String {
+pub(crate) fn letters(text: &str) -> String {
     text.chars().filter(|letter| letter.is_alphanumeric()).take(256).map(|letter| letter.to_ascii_lowercase()).collect()
 }
 
@@ -103,15 +103,6 @@ pub(crate) fn of_message(text: &str) -> Option<Signal> {
         "unknown",
     ];
     const ERROR: [&str; 8] = ["couldnot", "error", "fail", "exception", "refused", "unavailable", "abort", "noleader"];
-    const NOT_FOUND: [&str; 8] =
-        ["notfound", "nosuch", "notexist", "norows", "nodocuments", "cachemiss", "nonodeex", "keyerror"];
-    // These can be missing, too, and then the key was never looked up.
-    #[rustfmt::skip]
-    const OTHER_THINGS: [&str; 32] = [
-        "accesskey", "addrinfo", "apikey", "bucket", "certificate", "class", "cluster", "column", "command", "connect", "cursor",
-        "database", "dial", "endpoint", "function", "host", "keyspace", "leader", "member", "method", "partition", "region",
-        "relation", "replica", "route", "server", "service", "session", "shard", "statement", "table", "transaction",
-    ];
     const REJECTED: [&str; 8] =
         ["conflict", "invalid", "precondition", "mismatch", "rejected", "denied", "rolledback", "comparefailed"];
 
@@ -119,9 +110,10 @@ pub(crate) fn of_message(text: &str) -> Option<Signal> {
     let has = |parts: &[&str]| parts.iter().any(|part| squeezed.contains(part));
     // Without their spaces, `value of` and `store set` would contain these words.
     let is_cut = ["eof", "reset"].iter().any(|word| squeezed.contains(word) && text.to_lowercase().contains(word));
-    if has(&NOT_FOUND) {
-        let is_about_key = names_missing_key(text) || !(has(&OTHER_THINGS) || has(&["timeout", "timedout"]));
-        Some(if is_about_key { Signal::NotFound } else { Signal::Error })
+    if names_missing_key(text, &squeezed) {
+        Some(Signal::NotFound)
+    } else if has(&NOT_FOUND) {
+        Some(Signal::Error)
     } else if has(&NO_ANSWER) || is_cut {
         Some(Signal::NoAnswer)
     } else if has(&REJECTED) {
@@ -131,12 +123,42 @@ pub(crate) fn of_message(text: &str) -> Option<Signal> {
     }
 }
 
-/// Whether a clause of a "not found" message has the key as its subject, as in `etcdserver: key not
-/// found`. The other clauses and the key's name can then contain any word.
-fn names_missing_key(text: &str) -> bool {
-    const SUBJECTS: [&str; 5] = ["key ", "no such key", "nosuchkey", "keynotfound", "keyerror"];
-    let text = text.to_lowercase();
-    text.split([':', '=']).any(|clause| SUBJECTS.iter().any(|subject| clause.trim_start().starts_with(subject)))
+const NOT_FOUND: [&str; 3] = ["notfound", "nosuch", "notexist"];
+
+/// Words that relate an error to the way to the data. An error with none of them keeps all its
+/// plausible meanings.
+pub(crate) const NOT_ABOUT_KEYS: [&str; 4] = ["cluster", "connect", "host", "leader"];
+
+/// Whether the `letters` of a message say that something is missing which could be the key.
+pub(crate) fn says_not_found(letters: &str) -> bool {
+    let is_subject =
+        |thing: &&str| letters.contains(&format!("{thing}notfound")) || letters.contains(&format!("nosuch{thing}"));
+    NOT_FOUND.iter().any(|phrase| letters.contains(phrase)) && !NOT_ABOUT_KEYS.iter().any(is_subject)
+}
+
+/// Whether a message plainly says that the key is missing, as `etcdserver: key not found` does.
+/// `squeezed` has its letters.
+fn names_missing_key(text: &str, squeezed: &str) -> bool {
+    const PHRASES: [&str; 5] = ["norows", "nodocuments", "cachemiss", "nonodeex", "keyerror"];
+    let is_code = |word: &str| of_word(word) == Some(Signal::NotFound) && !matches!(word, "notfound" | "miss");
+    let is_about_key = |clause: &str| {
+        ["key ", "key-", "no such key"].iter().any(|subject| clause.trim_start().starts_with(subject))
+            && says_not_found(&letters(clause))
+    };
+    if PHRASES.iter().any(|phrase| squeezed.contains(phrase)) {
+        return true;
+    }
+    squeezed.contains("no") && {
+        let text = text.to_lowercase();
+        let mut words = text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+        text.split([':', '=']).any(is_about_key)
+            || words.any(|word| is_code(letters(word).trim_end_matches("exception").trim_end_matches("error")))
+    }
+}
+
+/// Whether a status word says only that there was an error.
+pub(crate) fn is_generic_error(word: &str) -> bool {
+    matches!(letters(word).as_str(), "error" | "err" | "exception")
 }
 
 /// The signal of an HTTP status code.

@@ -39,6 +39,8 @@ pub(crate) enum Role {
     Ttl,
     /// A flag or a row count that says whether a successful request changed anything.
     Applied,
+    /// The version that a write expects.
+    ExpectedVersion,
 }
 
 /// Each role with its name in `--map` and its usual field names, best first.
@@ -75,13 +77,30 @@ const ROLES: [(Role, &str, &[&str]); Role::COUNT] = [
         "applied", "was-applied", "swapped", "acquired", "deleted", "removed", "rows-affected", "affected-rows", "affected",
         "rowcount", "row-count", "rows", "deleted-count", "matched-count", "matched",
     ]),
+    (Role::ExpectedVersion, "expected-version", &[]),
 ];
 
 impl Role {
-    pub(crate) const COUNT: usize = 19;
+    pub(crate) const COUNT: usize = 20;
 
     pub(crate) fn all() -> impl Iterator<Item = Role> {
         ROLES.iter().map(|(role, ..)| *role)
+    }
+
+    /// Returns the role with this name in `--map`.
+    pub(crate) fn find(name: &str) -> Option<Role> {
+        match name {
+            "f" => Some(Role::Function),
+            "type" => Some(Role::Outcome),
+            _ => Role::all().find(|role| role.name() == name),
+        }
+    }
+
+    fn parse(name: &str) -> Result<Role, FieldMapError> {
+        Role::find(name).ok_or_else(|| {
+            let roles: Vec<&str> = Role::all().map(Role::name).collect();
+            FieldMapError(format!("`{name}` is not a role; the roles are {}", roles.join(", ")))
+        })
     }
 
     /// The name of the role in `--map`.
@@ -150,6 +169,9 @@ pub(crate) fn suggested_role(name: &str) -> Option<(Role, u8)> {
             .filter(|(role, ..)| is_allowed(*role))
             .find_map(|(role, _, names)| names.iter().position(|known| *known == name).map(|rank| (*role, rank as u8)))
     };
+    if name.strip_prefix("expected-").is_some_and(|rest| find(rest, |role| role == Role::Version).is_some()) {
+        return Some((Role::ExpectedVersion, 0));
+    }
     find(name, |_| true).or_else(|| {
         let identified = name.strip_suffix("-id").or_else(|| name.strip_suffix("-name")).or(name.strip_suffix("id"));
         let identified = identified.and_then(|name| find(name, |role| matches!(role, Role::Process | Role::Node)));
@@ -187,6 +209,22 @@ impl FieldMap {
     /// Whether the user assigned this role, or left it empty on purpose.
     pub(crate) fn has(&self, role: Role) -> bool {
         self.entries.iter().any(|(assigned, _)| *assigned == role)
+    }
+
+    /// Gives a role to these fields alone, and takes any other role from them.
+    pub(crate) fn assign(&mut self, role: &str, fields: &[&str]) -> Result<(), FieldMapError> {
+        let role = Role::parse(role)?;
+        let entries = if fields.is_empty() { &[""] } else { fields }.iter().map(|field| (role, (*field).to_owned()));
+        let earlier = std::mem::replace(self, FieldMap { entries: entries.collect() });
+        self.fill_from(&earlier);
+        Ok(())
+    }
+
+    /// Adds the entries of `other` whose roles and fields are still free.
+    pub(crate) fn fill_from(&mut self, other: &FieldMap) {
+        let is_free = |(role, field): &&(Role, String)| !self.has(*role) && self.role_of(field).is_none();
+        let added: Vec<_> = other.entries.iter().filter(is_free).cloned().collect();
+        self.entries.extend(added);
     }
 
     /// The names of the fields that have a role.
@@ -228,14 +266,7 @@ impl FromStr for FieldMap {
                 return Err(FieldMapError(format!("expected ROLE=FIELD, such as process=client, but found `{entry}`")));
             };
             let (name, field) = (name.trim(), field.trim().trim_start_matches(':'));
-            let role = match name {
-                "f" => Role::Function,
-                "type" => Role::Outcome,
-                _ => Role::all().find(|role| role.name() == name).ok_or_else(|| {
-                    let roles: Vec<&str> = Role::all().map(Role::name).collect();
-                    FieldMapError(format!("`{name}` is not a role; the roles are {}", roles.join(", ")))
-                })?,
-            };
+            let role = Role::parse(name)?;
 
             if map.has(role) && !role.is_shared() {
                 return Err(FieldMapError(format!("the role `{name}` is assigned twice")));

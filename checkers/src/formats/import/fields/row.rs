@@ -146,6 +146,13 @@ impl Fields {
         Ok(self.all.len() - 1)
     }
 
+    /// Whether the field is inside a wrapper that is not a response.
+    pub(crate) fn is_in_request(&self, field: usize) -> bool {
+        self.all[field].parent.map(|parent| &self.all[parent]).is_some_and(|parent| {
+            !matches!(parent.suggested, Some((Role::Result, _))) && !matches!(parent.word.as_str(), "resp" | "reply")
+        })
+    }
+
     /// Whether the field's texts repeat so often that they should share their memory.
     pub(crate) fn repeats(&self, field: usize) -> bool {
         let role = self.all[field].suggested.map(|(role, _)| role);

@@ -4,6 +4,10 @@
 //! each record. The rest depend on the data type: `remove` deletes a key among puts and gets, but it
 //! removes an element from a set. Those names are translated once the entire history is known.
 
+use super::functions;
+use super::reading::Reading;
+use crate::history::recording::datum::Datum;
+
 /// A standard name, and the names that mean the same, in lower case and without separators.
 pub(crate) type Translations = &'static [(&'static str, &'static [&'static str])];
 
@@ -28,6 +32,7 @@ const EVERYWHERE: Translations = &[
     ("put", &["upsert", "store", "save", "putitem", "putobject", "setdata", "hset", "setex", "psetex"]),
     ("delete", &["erase", "unlink", "unset", "rm", "deleteone", "deleteitem", "deleteobject", "hdel"]),
     ("cas", &["compareandswap", "compareandset", "checkandset"]),
+    (functions::PUT_IF_ABSENT, &["putifabsent", "setnx"]),
     ("insert", &["insertone"]),
     ("update", &["updateone", "replaceone"]),
     ("increment", &["incrby", "hincrby", "incrementby"]),
@@ -86,6 +91,8 @@ pub(crate) struct Synonyms {
     pub(crate) is_enabled: bool,
     /// The functions that the user excluded from the check. They keep their names.
     pub(crate) ignored: Vec<String>,
+    /// The meanings that the user stated. They apply to all models.
+    pub(crate) stated: Reading,
 }
 
 impl Synonyms {
@@ -93,9 +100,27 @@ impl Synonyms {
         self.is_enabled && !self.ignored.iter().any(|ignored| ignored == name)
     }
 
-    /// Translates a function that has only one meaning.
-    pub(crate) fn translate(&self, name: &str) -> Option<&'static str> {
-        if self.applies_to(name) { unambiguous(name) } else { None }
+    /// Returns the name by which the rows of a function are decoded.
+    pub(crate) fn decode<'n>(&'n self, name: &'n str) -> &'n str {
+        let spelled = functions::function(name).unwrap_or(name);
+        let built_in = Some(spelled).filter(|name| self.applies_to(name)).and_then(unambiguous).unwrap_or(spelled);
+        let Some(stated) = self.stated_name(name) else { return built_in };
+
+        // A name such as `insert` says more about the reply than its meaning does.
+        let refines = |table: &Translations| standard_name(table, built_in) == Some(functions::base(stated));
+        let is_specific =
+            !functions::is_write(built_in) && [IN_REGISTERS, IN_SETS, IN_QUEUES, IN_LOGS].iter().any(refines);
+        if is_specific { built_in } else { stated }
+    }
+
+    /// Returns the function that the user gave to a number or a flag.
+    pub(crate) fn decode_code(&self, code: &Datum) -> Option<&str> {
+        self.stated_name(&code.to_string())
+    }
+
+    /// Returns the most specific of the stated meanings of a function.
+    fn stated_name(&self, name: &str) -> Option<&str> {
+        self.stated.function(name)?.1.iter().map(String::as_str).max_by_key(|meaning| meaning.len())
     }
 }
 

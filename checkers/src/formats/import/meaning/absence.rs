@@ -1,4 +1,4 @@
-//! Interprets operations that found nothing to read, to delete or to change.
+//! Interprets operations that found nothing to read or to change.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use crate::history::recording::pairing::RecordedOperation;
 
 /// Returns the standard name of an operation on a register.
 pub(super) fn register_name(operation: &RecordedOperation<'_>) -> Option<&'static str> {
-    standard_name(IN_REGISTERS, operation.f())
+    standard_name(IN_REGISTERS, functions::base(operation.f()))
 }
 
 /// Returns the value that a write or a compare-and-set stores.
@@ -31,7 +31,7 @@ pub(super) fn observed<'r>(operation: &RecordedOperation<'r>) -> Option<&'r Datu
 
 /// Replaces results such as `<NA>` with nil, unless a client wrote them.
 pub(super) fn spelled_out<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    edits.note = "A result such as `missing` that no client wrote means that there was no value.";
+    edits.note("A result such as `missing` that no client wrote means that there was no value.");
     let arguments = operations.iter().filter(|operation| !functions::returns_value(operation.f()));
     let written: BTreeSet<&Datum> =
         arguments.map(|operation| stored(operation).unwrap_or(operation.argument())).collect();
@@ -54,76 +54,11 @@ pub(super) fn spelled_out<'r>(operations: &[RecordedOperation<'r>], edits: &mut 
     }
 }
 
-/// Turns each delete that found no key into a read of nil.
-pub(super) fn missed_deletes<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    edits.note = "A delete that found nothing is checked as a read of nil.";
-    let read = operations.iter().map(RecordedOperation::f).find(|f| functions::is_read(f)).unwrap_or("read");
-
-    for operation in operations.iter().filter(|operation| Mark::NotFound.of(operation).is_some()) {
-        if matches!(register_name(operation), Some("delete" | "get")) && operation.argument().is_nil() {
-            edits.replace(operation, read, &Datum::Nil);
-            edits.set_outcome(operation, EventType::Ok);
-        }
-    }
-}
-
-/// Turns a delete that found its key into a read, if the key had certainly been deleted before.
-pub(super) fn repeated_deletes<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    edits.note = "A delete that found a key after its deletion is checked as a read of the key's last value.";
-    let read = operations.iter().map(RecordedOperation::f).find(|f| functions::is_read(f)).unwrap_or("read");
-    let end = |operation: &RecordedOperation<'_>| operation.ended.unwrap_or(u32::MAX);
-
-    for mut operations in by_key(operations).filter(|all| all.iter().all(|it| register_name(it).is_some())) {
-        operations.retain(|operation| operation.outcome != Outcome::Fail);
-        let writes: Vec<_> = operations.iter().filter_map(|write| Some((write, stored(write)?))).collect();
-        let deletes = operations.iter().filter(|it| register_name(it) == Some("delete") && it.argument().is_nil());
-        let write_ends = RunningMax::new(writes.iter().map(|(write, _)| (write.began.into(), end(write))));
-        let delete_starts = RunningMax::new(deletes.clone().map(|delete| (end(delete).into(), delete.began)));
-
-        for delete in deletes.filter(|delete| delete.is_ok() && Mark::Applied.of(delete).is_some()) {
-            let begun = writes.partition_point(|(write, _)| write.began < end(delete));
-            if let Some((_, value)) = writes[..begun].last()
-                && delete_starts.up_to(delete.began.into()) > write_ends.up_to(end(delete).into())
-                && let Some(completion) = delete.completion
-            {
-                edits.replace(delete, read, &Datum::Nil);
-                edits.record(completion).value = Datum::clone(value);
-            }
-        }
-    }
-}
-
-/// Prevents a pass that relies on the effect of a compare-and-set whose flag is false.
-pub(super) fn declined_swaps<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    let is_declined = |operation: &&RecordedOperation<'_>| Mark::Declined.of(operation).is_some();
-    let needed = |operation: &RecordedOperation<'r>| match register_name(operation) {
-        Some("cas") if operation.is_ok() => operation.argument().items()?.first(),
-        _ => observed(operation),
-    };
-    let seen: BTreeSet<_> = operations.iter().map(|operation| (operation.key(), needed(operation))).collect();
-    let others = operations.iter().filter(|operation| !is_declined(operation) && operation.outcome != Outcome::Fail);
-    let written: BTreeSet<_> = others.map(|operation| (operation.key(), stored(operation))).collect();
-
-    for operation in operations.iter().filter(is_declined) {
-        let effect = (operation.key(), stored(operation));
-        if seen.contains(&effect) && !written.contains(&effect) {
-            edits.set_outcome(operation, EventType::Fail);
-            edits.caveat.get_or_insert(format!(
-                "The compare-and-set on line {} has a false flag, which could be its answer or an error. Name the \
-                 field `applied` if it is the answer, or else add a field `error`.",
-                operation.invocation.line
-            ));
-        }
-    }
-}
-
 /// Makes an update indeterminate if its row may not have existed. In SQL, such an update succeeds
 /// and changes nothing.
 pub(super) fn missed_updates<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    edits.note = "An update of a key that may not exist need not take effect. A field `rows_affected` settles this.";
-    let is_update = |operation: &RecordedOperation<'_>| {
-        ["update", "replace"].iter().any(|name| name.eq_ignore_ascii_case(operation.f()))
-    };
+    edits.note("An update of a key that may not exist need not take effect. A field `rows_affected` settles this.");
+    let is_update = |operation: &RecordedOperation<'_>| Mark::MayMiss.of(operation).is_some();
     let creates = |operation: &RecordedOperation<'_>| stored(operation).is_some() && !is_update(operation);
     // If nothing else creates keys, the updates do.
     if !operations.iter().any(creates) {

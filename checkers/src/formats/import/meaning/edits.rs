@@ -2,22 +2,38 @@
 
 use std::collections::BTreeMap;
 
+use super::choices::{Choices, Source};
 use crate::history::event::EventType;
-use crate::history::recording::datum::Datum;
+use crate::history::recording::conditions::Condition;
+use crate::history::recording::datum::{Datum, Text};
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::recording::{Record, Recording};
 
-/// The planned changes to one recording.
+/// The context in which a step plans its changes.
 pub(super) struct Edits<'r> {
     pub(super) recording: &'r Recording,
+    pub(super) source: &'r Source,
+    pub(super) choices: &'r mut Choices,
+    pub(super) changes: Changes,
+}
+
+/// The planned changes to one recording.
+#[derive(Default)]
+pub(super) struct Changes {
     /// New records by the position of the record that they replace.
     replaced: BTreeMap<usize, Record>,
     /// New records by the position of the record that they precede.
     pub(super) inserted: BTreeMap<usize, Vec<Record>>,
-    /// The note that is added if anything changes.
-    pub(super) note: &'static str,
+    /// New records that precede all others.
+    pub(super) prepended: Vec<Record>,
+    /// The new name of each function.
+    pub(super) renamed: BTreeMap<Text, Text>,
+    /// The notes that are added if anything changes.
+    notes: Vec<String>,
     /// The reason why a violation would not be certain.
     pub(super) caveat: Option<String>,
+    /// Whether a key without an initial write is known to start without a value.
+    pub(super) starts_empty: bool,
 }
 
 /// Plans changes from the operations of a recording, which are in invocation order.
@@ -30,7 +46,7 @@ impl Edits<'_> {
     }
 
     pub(super) fn record(&mut self, record: &Record) -> &mut Record {
-        self.replaced.entry(self.position(record)).or_insert_with(|| record.clone())
+        self.changes.replaced.entry(self.position(record)).or_insert_with(|| record.clone())
     }
 
     /// Gives both records of an operation another function and value.
@@ -38,6 +54,21 @@ impl Edits<'_> {
         for record in operation.completion.into_iter().chain([operation.invocation]) {
             let record = self.record(record);
             (record.f, record.value, record.error, record.version) = (f.into(), value.clone(), None, None);
+            Condition::detach(record);
+        }
+    }
+
+    pub(super) fn rename(&mut self, operation: &RecordedOperation<'_>, f: &str) {
+        operation
+            .completion
+            .into_iter()
+            .chain([operation.invocation])
+            .for_each(|record| self.record(record).f = f.into());
+    }
+
+    pub(super) fn note(&mut self, note: &str) {
+        if self.changes.notes.iter().all(|known| known != note) {
+            self.changes.notes.push(note.to_owned());
         }
     }
 
@@ -49,23 +80,39 @@ impl Edits<'_> {
 }
 
 /// Runs a step. If the records cannot be paired, nothing changes, and the models report the error.
-pub(super) fn apply(recording: &mut Recording, step: Step) {
-    let mut edits = Edits { recording, replaced: BTreeMap::new(), inserted: BTreeMap::new(), note: "", caveat: None };
+pub(super) fn plan(recording: &Recording, step: Step, source: &Source, choices: &mut Choices) -> Changes {
+    let mut edits = Edits { recording, source, choices, changes: Changes::default() };
     step(&recording.operations().unwrap_or_default().all, &mut edits);
-    let Edits { replaced, mut inserted, note, caveat, .. } = edits;
+    edits.changes
+}
 
-    if !note.is_empty() && replaced.len() + inserted.len() > 0 {
-        recording.notes.push(note.to_owned());
-    }
-    recording.reading.caveat = recording.reading.caveat.take().or(caveat);
-    for (position, record) in replaced {
-        recording.records[position] = record;
-    }
+impl Changes {
+    pub(super) fn apply(self, recording: &mut Recording) {
+        let Changes { replaced, mut inserted, prepended, renamed, notes, caveat, starts_empty } = self;
+        if replaced.len() + inserted.len() + renamed.len() > 0 {
+            recording.notes.extend(notes);
+        }
+        recording.reading.caveat = recording.reading.caveat.take().or(caveat);
+        recording.reading.starts_empty |= starts_empty;
 
-    if !inserted.is_empty() {
-        let old = std::mem::take(&mut recording.records).into_iter().enumerate();
-        let new = old.flat_map(|(position, record)| inserted.remove(&position).into_iter().flatten().chain([record]));
-        recording.records = new.zip(0..).map(|(record, index)| Record { index, ..record }).collect();
+        for (position, record) in replaced {
+            recording.records[position] = record;
+        }
+        if !renamed.is_empty() || !prepended.is_empty() {
+            for record in &mut recording.records {
+                record.f = renamed.get(&record.f).unwrap_or(&record.f).clone();
+                record.index = record.index.saturating_add(prepended.len() as u64);
+            }
+            recording
+                .records
+                .splice(0..0, prepended.into_iter().zip(0..).map(|(record, index)| Record { index, ..record }));
+        }
+        if !inserted.is_empty() {
+            let old = std::mem::take(&mut recording.records).into_iter().enumerate();
+            let new =
+                old.flat_map(|(position, record)| inserted.remove(&position).into_iter().flatten().chain([record]));
+            recording.records = new.zip(0..).map(|(record, index)| Record { index, ..record }).collect();
+        }
     }
 }
 

@@ -11,16 +11,19 @@ use crate::checker::ignorable::is_ignorable;
 use crate::checker::read_results::collects_writes;
 use crate::formats::import::fields::marks::Lifetime;
 use crate::history::event::{EventType, Outcome};
+use crate::history::recording::conditions::{Condition, Refusal};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 
 /// Rewrites the operations that may have found a key expired.
 pub(super) fn delete_expired<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    edits.note = "A read of nil after the key's time to live is checked as the delete of that key.";
+    edits.note("A read of nil after the key's time to live is checked as the delete of that key.");
     let is_modeled = edits.recording.has_times() && !collects_writes(edits.recording);
 
     for mut operations in by_key(operations) {
-        operations.retain(|operation| operation.outcome != Outcome::Fail && !is_ignorable(operation));
+        operations.retain(|operation| {
+            (operation.outcome != Outcome::Fail || Refusal::of(operation).is_some()) && !is_ignorable(operation)
+        });
         if is_modeled && operations.iter().all(|operation| register_name(operation).is_some()) {
             expire_register(&operations, edits);
         } else {
@@ -37,7 +40,7 @@ pub(super) fn doubt_after_expiry(operations: &[RecordedOperation<'_>], edits: &m
     };
 
     if let Some(operation) = operations.iter().find(expires) {
-        edits.caveat.get_or_insert(format!(
+        edits.changes.caveat.get_or_insert(format!(
             "The time to live or lease on line {} may have ended, and expiry is not modeled for these operations. \
              Record a history in which nothing expires.",
             operation.invocation.line
@@ -54,6 +57,9 @@ pub(super) fn unit_caveat(line: u32) -> String {
 }
 
 fn expire_register<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    let (refused, operations): (Vec<_>, Vec<_>) =
+        operations.iter().copied().partition(|it| it.outcome == Outcome::Fail);
+    let operations = operations.as_slice();
     let writes = || operations.iter().filter(|operation| stored(operation).is_some());
     let expiring = || writes().filter_map(|write| Some((write, Lifetime::of(write)?)));
     let expiring_values: BTreeSet<&Datum> = expiring().filter_map(|(write, _)| stored(write)).collect();
@@ -73,9 +79,17 @@ fn expire_register<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'
     });
     let acknowledged = RunningMax::new(writes().filter_map(|write| Some((write.began.into(), write.ended?))));
 
+    // An expiry explains any refusal but that of a write which needs an absent key.
+    for write in refused.iter().filter(|write| Condition::of(write) != Some(Condition::Value(&Datum::Nil))) {
+        if let Some(completion) = write.completion.filter(|it| possible.up_to(it.time.unwrap_or(0)) > Some(write.began))
+        {
+            edits.record(completion).error = None;
+        }
+    }
+
     for operation in operations {
-        let expects_nil =
-            register_name(operation) == Some("cas") && matches!(operation.argument().items(), Some([Datum::Nil, _]));
+        let expects_nil = stored(operation).is_some()
+            && matches!(Condition::of(operation), Some(Condition::Value(Datum::Nil) | Condition::Version(0)));
         if !expects_nil && observed(operation) != Some(&Datum::Nil) {
             continue;
         }
@@ -83,14 +97,14 @@ fn expire_register<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'
         let end = operation.ended_at().unwrap_or(u64::MAX - 1);
         if certain.up_to(end) <= Some(operation.began) {
             if possible.up_to(end) > Some(operation.began) {
-                edits.caveat.get_or_insert_with(|| unit_caveat(operation.invocation.line));
+                edits.changes.caveat.get_or_insert_with(|| unit_caveat(operation.invocation.line));
             }
         } else if let Some(value) = stored(operation) {
             // Only one client may win a race for an expired key. The compare-and-set that finishes
             // first therefore becomes an unconditional write.
             if operation.ended.is_none_or(|ended| certain.up_to(end) >= Some(ended)) {
                 edits.replace(operation, "write", value);
-            } else if edits.caveat.is_none() {
+            } else if edits.changes.caveat.is_none() {
                 doubt_after_expiry(operations, edits);
             }
         } else if acknowledged.up_to(operation.ended.map_or(u64::MAX, u64::from)) > Some(operation.began) {

@@ -1,52 +1,110 @@
 //! Runs the steps that interpret a history, and skips those that its rows give no cause for.
 
-use super::edits::apply;
-use super::{absence, expiry, increments, leases, names, offsets};
+use std::sync::Arc;
+
+use super::choices::{Choices, Source};
+use super::edits::{Step, plan};
+use super::{absence, conditions, errors, expiry, initial, leases, names, offsets, versions};
 use crate::datatypes::locks;
+use crate::formats::import::fields::functions;
 use crate::formats::import::fields::marks::Mark;
+use crate::formats::import::fields::reading::Reading;
 use crate::formats::import::fields::roles::Role;
 use crate::formats::import::fields::synonyms::Synonyms;
 use crate::formats::import::schema::decode::Decoder;
-use crate::history::recording::Recording;
+use crate::history::recording::alternatives::{Alternatives, Answers};
+use crate::history::recording::{Record, Recording};
 
-/// Interprets a recording whose records are in their final order. `decoder` decoded its rows, if the
-/// format has any.
-pub(crate) fn interpret(recording: &mut Recording, decoder: Option<&Decoder>, synonyms: &Synonyms) {
-    if !synonyms.is_enabled {
-        return;
-    }
-    let Some(decoder) = decoder.filter(|decoder| decoder.is_textual) else {
-        return names::translate(recording, synonyms);
+/// Gives a recording its first plausible reading, attaches the others, and returns the meanings of
+/// all. The records must be in their final order. `decoder` decoded the rows, if the format has any.
+pub(crate) fn interpret(recording: &mut Recording, decoder: Option<&Decoder>, synonyms: &Synonyms) -> Reading {
+    let has = |role: Role| decoder.is_some_and(|decoder| decoder.mapping.has(role));
+    let source = Source {
+        synonyms: synonyms.clone(),
+        functions: decoder.map(|decoder| decoder.functions.clone()).unwrap_or_default(),
+        has_one_value: !has(Role::Input) && !has(Role::Result),
+        is_condition_guessed: decoder.is_some_and(|decoder| decoder.mapping.is_condition_guessed),
     };
-    let has = |role: Role| decoder.mapping.has(role);
-
-    if decoder.mapping.has_consumer_groups {
+    let log = decoder.filter(|decoder| decoder.is_textual && synonyms.is_enabled);
+    if log.is_some_and(|log| log.mapping.has_consumer_groups) {
         let caveat = "Several groups consume the messages, and each may receive its own copy. Log the offsets, or check \
                       the consumers of one group at a time.";
         recording.reading.caveat = Some(caveat.to_owned());
     }
-    if decoder.needs_all_records {
-        apply(recording, absence::spelled_out);
-    }
-    if has(Role::Offset) {
-        apply(recording, offsets::attach);
-    }
-    names::translate(recording, synonyms);
-    if !has(Role::Input) && !has(Role::Result) {
-        increments::recognize_totals(recording);
-    }
-    if !decoder.needs_all_records {
-        return;
-    }
 
-    apply(recording, absence::repeated_deletes);
-    apply(recording, absence::missed_deletes);
-    apply(recording, absence::declined_swaps);
-    if decoder.mapping.is_lease_guessed {
-        apply(recording, leases::doubt_after_timeout);
-    } else if has(Role::Ttl) {
-        let has_locks = recording.records.iter().any(|record| locks::acquires(&record.f) == Some(true));
-        apply(recording, if has_locks { leases::release_expired } else { expiry::delete_expired });
+    let steps = steps(recording, log, &source);
+    let mut choices = Choices { resolved: source.synonyms.stated.clone(), ..Choices::default() };
+    // The readings share the steps before the first question.
+    let mut fork = None;
+    for (at, step) in steps.iter().enumerate() {
+        let changes = plan(recording, *step, &source, &mut choices);
+        if fork.is_none() && !choices.open.is_empty() {
+            fork = Some((recording.clone(), at));
+        }
+        changes.apply(recording);
     }
     recording.records.iter_mut().for_each(Mark::remove_all);
+    recording.notes.extend(unused_entries(&source.synonyms.stated, &choices));
+
+    if let Some((shared, at)) = fork {
+        let reread = move |answers: &Answers| {
+            let mut recording = shared.clone();
+            let mut choices =
+                Choices { answers: answers.clone(), resolved: source.synonyms.stated.clone(), ..Choices::default() };
+            for step in &steps[at..] {
+                plan(&recording, *step, &source, &mut choices).apply(&mut recording);
+            }
+            recording.records.iter_mut().for_each(Mark::remove_all);
+            (recording, choices.open)
+        };
+        let (questions, records) = (choices.open, recording.records.len());
+        recording.reading.alternatives = Some(Alternatives { questions, reread: Arc::new(reread), records });
+    }
+    choices.resolved
+}
+
+/// Selects the steps. `log` is set if an application's log is read for the built-in models.
+fn steps(recording: &Recording, log: Option<&Decoder>, source: &Source) -> Vec<Step> {
+    let stated = &source.synonyms.stated;
+    let has = |role: Role| log.is_some_and(|log| log.mapping.has(role));
+    let any = |fits: fn(&Record) -> bool| recording.records.iter().any(fits);
+    let has_marks = log.is_some_and(|log| log.needs_all_records);
+    let has_errors = any(|record| Mark::Reply.on(record).is_some())
+        || (source.synonyms.is_enabled && any(|record| record.error.is_some() && functions::is_cas(&record.f)));
+
+    let expire: Step = match log {
+        Some(log) if log.mapping.is_lease_guessed => leases::doubt_after_timeout,
+        Some(_) if has_marks && any(|record| locks::acquires(&record.f) == Some(true)) => leases::release_expired,
+        _ => expiry::delete_expired,
+    };
+    let steps: [(bool, Step); 9] = [
+        (has_marks, absence::spelled_out),
+        (has(Role::Offset), offsets::attach),
+        (log.is_some() || !stated.functions.is_empty() || names::table(recording, source).is_some(), names::translate),
+        (has(Role::Version) || !stated.versions.is_empty(), versions::resolve),
+        (has_marks || has(Role::Version) || stated.has_meanings(), conditions::attach),
+        (has_errors || !stated.errors.is_empty(), errors::resolve),
+        (
+            !stated.functions.is_empty() || source.functions.values().any(|f| functions::is_update(f)),
+            absence::missed_updates,
+        ),
+        (log.is_some() || !stated.initial.is_empty(), initial::resolve),
+        (has_marks && has(Role::Ttl), expire),
+    ];
+    steps.into_iter().filter_map(|(is_needed, step)| is_needed.then_some(step)).collect()
+}
+
+/// Warns about stated entries that had no effect. They are not errors, because one reading serves
+/// many histories.
+fn unused_entries(stated: &Reading, choices: &Choices) -> Option<String> {
+    let general = [
+        ("conditions", stated.conditions.len()),
+        ("versions", stated.versions.len()),
+        ("initial", stated.initial.len()),
+    ];
+    let names = (stated.functions.keys().map(|name| format!("functions.{name}")))
+        .chain(stated.errors.keys().map(|text| format!("errors.{text}")))
+        .chain(general.into_iter().filter(|(_, meanings)| *meanings > 0).map(|(name, _)| name.to_owned()));
+    let unused: Vec<String> = names.filter(|name| !choices.used.contains(name)).map(|it| format!("`{it}`")).collect();
+    (!unused.is_empty()).then(|| format!("warning: nothing in this history uses {}.", unused.join(", ")))
 }

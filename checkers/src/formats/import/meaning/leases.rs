@@ -23,7 +23,7 @@ struct Hold<'r> {
 }
 
 pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    edits.note = "A lock counts as released when its lease ends.";
+    edits.note("A lock counts as released when its lease ends.");
     let (recording, records) = (edits.recording, &edits.recording.records);
     let is_ordered = recording.has_times() && records.is_sorted_by_key(|record| record.time);
     let Some(holds) = holds(operations).filter(|_| is_ordered && recording.has_sessions()) else {
@@ -39,7 +39,7 @@ pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &
         let until = release.map_or(records.len() - 1, |release| edits.position(release.invocation));
         let [earliest, mut at] = deadlines.map(|end| records.partition_point(|record| record.time < Some(end)));
         if earliest < at && earliest <= until {
-            edits.caveat.get_or_insert_with(|| unit_caveat(records[earliest].line));
+            edits.changes.caveat.get_or_insert_with(|| unit_caveat(records[earliest].line));
         }
         if at > until {
             continue;
@@ -61,9 +61,9 @@ pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &
             (at, time) = (previous, records[previous].time);
         }
         let record = |kind| Record { kind, time, f: "release".into(), ..acquire.invocation.clone() };
-        edits.inserted.entry(at).or_default().extend([record(EventType::Invoke), record(EventType::Ok)]);
+        edits.changes.inserted.entry(at).or_default().extend([record(EventType::Invoke), record(EventType::Ok)]);
     }
-    edits.inserted.values_mut().for_each(|records| records.sort_by_key(|record| record.time));
+    edits.changes.inserted.values_mut().for_each(|records| records.sort_by_key(|record| record.time));
 }
 
 /// Makes violations uncertain if a lock was held for longer than a timeout that may be its lease.
@@ -77,7 +77,7 @@ pub(super) fn doubt_after_timeout<'r>(operations: &[RecordedOperation<'r>], edit
     if holds(operations).is_none_or(|holds| holds.iter().any(outlasts)) {
         let caveat = "A lock may have been held for longer than its timeout. If that field is a lease, name it with \
                       `--map ttl=FIELD`. If it only limits the wait for the lock, add `--map ttl=`.";
-        edits.caveat = Some(caveat.to_owned());
+        edits.changes.caveat = Some(caveat.to_owned());
     }
 }
 

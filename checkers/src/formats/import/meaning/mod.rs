@@ -2,10 +2,15 @@
 //! entire history.
 
 mod absence;
+mod choices;
+mod conditions;
 mod edits;
+mod errors;
 mod expiry;
 mod increments;
+mod initial;
 pub(crate) mod interpret;
 mod leases;
 mod names;
 mod offsets;
+mod versions;

@@ -1,51 +1,139 @@
-//! Translates the function names whose meaning depends on the data type.
+//! Decides the meaning of each function, where it depends on the data type or on the other rows.
 //!
-//! A history is translated only if no model understands it as it is, and only if one data type
+//! Names are translated only if no model understands the history as it is, and only if one data type
 //! accounts for all of its functions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{absence, edits};
+use super::choices::Source;
+use super::edits::Edits;
+use super::increments::{self, Values};
 use crate::checker::ignorable::IGNORABLE;
 use crate::checker::{per_key, read_results};
+use crate::formats::import::fields::functions::{self, PUT_IF_ABSENT, PUT_IF_PRESENT, TO_TOTAL, UPDATE};
+use crate::formats::import::fields::marks::Mark;
+use crate::formats::import::fields::reply::{Cause, Reply};
 use crate::formats::import::fields::synonyms::{
-    self, IN_LOGS, IN_QUEUES, IN_REGISTERS, IN_SETS, Synonyms, Translations, standard_name,
+    self, IN_LOGS, IN_QUEUES, IN_REGISTERS, IN_SETS, Translations, standard_name,
 };
 use crate::history::event::EventType;
-use crate::history::recording::datum::{Datum, Text};
+use crate::history::recording::conditions::Condition;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
 use crate::history::recording::{Process, Recording};
 use crate::history::registers::from_recording::register_function;
 use crate::selection::applicable::applicable;
 
-pub(super) fn translate(recording: &mut Recording, synonyms: &Synonyms) {
-    let mut names = per_key::function_names(recording);
-    names.retain(|name| {
-        let is_neutral = matches!(*name, "watch" | "revision" | "assign" | "subscribe" | "crash");
-        synonyms.applies_to(name) && !IGNORABLE.contains(name) && !read_results::is_final_read(name) && !is_neutral
-    });
-    let Some(table) = data_type(recording, &names) else { return };
+pub(super) fn translate<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    let (recording, source) = (edits.recording, edits.source);
+    let table = table(recording, source);
+    let names = per_key::function_names(recording);
+    // An invocation that was logged separately cannot contain a result.
+    let may_have_totals = source.has_one_value
+        && recording.reading.paired_by_index
+        && names.iter().any(|f| functions::counter_step(f).is_some());
+    let values = if may_have_totals { increments::classify(operations) } else { Values::Amounts };
 
-    let is_known =
-        |name: &str| table == IN_REGISTERS && (register_function(name).is_some() || name == "compare-and-set");
-    let renamed: BTreeMap<Text, Text> = names
-        .into_iter()
-        .filter_map(|name| Some((name, standard_name(table, name)?)))
-        .filter(|(name, standard)| name != standard && !is_known(name))
-        .map(|(name, standard)| (name.into(), standard.into()))
-        .collect();
-    if renamed.is_empty() || !applicable(recording).is_empty() {
-        return;
-    }
+    for f in names.into_iter().filter(|f| !f.is_empty()) {
+        let calls = || operations.iter().filter(|operation| operation.f() == f);
+        let spellings = source.spellings(f);
+        let stated: Vec<_> = spellings.iter().filter_map(|name| source.synonyms.stated.function(name)).collect();
+        edits.choices.used.extend(stated.iter().map(|(name, _)| format!("functions.{name}")));
+        let meanings = match stated.first() {
+            Some((_, meanings)) => meanings.iter().map(String::as_str).collect(),
+            None if source.synonyms.applies_to(f) => plausible(f, table, values, &mut calls()),
+            None => continue,
+        };
+        for name in spellings.iter().filter(|name| source.synonyms.stated.function(name).is_none()) {
+            edits
+                .choices
+                .resolved
+                .functions
+                .insert((*name).to_owned(), meanings.iter().map(|it| (*it).to_owned()).collect());
+        }
 
-    if table == IN_REGISTERS {
-        edits::apply(recording, absence::missed_updates);
-    }
-    for record in &mut recording.records {
-        if let Some(standard) = renamed.get(&record.f) {
-            record.f = standard.clone();
+        let line = calls().next().map_or(0, |first| first.invocation.line);
+        let meaning = edits.choices.choose(&format!("functions.{}", spellings[0]), &meanings, line, false);
+        if meaning != f && meanings.len() == 1 {
+            edits.note(&synonyms::note(f, meaning));
+        }
+        // Other data types have their own `update`.
+        if meaning == UPDATE && table != Some(IN_REGISTERS) {
+            continue;
+        }
+        if functions::base(meaning) != f {
+            edits.changes.renamed.insert(f.into(), functions::base(meaning).into());
+        }
+        for call in calls().take_while(|_| functions::base(meaning) != meaning) {
+            let invocation = edits.record(call.invocation);
+            match meaning {
+                PUT_IF_ABSENT => Condition::Value(&Datum::Nil).attach(invocation),
+                PUT_IF_PRESENT => Condition::Present.attach(invocation),
+                UPDATE => Mark::MayMiss.set(invocation, Datum::Nil),
+                _ => invocation.value = Datum::Nil,
+            }
+        }
+        if values == Values::EitherWithSteps && TO_TOTAL.contains(&meaning) {
+            let caveat =
+                "The totals do not show the amounts of the increments. Log both, in the fields `amount` and `result`.";
+            edits.changes.caveat = Some(caveat.to_owned());
         }
     }
-    recording.notes.extend(renamed.iter().map(|(name, standard)| synonyms::note(name, standard)));
+}
+
+/// Returns the plausible meanings of the function `f`, whose operations are `calls`.
+fn plausible<'f, 'r: 'f>(
+    f: &'f str,
+    table: Option<Translations>,
+    values: Values,
+    calls: &mut dyn Iterator<Item = &'f RecordedOperation<'r>>,
+) -> Vec<&'f str> {
+    if f != UPDATE && functions::base(f) != f {
+        return vec![f];
+    }
+    if let Some(step) = functions::counter_step(f) {
+        let total = TO_TOTAL[usize::from(step < 0)];
+        return match values {
+            Values::Amounts => vec![f],
+            Values::Totals => vec![total],
+            Values::Either | Values::EitherWithSteps => vec![functions::base(total), total],
+        };
+    }
+    let Some(standard) = table.and_then(|table| translation(table, f)) else { return vec![f] };
+
+    // In some systems, inserts and updates overwrite. A refusal shows that they do not.
+    let causes: BTreeSet<Cause> = calls.filter_map(Reply::of).map(|reply| reply.cause).collect();
+    let has = |all: &[Cause]| all.iter().any(|cause| causes.contains(cause));
+    match (standard, functions::is_insert(f)) {
+        ("put", true) if has(&[Cause::Mismatch, Cause::Unchanged]) => vec![PUT_IF_ABSENT],
+        ("put", true) if has(&[Cause::Conflict, Cause::Unrecognized]) || f != "insert" => vec!["put", PUT_IF_ABSENT],
+        ("put", false) if has(&[Cause::Absent, Cause::Unchanged]) => vec![PUT_IF_PRESENT],
+        ("put", false) if has(&[Cause::SomethingMissing]) => vec![UPDATE, PUT_IF_PRESENT],
+        ("put", false) => vec![UPDATE],
+        _ => vec![standard],
+    }
+}
+
+/// Returns the standard name of a function, unless the models know its own name.
+fn translation(table: Translations, name: &str) -> Option<&'static str> {
+    let is_known = table == IN_REGISTERS && (register_function(name).is_some() || name == "compare-and-set");
+    standard_name(table, name).filter(|standard| *standard != name && !is_known)
+}
+
+/// Returns the table of the history's data type, if some of its functions need a translation.
+pub(super) fn table(recording: &Recording, source: &Source) -> Option<Translations> {
+    let mut names = if source.synonyms.is_enabled { per_key::function_names(recording) } else { return None };
+    names.retain(|name| {
+        let is_neutral = matches!(*name, "watch" | "revision" | "assign" | "subscribe" | "crash");
+        source.synonyms.applies_to(name)
+            && !IGNORABLE.contains(name)
+            && !read_results::is_final_read(name)
+            && !is_neutral
+    });
+    names.iter_mut().filter(|name| **name != UPDATE).for_each(|name| *name = functions::base(name));
+
+    let table = data_type(recording, &names)?;
+    (names.iter().any(|name| translation(table, name).is_some()) && applicable(recording).is_empty()).then_some(table)
 }
 
 /// Returns the table that has all the names and fits the values.

@@ -55,7 +55,7 @@ fn likely_names(role: Role) -> &'static [&'static str] {
     }
 }
 
-fn is_metadata(field: &Field) -> bool {
+pub(super) fn is_metadata(field: &Field) -> bool {
     field.word.split('-').any(|word| METADATA_WORDS.contains(&word))
         || matches!(field.word.as_str(), "request-id" | "req-id" | "op-id")
 }
@@ -467,7 +467,7 @@ pub(crate) fn check_map(fields: &Fields, mapping: &Mapping, map: &FieldMap) -> R
 
         if mapping.uses[field].role() != Some(*role) {
             let help = match mapping.layout {
-                _ if matches!(role, Role::Offset | Role::Ttl | Role::Applied) => {
+                _ if matches!(role, Role::Offset | Role::Ttl | Role::Applied | Role::ExpectedVersion) => {
                     "remove it; only the built-in models use this role, in application logs with suitable functions"
                 }
                 Layout::Operations => {
@@ -514,12 +514,7 @@ fn suggestion(gaps: &[(Role, Vec<&str>)], map: &FieldMap) -> String {
 
 /// Formats the `--map` option, quoted for a shell if necessary.
 fn map_option(map: &FieldMap) -> String {
-    let text = map.to_string();
-    if text.chars().all(|letter| letter.is_alphanumeric() || "=,._-/@+".contains(letter)) {
-        format!("--map {text}")
-    } else {
-        format!("--map '{}'", text.replace('\'', r"'\''"))
-    }
+    format!("--map {}", text::shell_quoted(&map.to_string()))
 }
 
 fn missing_role_error(gaps: &[(Role, Vec<&str>)], map: &FieldMap, problem: &str) -> String {

@@ -17,6 +17,8 @@ pub(crate) struct Conventions {
     confirmed: BTreeSet<String>,
     /// Whether some write stores text such as `timeout`. The same text in a result is then data.
     pub(crate) stores_error_text: bool,
+    /// Whether a put-if-absent has a result such as `OK`. An empty result may then be its refusal.
+    pub(crate) acknowledges_inserts: bool,
     /// A placeholder such as `ErrNone` that the error field has when there is no error.
     pub(crate) no_error: Option<Datum>,
     /// For each field with flags or counts, and each function: whether some row has a positive value.
@@ -60,6 +62,8 @@ impl Conventions {
                 }
             }
 
+            conventions.acknowledges_inserts |= f == functions::PUT_IF_ABSENT
+                && values(row, &[Role::Result]).iter().any(|result| outcome::of_status(result) == Some(Signal::Ok));
             if functions::needs_value(f) {
                 let arguments = values(row, &[Role::Value, Role::Input]);
                 conventions.stores_error_text |=
@@ -88,8 +92,8 @@ impl Conventions {
     /// Whether 0 or `false` in a field means that the function changed nothing. It may instead be a
     /// return code, or the default value of a field that only other functions set.
     pub(crate) fn reports_effect(&self, field: usize, f: &str) -> bool {
-        let is_conditional = functions::is_cas(f) || locks::acquires(f) == Some(true);
-        let may_miss = functions::is_delete(f) || f == "update";
+        let is_conditional = functions::is_cas(f) || f == functions::PUT_IF_ABSENT || locks::acquires(f) == Some(true);
+        let may_miss = functions::is_delete(f) || functions::is_update(f);
         is_conditional
             || self.effect(field, f) == Some(true)
             || (may_miss && self.effect_of_writes(field) != Some(false))

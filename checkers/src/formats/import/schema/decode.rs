@@ -7,11 +7,13 @@ use super::clock::Clock;
 use super::conventions::Conventions;
 use super::effects;
 use super::mapping::{Binding, Layout, Mapping, Style, Use};
-use super::slots::{Slot, Slots};
+use super::slots::{Slot, Slots, flag_text};
 use super::spelling::Spelling;
 use crate::datatypes::locks;
 use crate::formats::import::fields::marks::Mark;
 use crate::formats::import::fields::outcome::{self, Severity, Signal};
+use crate::formats::import::fields::reading::ErrorMeaning;
+use crate::formats::import::fields::reply::{self, Cause, text_of};
 use crate::formats::import::fields::roles::Role;
 use crate::formats::import::fields::row::{Fields, Row};
 use crate::formats::import::fields::{functions, numbers};
@@ -21,9 +23,10 @@ use crate::history::event::EventType;
 use crate::history::recording::clients::is_nemesis;
 use crate::history::recording::datum::{Datum, Text};
 use crate::history::recording::{Process, Record};
+use crate::util::text::shell_quoted;
 
-/// The number of translated function names that the notes report.
-const TRANSLATED_MAX: usize = 32;
+/// The number of function names that a reading lists.
+const FUNCTIONS_MAX: usize = 64;
 
 /// The records of one row.
 #[derive(Debug)]
@@ -49,8 +52,8 @@ pub(crate) struct Decoder {
     pub(crate) hints: Option<Datum>,
     pub(crate) has_operation_codes: bool,
     pub(crate) spelling: Spelling,
-    /// The standard name of each function that was translated.
-    pub(crate) translated: BTreeMap<Text, &'static str>,
+    /// The name in the records of each function of an application's log.
+    pub(crate) functions: BTreeMap<Text, Text>,
     /// Whether the meaning of some record depends on the rest of the history.
     pub(crate) needs_all_records: bool,
 }
@@ -60,16 +63,24 @@ impl Decoder {
         let line = u32::try_from(row.line).unwrap_or(u32::MAX);
         let mut slots = self.sort_cells(row, fields)?;
         let process = process(slots.take(Role::Process), fields)?;
-        let f = self.function(&mut slots, fields)?;
+        let (name, f) = self.function(&mut slots, fields)?;
+        let expects =
+            |role| slots.cell(role).is_some_and(|cell| !cell.value.is_nil() && cell.value.as_name() != Some(""));
+        let (expects_value, expects_version) = (expects(Role::Expected), expects(Role::ExpectedVersion));
+        let has_expectation =
+            (expects_version || (expects_value && !functions::is_cas(&f))) && !functions::returns_value(&f);
+        slots.is_conditional = has_expectation || functions::is_cas(&f) || &*f == functions::PUT_IF_ABSENT;
 
         if slots.is_missing && functions::is_read(&f) && slots.signal.is_none_or(Signal::is_success) {
             slots.signal = Some(Signal::NotFound);
         }
-        if slots.is_declined && functions::is_cas(&f) {
-            slots.signal = slots.signal.max(Some(Signal::Failed));
-        } else if slots.is_declined && self.conventions.confirms(&f) {
-            // If the flag is never true for this function, false is only its default value.
-            slots.signal = slots.signal.max(Some(Signal::Error));
+        // If the flag is never true for this function, false is only its default value.
+        if let Some(cell) = slots.declined.filter(|_| functions::is_cas(&f) || self.conventions.confirms(&f)) {
+            let is_refused = slots.is_conditional && slots.signal.is_none_or(Signal::is_success);
+            let (signal, cause) =
+                if is_refused { (Signal::Failed, Cause::Unchanged) } else { (Signal::Error, Cause::Unstated) };
+            slots.signal = slots.signal.max(Some(signal));
+            slots.reply_with(slots.row.cells[usize::from(cell)].field, fields, cause);
         }
 
         if self.is_textual {
@@ -77,7 +88,16 @@ impl Decoder {
         }
         if self.mapping.synonyms.is_enabled {
             effects::apply_effect(&mut slots, &f, fields, &self.conventions);
-            self.add_marks(&mut slots, &f, fields);
+            if has_expectation {
+                for (role, mark) in [(Role::Expected, Mark::Expected), (Role::ExpectedVersion, Mark::ExpectedVersion)] {
+                    let expected = self.data(&mut slots, role, true, fields)?;
+                    let expected = if role == Role::Expected { expected } else { numbers::version(&expected) };
+                    slots.details.extend((!expected.is_nil()).then(|| mark.with(expected)));
+                }
+                slots.details.extend((!name.is_empty()).then(|| Mark::Function.with(Datum::Str(name.clone()))));
+                slots.slots[Role::Expected as usize] = None;
+            }
+            self.add_marks(&mut slots, fields);
         }
 
         let is_invocation = self.mapping.layout == Layout::Events && slots.signal == Some(Signal::Invoked);
@@ -128,11 +148,13 @@ impl Decoder {
 
         if self.mapping.layout == Layout::Events {
             let has_index = self.event(&mut record, input, result, &mut slots)?;
+            self.add_reply(&mut record, name, &mut slots, fields);
             self.observe(None, &record, &slots);
             return Ok(Decoded::Event(record, has_index));
         }
 
         let invocation = self.operation(&mut record, input, result, &mut slots)?;
+        self.add_reply(&mut record, name, &mut slots, fields);
         self.observe(Some(&invocation), &record, &slots);
         Ok(Decoded::Operation(Box::new([invocation, record])))
     }
@@ -155,26 +177,39 @@ impl Decoder {
         }
     }
 
+    /// Attaches the reply to a completion that did not simply succeed. `name` is its function in the
+    /// file.
+    fn add_reply(&mut self, record: &mut Record, name: Text, slots: &mut Slots<'_>, fields: &Fields) {
+        let is_absent = slots.signal == Some(Signal::NotFound);
+        let is_plain = record.kind == EventType::Ok && !is_absent && !slots.is_stated;
+        if slots.reply.is_empty() || record.kind == EventType::Invoke || is_plain || !self.is_textual {
+            return;
+        }
+
+        let may_observe = |(text, cause): &reply::Part| match cause.unwrap_or_else(|| Cause::of_text(text)) {
+            Cause::Absent | Cause::SomethingMissing | Cause::Unchanged => true,
+            Cause::Unrecognized => !functions::is_write(&record.f),
+            _ => false,
+        };
+        self.needs_all_records =
+            self.needs_all_records || (record.kind != EventType::Ok && slots.reply.iter().any(may_observe));
+        if !functions::returns_value(&record.f) && effects::is_retried(slots, fields) {
+            slots.reply.push((reply::RETRIED.to_owned(), Some(Cause::Unstated)));
+        }
+        Mark::Reply.set(record, reply::to_datum(&slots.reply));
+        if !name.is_empty() {
+            Mark::Function.set(record, Datum::Str(name));
+        }
+    }
+
     /// Notes the facts of a row that only the entire history can interpret.
-    fn add_marks(&mut self, slots: &mut Slots<'_>, f: &str, fields: &Fields) {
-        let reply = slots.cell(Role::Result).map(|cell| &cell.value).filter(|_| functions::is_delete(f));
-        if functions::is_delete(f) && slots.signal.max(reply.and_then(outcome::of_status)) == Some(Signal::NotFound) {
-            // An earlier attempt of a retried delete may have removed the key.
-            let is_retried = slots.row.cells.iter().any(|cell| match fields.all[cell.field].word.as_str() {
-                "attempt" | "attempts" => cell.value.as_int() > Some(1),
-                "retry" | "retries" | "retried" => outcome::effect(&cell.value) == Some(true),
-                _ => false,
-            });
-            slots.take(Role::Result);
-            slots.signal = Some(if is_retried { Signal::Ok } else { Signal::Failed });
-            slots.details.extend((!is_retried).then(|| Mark::NotFound.with(Datum::Nil)));
-        }
-        // A completion need not repeat its function.
-        if f.is_empty() && slots.signal == Some(Signal::NotFound) {
-            slots.details.push(Mark::NotFound.with(Datum::Nil));
-        }
-        if slots.is_vaguely_false && functions::is_cas(f) {
-            slots.details.push(Mark::Declined.with(Datum::Nil));
+    fn add_marks(&mut self, slots: &mut Slots<'_>, fields: &Fields) {
+        if let Some(slot) = slots.slots[Role::Version as usize] {
+            let version = &mut slots.row.cells[usize::from(slot.cell)].value;
+            *version = numbers::version(version);
+            if !matches!(version, Datum::Nil | Datum::Int(_)) && self.mapping.has(Role::ExpectedVersion) {
+                slots.details.push(Mark::Tag.with(version.clone()));
+            }
         }
 
         let (mut offset, _) = slots.take(Role::Offset);
@@ -209,7 +244,8 @@ impl Decoder {
     fn sort_cells<'r>(&mut self, row: &'r mut Row, fields: &Fields) -> Parsed<Slots<'r>> {
         let mut slots: [Option<Slot>; Role::COUNT] = [None; Role::COUNT];
         let (mut signal, mut event_type, mut details, mut has_leftovers) = (None, None, Vec::new(), false);
-        let (mut error, mut is_missing, mut is_declined) = (None, false, false);
+        let (mut error, mut is_missing, mut declined) = (None, false, None);
+        let (mut reply, mut is_stated) = (Vec::new(), false);
         let (mut existence, mut false_flag, mut has_unused_field) = (None, None, false);
         for (position, cell) in (0..).zip(&mut row.cells) {
             let binding = match self.mapping.uses[cell.field] {
@@ -227,13 +263,21 @@ impl Decoder {
 
             if binding.role.is_shared() {
                 self.used[cell.field] = true;
+                let is_flag = || outcome::flag(&cell.value).is_some() && binding.style != Style::Grpc;
+                let text = || if is_flag() { flag_text(cell.field, &cell.value, fields) } else { text_of(&cell.value) };
+                let stated = self.stated_signal(&cell.value, text).filter(|_| {
+                    binding.style != Style::EventType || cell.value.as_name().and_then(outcome::event_type).is_none()
+                });
+                let mut cause = None;
                 let reported = match (binding.role, binding.style) {
+                    _ if stated.is_some() => stated,
                     (_, Style::Level) if fields.all[cell.field].is_log_level() => None,
                     (_, Style::Level) => {
                         (outcome::severity(&cell.value) == Some(Severity::Error)).then_some(Signal::Error)
                     }
                     (_, Style::Message) => cell.value.as_name().and_then(outcome::of_message),
-                    (role, Style::Grpc) if let Some(reported) = grpc_status(&cell.value) => {
+                    (role, Style::Grpc) if let Some((code, reported)) = grpc_status(&cell.value) => {
+                        cause = Some(Cause::of_grpc_status(code));
                         signal = signal.max(Some(reported));
                         Some(reported).filter(|reported| role == Role::Outcome || !reported.is_success())
                     }
@@ -247,13 +291,14 @@ impl Decoder {
                     (_, Style::Answer | Style::Flag)
                         if outcome::flag(&cell.value) == Some(false) && fields.all[cell.field].parent.is_none() =>
                     {
-                        false_flag = false_flag.filter(|style| *style == Style::Flag).or(Some(binding.style));
+                        false_flag =
+                            false_flag.filter(|(style, _)| *style == Style::Flag).or(Some((binding.style, position)));
                         None
                     }
                     (_, Style::Flag | Style::Answer)
                         if cell.value == Datum::Bool(false) && fields.all[cell.field].parent.is_some() =>
                     {
-                        is_declined = true;
+                        declined = Some(position);
                         None
                     }
                     (_, Style::EventType) if let Some(kind) = cell.value.as_name().and_then(outcome::event_type) => {
@@ -265,6 +310,13 @@ impl Decoder {
                     _ => status(&cell.value, binding, &fields.all[cell.field].name)
                         .or_else(|problem| syntax_error(cell.at, problem))?,
                 };
+
+                is_stated |= stated.is_some();
+                if self.is_textual
+                    && (stated.is_some() || reported.is_some_and(|it| !it.is_success() && it != Signal::Invoked))
+                {
+                    reply.push((text(), cause.or(is_flag().then_some(Cause::Unstated))));
+                }
 
                 let strongest = if binding.role == Role::Error { &mut error } else { &mut signal };
                 *strongest = reported.max(*strongest);
@@ -284,45 +336,76 @@ impl Decoder {
         }
 
         let signal = Signal::combine(signal, error);
-        let is_answered = signal.is_none_or(Signal::is_success);
-        let is_declined = is_declined || (is_answered && false_flag == Some(Style::Answer));
-        let is_vaguely_false = is_answered && false_flag == Some(Style::Flag);
-        let signal = if is_vaguely_false { Some(Signal::Error) } else { signal };
-        Ok(Slots {
+        let is_conditional = false;
+        let mut slots = Slots {
             row,
             slots,
             signal,
             event_type,
             is_missing,
             existence,
-            is_vaguely_false,
-            is_declined,
+            reply,
+            is_stated,
+            is_conditional,
+            declined,
             details,
             has_leftovers,
+        };
+        match false_flag.filter(|_| signal.is_none_or(Signal::is_success)) {
+            Some((Style::Answer, cell)) => slots.declined = Some(cell),
+            // The flag could report an error, or the answer to a condition.
+            Some((_, cell)) => {
+                slots.signal = Some(Signal::Error);
+                slots.reply_with(slots.row.cells[usize::from(cell)].field, fields, Cause::Conflict);
+            }
+            None => {}
+        }
+        Ok(slots)
+    }
+
+    /// Returns the signal of a status or an error whose meaning the user stated. A pattern with `*`
+    /// does not apply to the usual words for success.
+    fn stated_signal(&self, value: &Datum, text: impl Fn() -> String) -> Option<Signal> {
+        let stated = Some(&self.mapping.synonyms.stated).filter(|it| !it.errors.is_empty() && !value.is_nil())?;
+        let text = text();
+        let (pattern, meanings) = stated.error_entry(&[&text])?;
+        let is_routine = outcome::of_error(value).is_none()
+            || outcome::flag(value).is_some()
+            || outcome::of_status(value).is_some_and(|signal| signal.is_success() || signal == Signal::Invoked);
+        (*pattern == text || !is_routine).then_some(if meanings[..] == [ErrorMeaning::Ok] {
+            Signal::Ok
+        } else {
+            Signal::Error
         })
     }
 
-    fn function(&mut self, slots: &mut Slots<'_>, fields: &mut Fields) -> Parsed<Text> {
+    /// Returns the name of the row's function in the file, and its name in the records.
+    fn function(&mut self, slots: &mut Slots<'_>, fields: &mut Fields) -> Parsed<(Text, Text)> {
         let field = slots.cell(Role::Function).map(|cell| cell.field);
-        match slots.take(Role::Function) {
+        let (name, f) = match slots.take(Role::Function) {
             (Datum::Keyword(name) | Datum::Symbol(name) | Datum::Str(name), _) => {
-                let name = functions::function(&name).map_or(name, |known| fields.names.get(known));
-                let Some(standard) = self.mapping.synonyms.translate(&name) else { return Ok(name) };
+                let f =
+                    self.functions.get(&name).cloned().unwrap_or_else(|| match self.mapping.synonyms.decode(&name) {
+                        same if std::ptr::eq(same, &*name) => name.clone(),
+                        other => fields.names.get(other),
+                    });
                 // Redis replies with the number of new elements, and 0 is a success too.
-                if standard == "add" && slots.cell(Role::Result).and_then(|cell| outcome::effect(&cell.value)).is_some()
-                {
+                let is_count = || slots.cell(Role::Result).and_then(|cell| outcome::effect(&cell.value)).is_some();
+                if &*f == "add" && !name.eq_ignore_ascii_case("add") && is_count() {
                     slots.take(Role::Result);
                 }
-                if self.translated.len() < TRANSLATED_MAX {
-                    self.translated.insert(name, standard);
-                }
-                Ok(fields.names.get(standard))
+                (name, f)
             }
-            (Datum::Nil, _) if self.mapping.layout == Layout::Events => Ok(fields.names.get("")),
-            (Datum::Nil, at) => syntax_error(
-                at,
-                "this record has no function\nhelp: add a name such as read or write, or remove the record",
-            ),
+            (code, _) if let Some(f) = self.mapping.synonyms.decode_code(&code) => {
+                (fields.names.get(&code.to_string()), fields.names.get(f))
+            }
+            (Datum::Nil, _) if self.mapping.layout == Layout::Events => (fields.names.get(""), fields.names.get("")),
+            (Datum::Nil, at) => {
+                return syntax_error(
+                    at,
+                    "this record has no function\nhelp: add a name such as read or write, or remove the record",
+                );
+            }
             (code, at) => {
                 let is_nested = field.is_some_and(|field| fields.all[field].parent.is_some());
                 let has_key = self.mapping.has(Role::Key);
@@ -339,14 +422,20 @@ impl Decoder {
                     _ => {
                         return syntax_error(
                             at,
-                            format!("{code} is not a function\nhelp: write a name such as read or write"),
+                            format!(
+                                "{code} is not a function\nhelp: write a name such as read or write, or state its meaning, as in `--assume functions.{code}=get`"
+                            ),
                         );
                     }
                 };
                 self.has_operation_codes = true;
-                Ok(fields.names.get(f))
+                (fields.names.get(&code.to_string()), fields.names.get(f))
             }
+        };
+        if self.is_textual && self.functions.len() < FUNCTIONS_MAX && !self.functions.contains_key(&name) {
+            self.functions.insert(name.clone(), f.clone());
         }
+        Ok((name, f))
     }
 
     /// Takes a key or a value. With `is_checked`, a table cell that would be misread is an error.
@@ -475,18 +564,23 @@ impl Decoder {
     }
 
     /// Sets the type and the value of a completion.
-    fn complete(&self, record: &mut Record, input: Datum, result: Datum, slots: &Slots<'_>) -> Parsed<()> {
+    fn complete(&self, record: &mut Record, input: Datum, result: Datum, slots: &mut Slots<'_>) -> Parsed<()> {
         let mut signal = slots.signal.unwrap_or(Signal::Ok);
         let f = &*record.f;
         if functions::returns_value(f) {
             if !result.is_nil() {
                 record.value = result;
             }
-            if self.is_textual
-                && !self.conventions.stores_error_text
-                && slots.signal != Some(Signal::Ok)
-                && let Some(error) = outcome::of_error_result(&record.value)
+            let may_be_error =
+                self.is_textual && !self.conventions.stores_error_text && slots.signal != Some(Signal::Ok);
+            // Only an exact entry turns a result into an error, because a pattern could match data.
+            let is_stated =
+                record.value.as_name().is_some_and(|text| self.mapping.synonyms.stated.errors.contains_key(text));
+            if let Some(error) = is_stated
+                .then_some(Signal::Error)
+                .or_else(|| outcome::of_error_result(Some(&record.value).filter(|_| may_be_error)?))
             {
+                slots.reply.push((text_of(&record.value), None));
                 signal = signal.max(error);
                 record.error.get_or_insert(Box::new(std::mem::replace(&mut record.value, Datum::Nil)));
             }
@@ -496,9 +590,22 @@ impl Decoder {
                 functions::is_write(f) || functions::is_cas(f) || matches!(f, "delete" | "d" | "append");
             let reported = match &result {
                 _ if result == argument => None,
+                Datum::Str(text) if let Some(stated) = self.stated_signal(&result, || text.to_string()) => {
+                    slots.is_stated = true;
+                    Some(stated)
+                }
+                Datum::Nil
+                    if f == functions::PUT_IF_ABSENT
+                        && self.conventions.acknowledges_inserts
+                        && signal.is_success() =>
+                {
+                    Some(Signal::Error)
+                }
                 _ if argument.is_nil() && self.conventions.stores_error_text && functions::needs_value(f) => None,
                 // The answer of a conditional operation whose condition was false.
-                Datum::Bool(false) | Datum::Int(0) if functions::is_cas(f) => Some(Signal::Failed),
+                Datum::Bool(false) | Datum::Int(0) if slots.is_conditional && !signal.is_success() => Some(signal),
+                Datum::Int(0) if functions::is_cas(f) => Some(Signal::Failed),
+                Datum::Bool(false) if slots.is_conditional => Some(Signal::Failed),
                 Datum::Bool(false) if locks::has_compound_value(f) => Some(Signal::Failed),
                 Datum::Bool(done) => Some(if *done { Signal::Ok } else { Signal::Error }),
                 Datum::Int(code @ 400..) if !argument.is_nil() && only_acknowledges && slots.signal.is_none() => {
@@ -522,9 +629,23 @@ impl Decoder {
                     at,
                     format!(
                         "the result {result} does not show whether this {f} succeeded\nhelp: add a field `status` \
-                             with ok, fail or timeout"
+                             with ok, fail or timeout\n{}",
+                        assume_help(&result)
                     ),
                 );
+            }
+
+            if reported
+                .is_some_and(|reported| !reported.is_success() || (slots.is_stated && result.as_name().is_some()))
+            {
+                let cause = if reported == Some(Signal::Failed) { Cause::Unchanged } else { Cause::Conflict };
+                match result {
+                    Datum::Nil | Datum::Bool(_) | Datum::Int(0) if !signal.is_success() => {}
+                    Datum::Nil | Datum::Bool(_) | Datum::Int(0) => {
+                        slots.reply.push((format!("result={result}"), Some(cause)))
+                    }
+                    _ => slots.reply.push((text_of(&result), None)),
+                }
             }
 
             signal = signal.max(reported.unwrap_or(Signal::Returned));
@@ -533,6 +654,7 @@ impl Decoder {
             record.value = if result.is_nil() || is_acknowledgment { argument } else { result };
         }
 
+        slots.signal = Some(signal);
         record.kind = match signal {
             Signal::Returned | Signal::Ok => EventType::Ok,
             Signal::NotFound if functions::is_read(f) => {
@@ -566,9 +688,10 @@ fn process((value, at): (Datum, usize), fields: &mut Fields) -> Parsed<Process> 
     })
 }
 
-/// The signal of a gRPC status code, which may be quoted.
-fn grpc_status(value: &Datum) -> Option<Signal> {
-    outcome::of_grpc_status(numbers::as_integer(value).or_else(|| value.as_name()?.parse().ok())?)
+/// A gRPC status code, which may be quoted, and its signal.
+fn grpc_status(value: &Datum) -> Option<(i64, Signal)> {
+    let code = numbers::as_integer(value).or_else(|| value.as_name()?.parse().ok())?;
+    Some((code, outcome::of_grpc_status(code)?))
 }
 
 /// The signal of an outcome field. An error is a message with its help.
@@ -590,7 +713,13 @@ fn status(value: &Datum, binding: Binding, name: &str) -> Result<Option<Signal>,
         Style::EventType => format!("{value} is not an event type\nhelp: write invoke, ok, fail or info"),
         _ => format!(
             "{value} in the field `{name}` is not a known outcome\nhelp: write ok, fail (certainly no effect), error or \
-             timeout; if another field has the outcome, name it with `--map outcome=FIELD`"
+             timeout; if another field has the outcome, name it with `--map outcome=FIELD`\n{}", assume_help(value)
         ),
     })
+}
+
+/// Returns the help for a status that is not recognized.
+fn assume_help(status: &Datum) -> String {
+    let option = shell_quoted(&format!("errors.{}=MEANING", text_of(status)));
+    format!("help: or add `--assume {option}`, where MEANING is ok, indeterminate, failed, absent or mismatch")
 }

@@ -6,6 +6,7 @@ use super::slots::Slots;
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::marks::Mark;
 use crate::formats::import::fields::outcome::{self, Severity, Signal};
+use crate::formats::import::fields::reply::Cause;
 use crate::formats::import::fields::roles::Role;
 use crate::formats::import::fields::row::{Field, Fields};
 use crate::history::recording::datum::Datum;
@@ -32,7 +33,12 @@ pub(super) fn apply_log_level(slots: &mut Slots<'_>, f: &str, fields: &Fields) {
     if functions::returns_value(f) && (has(Role::Value) || has(Role::Result)) {
         return;
     }
-    let message = find(Field::is_message).and_then(Datum::as_name).and_then(outcome::of_message);
+    let text = find(Field::is_message).and_then(Datum::as_name);
+    let message = text.and_then(outcome::of_message);
+    // A message that names no error may only describe the operation.
+    slots
+        .reply
+        .extend(text.filter(|text| Cause::of_text(text) > Cause::Unrecognized).map(|text| (text.to_owned(), None)));
     slots.signal = Signal::combine(slots.signal, message.or((severity == Severity::Error).then_some(Signal::Error)));
 }
 
@@ -42,7 +48,10 @@ pub(super) fn apply_effect(slots: &mut Slots<'_>, f: &str, fields: &Fields, conv
         return;
     }
     let is_delete = functions::is_delete(f);
-    let replies_with_count = is_delete || matches!(f, "insert" | "update");
+    let replies_with_count = is_delete
+        || functions::is_insert(f)
+        || functions::is_update(f)
+        || (slots.is_conditional && functions::is_write(f));
     let reply = slots.cell(Role::Result).filter(|_| replies_with_count);
     let existence = slots.existence.filter(|_| is_delete).map(|cell| &slots.row.cells[usize::from(cell)]);
     let candidates = [slots.cell(Role::Applied), existence, reply];
@@ -63,13 +72,25 @@ pub(super) fn apply_effect(slots: &mut Slots<'_>, f: &str, fields: &Fields, conv
     // A true flag may only report success, and so may a reply that writes give too.
     let is_count = slots.row.get(field).is_some_and(|value| outcome::flag(value).is_none() || value.as_int().is_some())
         && if is_reply { !conventions.is_true_in_writes(field) } else { fields.all[field].word != "applied" };
+
+    if has_effect
+        && (functions::is_update(f) || (slots.is_conditional && !functions::is_cas(f)) || (is_delete && is_count))
+    {
+        slots.details.push(Mark::Applied.with(Datum::Nil));
+    } else if !has_effect && conventions.reports_effect(field, f) {
+        slots.signal = Some(Signal::Failed);
+        slots.reply_with(field, fields, Cause::Unchanged);
+    }
     if is_reply {
         slots.take(Role::Result);
     }
+}
 
-    if has_effect && (f == "update" || (is_delete && is_count)) {
-        slots.details.push(Mark::Applied.with(Datum::Nil));
-    } else if !has_effect && conventions.reports_effect(field, f) {
-        slots.signal = Some(if is_delete { Signal::NotFound } else { Signal::Failed });
-    }
+/// Whether the row reports a second or later attempt of its operation.
+pub(super) fn is_retried(slots: &Slots<'_>, fields: &Fields) -> bool {
+    slots.row.cells.iter().any(|cell| match fields.all[cell.field].word.as_str() {
+        "attempt" | "attempts" => cell.value.as_int() > Some(1),
+        "retry" | "retries" | "retried" => outcome::effect(&cell.value) == Some(true),
+        _ => false,
+    })
 }

@@ -15,6 +15,7 @@ use crate::formats::import::fields::row::{Field, Fields, Row};
 use crate::formats::import::fields::synonyms::{IN_LOGS, Synonyms, standard_name};
 use crate::formats::import::fields::time::{Basis, Scale, Stamp, TimeUnit};
 use crate::formats::import::metadata::HINTS_FIELD;
+use crate::history::recording::conditions::Condition;
 use crate::history::recording::datum::Datum;
 use crate::history::versions::ReportedVersions;
 
@@ -92,6 +93,8 @@ pub(crate) struct Mapping {
     pub(crate) synonyms: Synonyms,
     /// Whether the role `ttl` belongs to the timeout of a lock, which may only limit the wait for it.
     pub(crate) is_lease_guessed: bool,
+    /// Whether only its values suggest that a field has the conditions of writes.
+    pub(crate) is_condition_guessed: bool,
     /// Whether several groups consume messages that have no offsets.
     pub(crate) has_consumer_groups: bool,
 }
@@ -105,6 +108,7 @@ impl Mapping {
             key_parts: Vec::new(),
             synonyms: synonyms.clone(),
             is_lease_guessed: false,
+            is_condition_guessed: false,
             has_consumer_groups: false,
         };
         mapping.resolve_type_fields(fields, sample, map);
@@ -154,7 +158,7 @@ impl Mapping {
         }
     }
 
-    fn bind(&mut self, field: usize, role: Role) {
+    pub(super) fn bind(&mut self, field: usize, role: Role) {
         self.uses[field] = Use::Bound(Binding { role, rank: u8::MAX - 1, style: Style::Status, unit: None });
     }
 
@@ -181,7 +185,9 @@ impl Mapping {
                     .any(|row| fits(self.function(row)) && row.get(number).is_some_and(|cell| !cell.is_nil()))
             };
             match self.uses[number].role() {
-                Some(Role::Offset | Role::Ttl | Role::Applied) if !is_enabled => self.uses[number] = Use::Leftover,
+                Some(Role::Offset | Role::Ttl | Role::Applied | Role::ExpectedVersion) if !is_enabled => {
+                    self.uses[number] = Use::Leftover
+                }
                 Some(Role::Offset) if !self.sends_messages(sample) => self.uses[number] = Use::Leftover,
                 None if is_enabled
                     && matches!(field.word.as_str(), "amount" | "delta")
@@ -359,10 +365,12 @@ impl Mapping {
     }
 
     /// The function of a row in its standard spelling, or `""`.
-    pub(crate) fn function<'r>(&self, row: &'r Row) -> &'r str {
-        let f = self.fields(Role::Function).find_map(|field| row.get(field)?.as_name()).unwrap_or_default();
-        let f = functions::function(f).unwrap_or(f);
-        self.synonyms.translate(f).unwrap_or(f)
+    pub(crate) fn function<'r>(&'r self, row: &'r Row) -> &'r str {
+        let name = |field: usize| match row.get(field)? {
+            Datum::Nil => None,
+            cell => cell.as_name().map(|name| self.synonyms.decode(name)).or_else(|| self.synonyms.decode_code(cell)),
+        };
+        self.fields(Role::Function).find_map(name).unwrap_or_default()
     }
 
     /// The scale of the times. `unit` comes from the user.
@@ -437,16 +445,21 @@ fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Us
     };
 
     if let Some(role) = map.role_of(&field.name) {
-        return bound(role, 0);
+        return bound(
+            role,
+            role_by_name(number, fields).filter(|(usual, _)| *usual == role).map_or(u8::MAX - 1, |(_, rank)| rank),
+        );
     }
     match &*field.name {
         HINTS_FIELD => return Use::Hints,
         ReportedVersions::FIELD => return Use::ReportedVersion,
-        "rebalance-log" | "seek-to-beginning?" | "final?" | "final" | "is_final" => return Use::Detail,
+        Condition::FIELD | "rebalance-log" | "seek-to-beginning?" | "final?" | "final" | "is_final" => {
+            return Use::Detail;
+        }
         _ => {}
     }
 
-    let Some((role, rank)) = role_by_name(field, fields).or(is_grpc.then_some((Role::Outcome, 50))) else {
+    let Some((role, rank)) = role_by_name(number, fields).or(is_grpc.then_some((Role::Outcome, 50))) else {
         return Use::Leftover;
     };
     let is_standard = rank == 0 && field.parent.is_none();
@@ -496,13 +509,11 @@ fn has_grpc_codes(field: &Field, number: usize, sample: &Sample) -> bool {
 }
 
 /// The role that a field's name suggests. Inside a wrapper, `value` is the argument or the result.
-fn role_by_name(field: &Field, fields: &Fields) -> Option<(Role, u8)> {
-    let (role, rank) = field.suggested?;
-    let Some(parent) = field.parent.map(|parent| &fields.all[parent]) else { return Some((role, rank)) };
-    let is_response =
-        matches!(parent.suggested, Some((Role::Result, _))) || matches!(parent.word.as_str(), "resp" | "reply");
+fn role_by_name(field: usize, fields: &Fields) -> Option<(Role, u8)> {
+    let (role, rank) = fields.all[field].suggested?;
     match role {
-        Role::Value => Some((if is_response { Role::Result } else { Role::Input }, rank)),
+        _ if fields.all[field].parent.is_none() => Some((role, rank)),
+        Role::Value => Some((if fields.is_in_request(field) { Role::Input } else { Role::Result }, rank)),
         // The fields of the record itself come first.
         _ => Some((role, rank + 100)),
     }

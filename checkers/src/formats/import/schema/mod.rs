@@ -5,6 +5,7 @@ pub(crate) mod clock;
 pub(crate) mod conventions;
 pub(crate) mod decode;
 mod effects;
+pub(crate) mod expectations;
 pub(crate) mod flatten;
 pub(crate) mod mapping;
 pub(crate) mod profile;

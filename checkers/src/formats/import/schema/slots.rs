@@ -1,8 +1,9 @@
 //! A row whose cells have been sorted into roles.
 
 use crate::formats::import::fields::outcome::Signal;
+use crate::formats::import::fields::reply::{Cause, Part, text_of};
 use crate::formats::import::fields::roles::Role;
-use crate::formats::import::fields::row::{Cell, Row};
+use crate::formats::import::fields::row::{Cell, Fields, Row};
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
 
@@ -25,12 +26,21 @@ pub(crate) struct Slots<'r> {
     pub(crate) is_missing: bool,
     /// The cell of a field such as `found`.
     pub(crate) existence: Option<u16>,
-    /// Whether the only sign of an error is a false flag, which could also be an answer.
-    pub(crate) is_vaguely_false: bool,
-    /// Whether a flag inside a response, such as `Output.Ok`, is false.
-    pub(crate) is_declined: bool,
+    /// The statuses, errors and flags that report something other than a success.
+    pub(crate) reply: Vec<Part>,
+    /// Whether the user stated the meaning of a part of the reply.
+    pub(crate) is_stated: bool,
+    /// Whether the row is a write with a condition.
+    pub(crate) is_conditional: bool,
+    /// The cell of a false flag that answers the request, such as `Output.Ok`.
+    pub(crate) declined: Option<u16>,
     pub(crate) details: Vec<(Datum, Datum)>,
     pub(crate) has_leftovers: bool,
+}
+
+/// Formats a flag or a count, which means nothing without the name of its field.
+pub(crate) fn flag_text(field: usize, value: &Datum, fields: &Fields) -> String {
+    format!("{}={}", fields.all[field].name, text_of(value))
 }
 
 impl Slots<'_> {
@@ -40,6 +50,11 @@ impl Slots<'_> {
 
     pub(crate) fn cell(&self, role: Role) -> Option<&Cell> {
         self.slots[role as usize].map(|slot| &self.row.cells[usize::from(slot.cell)])
+    }
+
+    /// Adds a flag or a count to the reply.
+    pub(crate) fn reply_with(&mut self, field: usize, fields: &Fields, cause: Cause) {
+        self.reply.push((flag_text(field, self.row.get(field).unwrap_or(&Datum::Nil), fields), Some(cause)));
     }
 
     /// Moves the value of a role out of the row, and returns it with its byte offset.

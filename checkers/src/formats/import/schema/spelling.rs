@@ -36,7 +36,7 @@ impl Spelling {
         if self.is_settled {
             return;
         }
-        let (f, value) = (&*record.f, &record.value);
+        let (f, value) = (functions::base(&record.f), &record.value);
         let is_read = match standard_name(IN_REGISTERS, f).or_else(|| standard_name(IN_QUEUES, f)).unwrap_or(f) {
             "get" | "dequeue" | "pop" | "drain" if record.kind == EventType::Ok => true,
             "put" | "cas" | "enqueue" | "add" | "append" => false,
@@ -91,7 +91,8 @@ impl Spelling {
         Err(format!(
             "no read matches any write: line {read_line} reads {}, but line {written_line} writes {}\nhelp: log the \
              values of reads and writes in the same form; if they already are, the system returned data that no \
-             client in this history wrote",
+             client in this history wrote\nhelp: if the keys had values before the history began, add `--assume \
+             initial=preloaded`",
             shown(read),
             shown(written)
         ))

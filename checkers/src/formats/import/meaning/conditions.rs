@@ -1,0 +1,93 @@
+//! Turns the expected values, expected versions and row counts of a log into conditions of writes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::absence::{observed, register_name, stored};
+use super::edits::Edits;
+use crate::formats::import::fields::functions;
+use crate::formats::import::fields::marks::{Mark, function_in_file};
+use crate::formats::import::fields::reading::Conditions;
+use crate::formats::import::fields::reply::Reply;
+use crate::history::recording::conditions::Condition;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+
+pub(super) fn attach<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    require_deleted_keys(operations, edits);
+
+    let expected = |operation: &RecordedOperation<'r>| {
+        let is_change = register_name(operation).is_some_and(|f| f != "get");
+        Mark::ExpectedVersion.of(operation).or(Mark::Expected.of(operation)).filter(|_| is_change)
+    };
+    let is_refused = |it: &RecordedOperation<'_>| Reply::of(it).is_some_and(|reply| reply.cause.is_refusal());
+    // Programs fill the field with 0 or with the new value for functions that do not use it.
+    let uses_field = |it: &&RecordedOperation<'r>| {
+        let is_filler = expected(it) == Some(&Datum::Int(0)) || Mark::Expected.of(it) == Some(it.argument());
+        expected(it).is_some() && (!is_filler || functions::is_cas(it.f()) || is_refused(it))
+    };
+    let users: BTreeSet<&str> = operations.iter().filter(uses_field).map(function_in_file).collect();
+    let has_users = !users.is_empty() || operations.iter().any(|it| functions::is_cas(it.f()));
+    let is_conditional = |it: &&RecordedOperation<'r>| {
+        expected(it).is_some()
+            && (users.contains(function_in_file(it)) || (!has_users && Mark::ExpectedVersion.of(it).is_some()))
+    };
+    let writes: Vec<_> = operations.iter().filter(is_conditional).collect();
+    let Some(first) = writes.first() else { return };
+
+    // Without a sign that the system tested it, an expected value may be only the client's belief.
+    let is_tested = |it: &&RecordedOperation<'_>| {
+        let is_declared = Mark::ExpectedVersion.of(it).or(Mark::Applied.of(it)).is_some();
+        functions::is_cas(it.f()) || is_refused(it) || (is_declared && has_users && !edits.source.is_condition_guessed)
+    };
+    let plausible = [Conditions::Ignored, Conditions::Checked];
+    let plausible = &plausible[usize::from(writes.iter().any(is_tested))..];
+    let meaning = edits.choices.settle("conditions", |all| &mut all.conditions, plausible, first.invocation.line);
+
+    let tags = tagged_values(operations);
+    for write in writes {
+        if functions::is_cas(write.f()) && Condition::of(write).is_none() {
+            edits.rename(write, "put");
+        }
+        let condition = match Mark::ExpectedVersion.of(write) {
+            _ if meaning == Conditions::Ignored => None,
+            None => Mark::Expected.of(write).map(Condition::Value),
+            Some(Datum::Int(version)) => u64::try_from(*version).ok().map(Condition::Version),
+            // A refusal says nothing about a value that has had several tags.
+            Some(tag) => (tags.get(&(write.key(), tag)).filter(|(_, is_unique)| *is_unique || write.is_ok()))
+                .map(|(value, _)| Condition::Value(*value)),
+        };
+        if let Some(condition) = condition {
+            condition.attach(edits.record(write.invocation));
+        }
+    }
+}
+
+/// Makes each delete that found its key conditional. A delete before any other operation on its key
+/// is exempt, because tests begin by removing the data of their previous run.
+fn require_deleted_keys<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    let mut first_ends = BTreeMap::new();
+    for operation in operations.iter().filter(|operation| operation.is_ok()) {
+        let first_end = *first_ends.entry(operation.key()).or_insert(operation.ended);
+        let is_delete = register_name(operation) == Some("delete") && operation.argument().is_nil();
+        if is_delete && Mark::Applied.of(operation).is_some() && first_end < Some(operation.began) {
+            Condition::Present.attach(edits.record(operation.invocation));
+        }
+    }
+}
+
+/// A key, and a value or a tag of that key.
+type OfKey<'r> = (Option<&'r Datum>, &'r Datum);
+
+/// Returns the value of each version that is not a number, such as an ETag, and whether only one
+/// write stored that value.
+fn tagged_values<'r>(operations: &[RecordedOperation<'r>]) -> BTreeMap<OfKey<'r>, (&'r Datum, bool)> {
+    let mut writes: BTreeMap<OfKey<'r>, usize> = BTreeMap::new();
+    for written in operations.iter().filter_map(|it| Some((it.key(), stored(it)?))) {
+        *writes.entry(written).or_default() += 1;
+    }
+    let tagged = |it: &RecordedOperation<'r>| {
+        let (tag, value) = (Mark::Tag.of(it)?, observed(it).or(stored(it))?);
+        Some(((it.key(), tag), (value, writes.get(&(it.key(), value)) <= Some(&1))))
+    };
+    operations.iter().filter(|operation| operation.is_ok()).filter_map(tagged).collect()
+}

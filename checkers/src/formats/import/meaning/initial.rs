@@ -1,0 +1,130 @@
+//! Decides the state of registers and counters at the start of a history. An initial value becomes
+//! a write that precedes every operation, so that all models take it into account.
+
+use super::absence::{observed, register_name, stored};
+use super::edits::{Edits, by_key};
+use crate::checker::read_results::collects_writes;
+use crate::datatypes::counters::counter;
+use crate::formats::import::fields::reading::Initial;
+use crate::formats::import::fields::{functions, numbers};
+use crate::history::event::{EventType, Outcome};
+use crate::history::recording::conditions::{Condition, Refusal};
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::history::recording::{Process, Record};
+
+/// The name of the process that writes the initial values, and of a value that no read reveals.
+const INITIAL: &str = "the initial state";
+
+/// A sign that a key had a value before the history began.
+struct Sign {
+    value: Datum,
+    line: u32,
+}
+
+pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    let is_step = |it: &RecordedOperation<'_>| counter::sign(it.f()).is_some();
+    let is_counter = operations.iter().any(is_step);
+    let is_other_type = |it: &RecordedOperation<'_>| match observed(it) {
+        Some(value) => is_counter && counter::total(value).is_none(),
+        None => !is_step(it) && register_name(it).is_none() && functions::is_function(it.f()),
+    };
+    let has_data = is_counter || operations.iter().any(|it| register_name(it).is_some());
+    if !has_data || operations.iter().any(is_other_type) || (!is_counter && collects_writes(edits.recording)) {
+        return;
+    }
+
+    let find = if is_counter { counter_sign } else { register_sign };
+    let keys: Vec<_> = by_key(operations).map(|operations| (operations[0].key(), find(&operations))).collect();
+    let signs = || keys.iter().filter_map(|(_, sign)| sign.as_ref());
+    // The register models themselves allow 0 in a system that never returns nil.
+    let is_zero = |value: &Datum| *value == Datum::Int(0);
+    let starts_at_zero = !is_counter
+        && (operations.iter().filter_map(observed).any(is_zero) || signs().any(|sign| is_zero(&sign.value)))
+        && !operations.iter().filter_map(observed).any(Datum::is_nil);
+
+    // A value that the history writes exactly once identifies that write, wherever it is read.
+    let mut written: Vec<&Datum> = signs().take(1).flat_map(|_| operations.iter().filter_map(stored)).collect();
+    written.sort_unstable();
+    let writes = |value: &Datum| written.partition_point(|it| *it <= value) - written.partition_point(|it| *it < value);
+    let sign = signs().find(|sign| writes(&sign.value) != 1 && !(starts_at_zero && is_zero(&sign.value)));
+
+    let usual = if starts_at_zero { Initial::Value("0".to_owned()) } else { Initial::Empty };
+    let plausible = [usual.clone(), Initial::Preloaded];
+    let line = sign.map_or(operations[0].invocation.line, |sign| sign.line);
+    let plausible = &plausible[..=usize::from(sign.is_some())];
+    let meaning = edits.choices.settle("initial", |all| &mut all.initial, plausible, line);
+    if meaning == usual {
+        return;
+    }
+
+    edits.changes.starts_empty = true;
+    let write = operations.iter().map(RecordedOperation::f).find(|f| functions::is_write(f)).unwrap_or("write");
+    let time = edits.recording.records.iter().filter_map(|record| record.time).min();
+    for (key, sign) in keys {
+        let value = match (&meaning, sign) {
+            (Initial::Value(text), _) => numbers::number(text).unwrap_or_else(|| Datum::text(text)),
+            (Initial::Preloaded, Some(sign)) => sign.value,
+            _ => continue,
+        };
+        let f = if is_counter { "increment" } else { write };
+        for kind in [EventType::Invoke, EventType::Ok] {
+            let record = Record::new(kind, Process::Named(INITIAL.into()), f, value.clone());
+            edits.changes.prepended.push(Record { key: key.cloned(), time, ..record });
+        }
+    }
+}
+
+/// Finds an operation that saw a value before any write of its key was acknowledged, and that no
+/// write explains.
+fn register_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
+    let changes = operations.iter().filter(|it| it.is_ok() && register_name(it).is_some_and(|f| f != "get"));
+    let first_change = changes.filter_map(|change| change.ended).min().unwrap_or(u32::MAX);
+    let early = || operations.iter().take_while(|operation| operation.began < first_change);
+    let horizon = early().filter_map(|operation| operation.ended).max()?;
+    let writes = || operations.iter().take_while(|it| it.began < horizon).filter(|it| stored(it).is_some());
+    let mut first_writes = std::collections::BTreeMap::new();
+    for write in writes() {
+        first_writes.entry(stored(write)).or_insert(write.began);
+    }
+
+    let by_value = early().filter(|operation| operation.is_ok()).find_map(|operation| {
+        let expected = if let Some(Condition::Value(value)) = Condition::of(operation) { Some(value) } else { None };
+        let value = observed(operation).or(expected).filter(|value| !value.is_nil())?;
+        let is_written = first_writes.get(&Some(value)).is_some_and(|began| Some(*began) < operation.ended);
+        (!is_written).then(|| Sign { value: value.clone(), line: operation.invocation.line })
+    });
+
+    let needs_key = |it: &RecordedOperation<'_>| match Condition::of(it) {
+        Some(Condition::Value(value)) => value.is_nil() && Refusal::of(it) == Some(Refusal::Mismatch),
+        Some(Condition::Present | Condition::Version(1..)) => it.outcome != Outcome::Fail,
+        _ => false,
+    };
+    let created = writes().find(|it| it.outcome != Outcome::Fail && !needs_key(it)).map_or(u32::MAX, |it| it.began);
+    let by_presence = early().find(|it| needs_key(it) && it.ended.is_some_and(|ended| ended < created));
+    by_value.or(by_presence.map(|it| Sign { value: Datum::text(INITIAL), line: it.invocation.line }))
+}
+
+/// Finds a read before the first change of a counter, or else a lowest total that the earlier
+/// changes cannot have reached.
+fn counter_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
+    let changes = || operations.iter().filter(|it| !functions::is_read(it.f()) && it.outcome != Outcome::Fail);
+    let first_change = changes().next().map_or(u32::MAX, |change| change.began);
+    let sign = |value: i64, seen: &RecordedOperation<'_>| {
+        (value != 0).then_some(Sign { value: Datum::Int(value), line: seen.invocation.line })
+    };
+    if let Some(read) = operations.iter().find(|it| observed(it).is_some() && it.ended < Some(first_change)) {
+        return sign(counter::total(read.value())?, read);
+    }
+
+    let amount = |it: &RecordedOperation<'_>| counter::change(it.f(), it.argument());
+    let first_end = changes().filter_map(|change| change.ended).min()?;
+    let early = || changes().take_while(|change| change.began < first_end);
+    let reach = early().map(amount).try_fold(0_u64, |sum, amount| sum.checked_add(amount?.unsigned_abs()))?;
+    let before = |it: &RecordedOperation<'_>| {
+        it.result().filter(|total| *total != it.argument())?.as_int()?.checked_sub(amount(it)?)
+    };
+    let totals = early().filter_map(|change| Some((before(change)?, change)));
+    let (value, first) = totals.min_by_key(|(value, it)| if amount(it) > Some(0) { *value } else { !*value })?;
+    sign(value, first).filter(|_| value.unsigned_abs() > reach)
+}

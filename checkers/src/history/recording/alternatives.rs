@@ -1,0 +1,51 @@
+//! The other plausible readings of the file from which a recording was imported.
+//!
+//! The importer asks a *question* wherever a file has several plausible meanings. The recording has
+//! the first answer to each question, and the other readings are built on demand.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::panic::RefUnwindSafe;
+use std::sync::Arc;
+
+use super::Recording;
+
+/// A part of a file that has several plausible meanings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Question {
+    /// The name in `--assume`, such as `functions.incrby`.
+    pub(crate) name: String,
+    pub(crate) answers: Vec<String>,
+    /// Whether there are two answers, and the second only adds constraints to the first.
+    pub(crate) is_monotonic: bool,
+    /// A line to which the question applies.
+    pub(crate) line: u32,
+}
+
+/// The position of the chosen answer, by the name of its question.
+pub(crate) type Answers = BTreeMap<String, usize>;
+
+/// Builds the recording for some answers, and returns the questions that they leave open.
+pub(crate) type Reread = dyn Fn(&Answers) -> (Recording, Vec<Question>) + Send + Sync + RefUnwindSafe;
+
+#[derive(Clone)]
+pub(crate) struct Alternatives {
+    pub(crate) questions: Vec<Question>,
+    pub(crate) reread: Arc<Reread>,
+    /// The number of records in the first reading. It shows whether a program has edited them.
+    pub(crate) records: usize,
+}
+
+impl fmt::Debug for Alternatives {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.questions.fmt(f)
+    }
+}
+
+impl PartialEq for Alternatives {
+    fn eq(&self, other: &Alternatives) -> bool {
+        self.questions == other.questions
+    }
+}
+
+impl Eq for Alternatives {}

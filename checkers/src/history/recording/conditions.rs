@@ -1,0 +1,99 @@
+//! Conditional writes, and the refusals that reveal the state of their key.
+//!
+//! A compare-and-set has its condition in its argument. Any other write or delete has it in the
+//! detail [`Condition::FIELD`], so that models without conditions see an ordinary write.
+
+use super::Record;
+use super::datum::Datum;
+use super::pairing::RecordedOperation;
+use crate::history::event::{EventType, Outcome};
+
+/// The state that a write requires. `V` represents a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Condition<V> {
+    /// The key has this value. Nil requires an absent key.
+    Value(V),
+    /// The key has any value.
+    Present,
+    /// The key has this version.
+    Version(u64),
+}
+
+impl<'r> Condition<&'r Datum> {
+    /// The name of the detail, which converted histories have as a field.
+    pub(crate) const FIELD: &'static str = "hearsay-condition";
+
+    pub(crate) fn of(operation: &RecordedOperation<'r>) -> Option<Self> {
+        if let ("cas" | "compare-and-set", Some([expected, _])) = (operation.f(), operation.argument().items()) {
+            return Some(Condition::Value(expected));
+        }
+        Condition::attached(operation.invocation)
+    }
+
+    fn attached(invocation: &'r Record) -> Option<Self> {
+        let [kind, operand] = invocation.details.as_ref()?.get(Self::FIELD)?.as_list()? else { return None };
+        match kind.as_name()? {
+            "value" => Some(Condition::Value(operand)),
+            "present" => Some(Condition::Present),
+            "version" => u64::try_from(operand.as_int()?).ok().map(Condition::Version),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn attach(self, invocation: &mut Record) {
+        let (kind, operand) = match self {
+            Condition::Value(value) => ("value", value.clone()),
+            Condition::Present => ("present", Datum::Nil),
+            Condition::Version(version) => ("version", Datum::Int(version.cast_signed())),
+        };
+        invocation.set_detail(Datum::keyword(Self::FIELD), Datum::List(vec![Datum::keyword(kind), operand]));
+    }
+
+    pub(crate) fn detach(invocation: &mut Record) {
+        invocation.retain_details(|name| name.as_name() != Some(Self::FIELD));
+    }
+}
+
+/// The reason for which a system refused a write. `linearizable` checks that the reason was true.
+///
+/// A failed operation states a reason if its error is the reason's [code](Refusal::code), starts
+/// with the code and a colon, or is a list that starts with the code. The codes are Maelstrom's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Refusal {
+    /// The condition of the write was false.
+    Mismatch,
+    /// The key had no value.
+    Absent,
+}
+
+impl Refusal {
+    /// Returns the code of the reason, which is part of the history format.
+    pub fn code(self) -> &'static str {
+        match self {
+            Refusal::Mismatch => "precondition-failed",
+            Refusal::Absent => "key-does-not-exist",
+        }
+    }
+
+    /// Returns an error that states this reason, followed by `detail`.
+    pub fn error(self, detail: &str) -> String {
+        format!("{}: {detail}", self.code())
+    }
+
+    pub(crate) fn of(operation: &RecordedOperation<'_>) -> Option<Refusal> {
+        Refusal::stated(operation.completion.filter(|_| operation.outcome == Outcome::Fail)?)
+    }
+
+    fn stated(completion: &Record) -> Option<Refusal> {
+        let error = completion.error.as_deref().filter(|_| completion.kind == EventType::Fail)?;
+        let code = error.as_list().and_then(<[Datum]>::first).unwrap_or(error).as_name()?.split(':').next()?;
+        let is_change = matches!(&*completion.f, "cas" | "compare-and-set" | "write" | "w" | "put" | "delete" | "d");
+        [Refusal::Mismatch, Refusal::Absent].into_iter().find(|refusal| is_change && refusal.code() == code)
+    }
+}
+
+/// Whether the record has a condition or a refusal that a plain compare-and-set register lacks.
+pub(crate) fn is_conditional(record: &Record) -> bool {
+    Condition::attached(record).is_some() || Refusal::stated(record).is_some()
+}

@@ -1,0 +1,236 @@
+//! Checks the conditions and the refusals of writes for linearizability.
+//!
+//! The faster register checks take a conditional write for a plain write, and skip failed
+//! operations. Their violations are therefore certain, and this search confirms their other verdicts
+//! on the keys that have conditions.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::check::{ObjectResult, PriorCounts, check_object, check_objects};
+use super::frontier::{Called, Ended, Limits, linearize};
+use super::objects::{Object, OperationLabel, brief, version};
+use super::specs::conditional::{ConditionalCall, ConditionalRegister, NIL, State};
+use crate::checker::per_key::has_nothing_to_judge;
+use crate::history::event::{Function, Outcome};
+use crate::history::nil_reads::is_nil_read;
+use crate::history::recording::Recording;
+use crate::history::recording::conditions::{Condition, Refusal, is_conditional};
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::history::registers::from_recording::register_function;
+use crate::verdict::budget::Budget;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::{Judgement, Verdict};
+
+/// The first attempt lets an indeterminate write take effect only during this many further calls.
+const PROMPT_CALLS: usize = 64;
+/// The maximum number of values from which a counterexample may start.
+const ANY_STATE_MAX: u32 = 64;
+
+/// The calls on one key.
+pub(crate) struct Register {
+    pub(crate) model: ConditionalRegister,
+    pub(crate) initial: Vec<State>,
+    pub(crate) calls: Vec<Called<ConditionalCall>>,
+    values: u32,
+}
+
+/// Completes a `verdict` that disregards conditions and refusals.
+pub(crate) fn confirm(mut verdict: Verdict, recording: &Recording, options: &CheckOptions) -> Verdict {
+    if verdict.judgement == Judgement::Violated || recording.no_real_time {
+        return verdict;
+    }
+    let registers = registers(recording);
+    if registers.is_empty() {
+        return verdict;
+    }
+
+    let parallelism = options.threads.clamp(1, registers.len() as u64);
+    let budget = Budget { memory_bytes_max: options.budget.memory_bytes_max / parallelism, ..options.budget.clone() };
+    let check = |object: &Object<Register>| (object.calls.check(&budget), object.calls.observations(), None);
+    let begun = Verdict { assumptions: verdict.assumptions.clone(), ..Verdict::new(&verdict.checker) };
+    let found = check_objects(&registers, begun, options, "not-linearizable", PriorCounts::default(), check);
+
+    let decides = match found.judgement {
+        Judgement::Holds => has_nothing_to_judge(&verdict),
+        _ => !has_nothing_to_judge(&found),
+    };
+    if decides {
+        verdict = found;
+    }
+    let calls = registers.iter().flat_map(|object| &object.calls.calls);
+    verdict.count("refusals_judged", calls.filter(|it| matches!(it.call, ConditionalCall::Refused(_))).count() as u64);
+    verdict
+}
+
+impl Register {
+    fn check(&self, budget: &Budget) -> ObjectResult {
+        // Most indeterminate writes take effect soon or never. That assumption keeps the search
+        // small, and any order that it finds is valid.
+        let mut prompt = self.calls.clone();
+        for (call, later) in prompt.iter_mut().zip(self.calls.iter().skip(PROMPT_CALLS)) {
+            if call.ended.is_none() {
+                (call.ended, call.optional) = (Some(later.began), true);
+            }
+        }
+        if prompt.iter().any(|call| call.optional)
+            && linearize(&self.model, &self.initial, &prompt, Limits { budget }) == Ended::Linearizable
+        {
+            return ObjectResult::Holds;
+        }
+
+        let has_few_states = !self.model.has_versions && self.values <= ANY_STATE_MAX;
+        let states: Option<Vec<State>> = has_few_states.then(|| (0..self.values).map(State::with).collect());
+        check_object(&self.model, &self.initial, states.as_deref(), &self.calls, None, budget)
+    }
+
+    /// Counts the calls that observed the key after a write had completed.
+    fn observations(&self) -> u64 {
+        let writes = self.calls.iter().filter(|call| matches!(call.call, ConditionalCall::Write { .. }));
+        let first = writes.filter_map(|call| call.ended).min().unwrap_or(u64::MAX);
+        let later = self.calls.iter().filter(|call| call.began > first && call.ended.is_some());
+        later.filter(|call| !matches!(call.call, ConditionalCall::Write { condition: None, .. })).count() as u64
+    }
+}
+
+/// Returns the registers that have a condition or a refusal.
+pub(crate) fn registers(recording: &Recording) -> Vec<Object<Register>> {
+    if !recording.records.iter().any(is_conditional) {
+        return Vec::new();
+    }
+    let may_start_at_zero = !recording.reading.starts_empty && !recording.records.iter().any(is_nil_read);
+
+    let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
+    for operation in recording.operations().unwrap_or_default().all {
+        let matters = match operation.outcome {
+            Outcome::Ok => true,
+            Outcome::Fail => condition(&operation).is_some(),
+            Outcome::Info => !is_read(&operation),
+        };
+        if matters {
+            keys.entry(operation.key()).or_default().push(operation);
+        }
+    }
+    keys.retain(|_, operations| {
+        operations.iter().any(|it| it.outcome == Outcome::Fail || is_conditional(it.invocation))
+            && operations.iter().all(|it| is_read(it) || stored(it).is_some())
+    });
+
+    let object = |(key, operations): (Option<&Datum>, Vec<_>)| Object {
+        key: key.map(ToString::to_string),
+        calls: register(&operations, may_start_at_zero),
+        labels: operations.iter().map(label).collect(),
+    };
+    keys.into_iter().map(object).collect()
+}
+
+fn is_read(operation: &RecordedOperation<'_>) -> bool {
+    register_function(operation.f()) == Some(Function::Read)
+}
+
+/// Returns the value that a write, a delete or a compare-and-set leaves in its key.
+fn stored<'r>(operation: &RecordedOperation<'r>) -> Option<&'r Datum> {
+    match register_function(operation.f()) {
+        Some(Function::Write) => Some(operation.argument()),
+        Some(Function::Delete) => Some(&Datum::Nil),
+        _ => Condition::of(operation).and(operation.argument().items())?.last(),
+    }
+}
+
+/// Returns the condition that a write requires, or that a failed write is known to have found false.
+fn condition<'r>(operation: &RecordedOperation<'r>) -> Option<Condition<&'r Datum>> {
+    match (operation.outcome, Refusal::of(operation)) {
+        (Outcome::Fail, None) => None,
+        (_, Some(Refusal::Absent)) => Some(Condition::Present),
+        _ => Condition::of(operation),
+    }
+}
+
+fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Register {
+    let has_versions = operations.iter().any(|it| matches!(condition(it), Some(Condition::Version(_))));
+
+    // All values that nothing reads or expects share one number, which makes their writes equivalent.
+    let mut numbers = BTreeMap::from([(&Datum::Nil, NIL)]);
+    let mut first_reads = BTreeMap::new();
+    let mut writes: BTreeMap<&Datum, usize> = BTreeMap::new();
+    for operation in operations {
+        let expected = if let Some(Condition::Value(value)) = condition(operation) { Some(value) } else { None };
+        let read = operation.result().filter(|_| is_read(operation));
+        let written = stored(operation).filter(|_| operation.outcome != Outcome::Fail);
+        for value in [read, expected, written.filter(|_| has_versions)].into_iter().flatten() {
+            let next = numbers.len() as u32;
+            numbers.entry(value).or_insert(next);
+        }
+        if let Some(value) = read {
+            first_reads.entry(value).or_insert(operation);
+        }
+        if let Some(value) = written {
+            *writes.entry(value).or_default() += 1;
+        }
+    }
+    let number = |value: &Datum| numbers.get(value).copied().unwrap_or(numbers.len() as u32);
+    let zero = numbers.get(&Datum::Int(0)).copied().filter(|_| may_start_at_zero);
+
+    // If only one write can have stored a value, a read of it shows that write's version and effect.
+    let witness = |write: &RecordedOperation<'_>| {
+        let value = stored(write).filter(|value| !value.is_nil() && Some(number(value)) != zero)?;
+        first_reads.get(value).copied().filter(|_| writes.get(value) == Some(&1))
+    };
+    let version_of = |write: &RecordedOperation<'_>| version(write).or_else(|| version(witness(write)?));
+    let unversioned = operations.iter().filter(|it| it.outcome != Outcome::Fail && version_of(it).is_none());
+    let unversioned: BTreeSet<&Datum> = unversioned.filter_map(stored).filter(|value| !value.is_nil()).collect();
+
+    let call = |operation: &RecordedOperation<'_>| {
+        let condition = condition(operation).map(|condition| match condition {
+            Condition::Value(value) => Condition::Value(number(value)),
+            Condition::Present => Condition::Present,
+            Condition::Version(version) => Condition::Version(version),
+        });
+        let call = match (stored(operation), condition) {
+            (_, Some(condition)) if operation.outcome == Outcome::Fail => ConditionalCall::Refused(condition),
+            (Some(value), _) => {
+                let version = version_of(operation).filter(|_| has_versions);
+                ConditionalCall::Write { condition, value: number(value), version }
+            }
+            (None, _) => {
+                let version = version(operation).filter(|_| has_versions && unversioned.contains(operation.value()));
+                ConditionalCall::Read { value: number(operation.value()), version }
+            }
+        };
+        let ended = operation.ended.or_else(|| witness(operation)?.ended.filter(|ended| *ended > operation.began));
+        Called { call, began: operation.began.into(), ended: ended.map(u64::from), optional: false }
+    };
+
+    Register {
+        model: ConditionalRegister { has_versions },
+        initial: [NIL].into_iter().chain(zero).map(State::with).collect(),
+        calls: operations.iter().map(call).collect(),
+        values: numbers.len() as u32 + 1,
+    }
+}
+
+fn label(operation: &RecordedOperation<'_>) -> OperationLabel {
+    let is_refused = operation.outcome == Outcome::Fail;
+    let verb = match (stored(operation), is_refused) {
+        (None, _) => format!("read {}", brief(operation.value())),
+        (Some(Datum::Nil), false) => "deleted the key".to_owned(),
+        (Some(Datum::Nil), true) => "could not delete the key".to_owned(),
+        (Some(value), false) => format!("wrote {}", brief(value)),
+        (Some(value), true) => format!("could not write {}", brief(value)),
+    };
+    let version = version(operation).map(|version| format!(" as version {version}")).unwrap_or_default();
+
+    let link = if is_refused { "because" } else { "on the condition that" };
+    let not = if is_refused { "not " } else { "" };
+    let clause = match (condition(operation), is_refused) {
+        (None, _) => String::new(),
+        (Some(Condition::Present), false) | (Some(Condition::Value(Datum::Nil)), true) => {
+            format!(" {link} the key existed")
+        }
+        (Some(Condition::Present | Condition::Value(Datum::Nil)), _) => format!(" {link} the key was absent"),
+        (Some(Condition::Value(value)), _) => format!(" {link} the value was {not}{}", brief(value)),
+        (Some(Condition::Version(version)), _) => format!(" {link} the version was {not}{version}"),
+    };
+    let (index, process) = (operation.index(), operation.process().to_string());
+    OperationLabel { index, process, action: format!("{verb}{version}{clause}") }
+}
