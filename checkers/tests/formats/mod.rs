@@ -2,6 +2,7 @@
 
 mod application_logs;
 mod compact;
+mod dates;
 mod equivalence;
 mod fixtures;
 mod import;

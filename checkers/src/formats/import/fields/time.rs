@@ -1,6 +1,6 @@
 //! Converts the times of a file to nanoseconds.
 //!
-//! A time is a number, an ISO 8601 date or a time of day.
+//! A time is a number, a time of day, or a date whose year, month and day are unambiguous.
 //!
 //! The unit of numbers comes from the first source that
 //! applies: the user, the field name (`start_ms`), the magnitude of a Unix time, decimals
@@ -24,6 +24,10 @@ const UNIX_SPAN_SECONDS_MAX: u64 = 100 * 86_400;
 /// Decimals from this size on are not seconds, but nanoseconds that a tool wrote as floating-point
 /// numbers.
 const SECONDS_MAX: u64 = 100_000_000_000;
+/// The number of words in `Mon, 6 May 2024 7:08:09 AM GMT`.
+const DATE_WORDS_MAX: usize = 7;
+const MONTHS: &str = "january february march april may june july august september october november december";
+const WEEKDAYS: &str = "monday tuesday wednesday thursday friday saturday sunday";
 
 /// The unit of numeric times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,9 +66,20 @@ impl fmt::Display for TimeUnit {
 /// A time as the file wrote it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stamp {
-    Number { integer: u64, billionths: u64, is_decimal: bool },
-    Date { nanoseconds: u64, has_zone: bool },
-    TimeOfDay { nanoseconds: u64 },
+    Number {
+        integer: u64,
+        billionths: u64,
+        is_decimal: bool,
+    },
+    Date {
+        nanoseconds: u64,
+        has_zone: bool,
+    },
+    TimeOfDay {
+        nanoseconds: u64,
+    },
+    /// A date with several meanings, and a clause that says why. Using it is an error.
+    Ambiguous(&'static str),
 }
 
 impl Stamp {
@@ -76,7 +91,11 @@ impl Stamp {
             Datum::Float(time) => of_float(*time),
             Datum::Exact(text) => of_number(text.trim_end_matches(['N', 'M'])),
             Datum::Str(text) | Datum::Symbol(text) => {
-                of_number(text.trim()).or_else(|| of_date(text.trim())).or_else(|| of_time_of_day(text.trim()))
+                let text = text.trim();
+                of_number(text)
+                    .or_else(|| of_date(text))
+                    .or_else(|| of_time_of_day(text))
+                    .or_else(|| of_other_date(text))
             }
             _ => None,
         }
@@ -118,7 +137,7 @@ impl Scale {
         let numbers = || {
             sample.iter().filter_map(|stamp| match stamp {
                 Stamp::Number { integer, is_decimal, .. } => Some((*integer, *is_decimal)),
-                Stamp::Date { .. } | Stamp::TimeOfDay { .. } => None,
+                Stamp::Date { .. } | Stamp::TimeOfDay { .. } | Stamp::Ambiguous(_) => None,
             })
         };
         let (least, _) = numbers().min()?;
@@ -150,6 +169,9 @@ impl Scale {
         };
         let mixed = |problem: &str| format!("{value} {problem}\nhelp: write all times in the same form");
         match (self, stamp) {
+            (_, Stamp::Ambiguous(doubt)) => {
+                Err(format!("{value} is ambiguous: {doubt}\nhelp: write dates like 2024-05-06T07:08:09.123Z"))
+            }
             (Scale::TimesOfDay, Stamp::TimeOfDay { nanoseconds }) => Ok(nanoseconds),
             (Scale::TimesOfDay, _) => Err(mixed("is not a time of day, but earlier times are")),
             (Scale::Numbers(_, Basis::User), Stamp::TimeOfDay { .. }) => {
@@ -282,6 +304,77 @@ fn of_date(text: &str) -> Option<Stamp> {
         return None;
     }
     Some(Stamp::Date { nanoseconds: nanoseconds(time.to_zoned(TimeZone::UTC).ok()?.timestamp())?, has_zone: false })
+}
+
+/// Parses a date that is not in ISO 8601, such as `2024/05/06 07:08:09` or `Mon, 6 May 2024 07:08:09
+/// GMT`.
+fn of_other_date(text: &str) -> Option<Stamp> {
+    let start = text.match_indices(':').find_map(|(colon, _)| {
+        let start = text[..colon].trim_end_matches(|letter: char| letter.is_ascii_digit()).len();
+        matches!(colon - start, 1 | 2).then_some(start)
+    })?;
+    let (day, rest) = text.split_at(start);
+    let suffix = rest.trim_start_matches(|letter: char| letter.is_ascii_digit() || ":.,".contains(letter));
+    let mut clock = rest[..rest.len() - suffix.len()].to_owned();
+    let parts = day.trim_end_matches('T').split([' ', ',', '/', '.', '-', ':', '_']);
+    let mut parts: Vec<&str> = parts.filter(|part| !part.is_empty() && position_in(WEEKDAYS, part).is_none()).collect();
+
+    let mut zone = "";
+    for word in suffix.split_whitespace() {
+        match word.trim_start_matches("GMT").trim_start_matches("UTC") {
+            "AM" | "PM" | "am" | "pm" => clock += word,
+            year if parts.len() == 2 && year.len() == 4 && year.starts_with(['1', '2']) => parts.push(year),
+            // The name of a zone adds nothing to its offset.
+            _ if zone.starts_with(['+', '-']) => {}
+            "" | "Z" => zone = "Z",
+            offset if offset.starts_with(['+', '-']) => zone = offset,
+            _ => return None,
+        }
+    }
+
+    let Stamp::TimeOfDay { nanoseconds: time } = of_time_of_day(&clock)? else { return None };
+    let [year, month, day] = match year_month_day(&parts)? {
+        Ok(date) => date,
+        Err(doubt) => return Some(Stamp::Ambiguous(doubt)),
+    };
+    let (minutes, seconds, decimals) = (time / BILLION / 60, time / BILLION % 60, time % BILLION);
+    let (hours, minutes) = (minutes / 60, minutes % 60);
+    of_date(&format!("{year}-{month:02}-{day:02}T{hours:02}:{minutes:02}:{seconds:02}.{decimals:09}{zone}"))
+}
+
+/// Orders the parts of a date. An error is a clause that says why they are ambiguous.
+fn year_month_day(parts: &[&str]) -> Option<Result<[usize; 3], &'static str>> {
+    let month = parts.iter().find_map(|part| position_in(MONTHS, part)).map(|position| position + 1);
+    let numbers = parts.iter().filter(|part| position_in(MONTHS, part).is_none()).map(|part| part.parse().ok());
+    let numbers: Vec<usize> = numbers.collect::<Option<_>>()?;
+
+    Some(match (month, numbers.as_slice()) {
+        (Some(month), &[year @ 1000..=9999, day] | &[day, year @ 1000..=9999])
+        | (None, &[year @ 1000..=9999, month, day]) => Ok([year, month, day]),
+        (None, &[a, b, year @ 1000..=9999]) if a == b || a.max(b) > 12 => Ok([year, a.min(b), a.max(b)]),
+        (None, [_, _, 1000..=9999]) => Err("either the day or the month could come first"),
+        (None, [_, _, _]) | (Some(_), [_] | [_, _]) => Err("it has no four-digit year"),
+        _ => return None,
+    })
+}
+
+/// Finds a name by at least its first three letters.
+fn position_in(names: &str, word: &str) -> Option<usize> {
+    let matches = |name: &str| name.get(..word.len().max(3)).is_some_and(|start| start.eq_ignore_ascii_case(word));
+    names.split(' ').position(matches)
+}
+
+/// Returns the number of leading words that form a time of day or a date, even an ambiguous one.
+pub(crate) fn leading_words(words: &[&str]) -> Option<usize> {
+    let words = &words[..words.len().min(DATE_WORDS_MAX)];
+    let clock = words.iter().position(|word| word.contains(':'))?;
+    let readings = (clock + 1..=words.len()).filter_map(|count| {
+        let text = words[..count].join(" ");
+        Some((count, Stamp::parse(&Datum::text(&text))?))
+    });
+
+    // A word that does not change the time belongs to the message.
+    readings.reduce(|shorter, longer| if shorter.1 == longer.1 { shorter } else { longer }).map(|(count, _)| count)
 }
 
 #[cfg(test)]

@@ -10,8 +10,7 @@ use super::cell;
 use crate::formats::import::error::ImportError;
 use crate::formats::import::fields::roles::{FieldMap, Role, normalize, suggested_role};
 use crate::formats::import::fields::row::{Cell, Fields, Row, Unterminated};
-use crate::formats::import::fields::time::Stamp;
-use crate::formats::import::fields::{functions, outcome};
+use crate::formats::import::fields::{functions, outcome, time};
 use crate::formats::import::source::{NOT_UTF8, Next, Parsed, Source, syntax_error};
 use crate::history::recording::datum::Datum;
 
@@ -227,13 +226,9 @@ fn add_prefix(prefix: &str, pairs: &[Pair<'_>], fields: &mut Fields, row: &mut R
         return Ok(());
     }
 
-    let time = (1..=words.len().min(2)).rev().find_map(|count| {
-        let text = words[..count].join(" ").replace('/', "-");
-        (text.contains(':') && Stamp::parse(&Datum::text(&text)).is_some()).then_some((count, text))
-    });
-    words.drain(..time.as_ref().map_or(0, |(count, _)| *count));
+    let time = time::leading_words(&words).map(|count| words.drain(..count).collect::<Vec<_>>().join(" "));
     let is_time = |pair: &Pair<'_>| suggested_role(&normalize(pair.name)).is_some_and(|(role, _)| role == Role::Time);
-    let time = time.map(|(_, text)| text).filter(|_| !pairs.iter().any(is_time));
+    let time = time.filter(|_| !pairs.iter().any(is_time));
     let level = words.iter().position(|word| outcome::severity(&Datum::text(word)).is_some());
     let level = level.map(|at| words.remove(at).to_owned());
     let message = (!words.is_empty()).then(|| words.join(" "));
