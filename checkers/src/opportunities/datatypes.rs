@@ -13,7 +13,7 @@ use crate::datatypes::bank::parties;
 use crate::datatypes::key_value::watch::{events, is_watch};
 use crate::datatypes::locks::acquires;
 use crate::datatypes::logs::messages::polled_per_key;
-use crate::datatypes::queues::queue::dequeued;
+use crate::datatypes::queues::queue::Batches;
 use crate::datatypes::sets::elements::removed;
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
@@ -128,7 +128,8 @@ fn wrong_sum(operations: &[RecordedOperation<'_>]) -> Opportunity {
 }
 
 fn dequeued_elements(anomaly: &'static str, operations: &[RecordedOperation<'_>]) -> Opportunity {
-    let count = operations.iter().map(|operation| dequeued(operation).len() as u64).sum();
+    let batches = Batches::of(operations);
+    let count = operations.iter().map(|operation| batches.dequeued(operation).len() as u64).sum();
     Opportunity::essential(anomaly, count, "dequeued elements", MORE_OPERATIONS)
 }
 

@@ -5,12 +5,14 @@
 //! a successful dequeue at its end, when its element must be in the queue. A `drain` dequeues all
 //! its elements. Remaining elements are allowed; [`crate::datatypes::queues::total_queue`] checks
 //! those. The verdict is unknown if nothing was dequeued.
+//!
+//! A dequeue may return a list of elements, which is called a *batch*.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;
-use crate::checker::vocabulary::{Signature, Vocabulary};
+use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
@@ -32,9 +34,9 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 /// The operations that the model understands.
-pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(SIGNATURES);
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary { conflicts, ..Vocabulary::of(SIGNATURES) };
 
-pub(crate) const SIGNATURES: &[Signature] = &[
+const SIGNATURES: &[Signature] = &[
     Signature { matches: |op| op.f() == "enqueue", argument: Shape::Value, result: Shape::Acknowledgement },
     Signature { matches: |op| op.f() == "dequeue", argument: Shape::Nothing, result: Shape::Any },
     Signature {
@@ -45,7 +47,7 @@ pub(crate) const SIGNATURES: &[Signature] = &[
 ];
 
 /// Whether the result of a dequeue says that the queue was empty.
-pub(crate) fn is_empty(result: &Datum) -> bool {
+fn is_empty(result: &Datum) -> bool {
     result.is_nil() || matches!(result.as_name(), Some("exhausted" | "empty"))
 }
 
@@ -57,24 +59,60 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_short_lived_key(CHECKER.name, case, |_| true, check_key)
 }
 
-/// Returns the elements that an operation dequeued.
-pub(crate) fn dequeued<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
-    match operation.f() {
-        "dequeue" if is_empty(operation.value()) => &[],
-        "dequeue" if operation.is_ok() => std::slice::from_ref(operation.value()),
-        "drain" if operation.is_ok() => operation.value().items().unwrap_or_default(),
-        _ => &[],
+/// Distinguishes batches from elements that are lists themselves.
+pub(crate) struct Batches<'r> {
+    enqueued_lists: BTreeSet<&'r Datum>,
+}
+
+impl<'r> Batches<'r> {
+    pub(crate) fn of(operations: &[RecordedOperation<'r>]) -> Batches<'r> {
+        let enqueued = operations.iter().filter(|op| op.f() == "enqueue").map(RecordedOperation::argument);
+        Batches { enqueued_lists: enqueued.filter(|value| value.items().is_some()).collect() }
     }
+
+    /// Returns the batch that a dequeue returned, if it returned one.
+    pub(super) fn batch(&self, operation: &RecordedOperation<'r>) -> Option<&'r [Datum]> {
+        let lists = &self.enqueued_lists;
+        let items = operation.result().filter(|value| operation.f() == "dequeue" && !lists.contains(value))?.items()?;
+        (lists.is_empty() || items.is_empty() || items.iter().any(|item| lists.contains(item))).then_some(items)
+    }
+
+    /// Returns the elements that an operation dequeued.
+    pub(crate) fn dequeued(&self, operation: &RecordedOperation<'r>) -> &'r [Datum] {
+        match operation.f() {
+            "dequeue" if is_empty(operation.value()) => &[],
+            "dequeue" if operation.is_ok() => self.batch(operation).unwrap_or(std::slice::from_ref(operation.value())),
+            "drain" if operation.is_ok() => operation.value().items().unwrap_or_default(),
+            _ => &[],
+        }
+    }
+}
+
+/// Finds dequeues that return parts of enqueued lists, which suggests that those lists are batches.
+fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
+    let batches = Batches::of(operations);
+    let mut parts: BTreeSet<&Datum> = batches.enqueued_lists.iter().filter_map(|list| list.items()).flatten().collect();
+    for enqueue in operations.iter().filter(|op| op.f() == "enqueue") {
+        parts.remove(enqueue.argument());
+    }
+
+    let is_part = |element: &Datum| {
+        let items = element.items().unwrap_or(std::slice::from_ref(element));
+        !parts.is_empty() && !batches.enqueued_lists.contains(element) && items.iter().all(|item| parts.contains(item))
+    };
+    let partial = operations.iter().enumerate().filter(|(_, op)| batches.dequeued(op).iter().any(is_part));
+    partial.map(|(at, _)| (at, "the model takes an enqueued list for one element")).collect()
 }
 
 /// Replays the enqueues and dequeues of one queue and checks each dequeued element.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    let batches = Batches::of(operations);
     // Each entry has the position at which an operation takes effect, and whether it dequeues.
     let mut events: Vec<(u32, bool, &RecordedOperation<'_>)> = Vec::new();
     for operation in operations {
         match operation.f() {
             "enqueue" if operation.outcome != Outcome::Fail => events.push((operation.began, false, operation)),
-            _ if !dequeued(operation).is_empty() => {
+            _ if !batches.dequeued(operation).is_empty() => {
                 events.push((operation.ended.expect("a successful operation has ended"), true, operation));
             }
             _ => {}
@@ -93,7 +131,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             *queued.entry(operation.argument()).or_default() += 1;
             continue;
         }
-        for element in dequeued(operation) {
+        for element in batches.dequeued(operation) {
             dequeues += 1;
             match queued.get_mut(element) {
                 Some(count @ 1..) => *count -= 1,

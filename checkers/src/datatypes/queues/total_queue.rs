@@ -8,11 +8,12 @@
 //!
 //! Unlike Jepsen, this model allows each indeterminate dequeue to have taken one element, and an
 //! indeterminate drain to have taken any number. Losses that they can explain give an unknown
-//! verdict. So does a history without an acknowledged enqueue or without a dequeue.
+//! verdict. So does a history without an acknowledged enqueue or without a dequeue. If dequeues
+//! return batches, an indeterminate one may also have taken any number.
 
 use std::collections::BTreeMap;
 
-use super::queue::{self, dequeued};
+use super::queue::{self, Batches};
 use crate::checker::case::Case;
 use crate::checker::vocabulary::Vocabulary;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
@@ -36,17 +37,22 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 /// The operations that the model understands.
-pub(crate) static OPERATIONS: Vocabulary = Vocabulary { depends_on_end: true, ..Vocabulary::of(queue::SIGNATURES) };
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary { depends_on_end: true, ..queue::OPERATIONS };
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     // If the history never shows an empty queue, the user who chose this model vouches that it was
     // drained.
     let shows_draining = case.recording.as_ref().is_some_and(is_drained);
+    let has_batches = case.recorded_operations().is_ok_and(|operations| {
+        let batches = Batches::of(&operations.all);
+        operations.all.iter().any(|operation| batches.batch(operation).is_some())
+    });
+
     per_key::check_each_short_lived_key(
         CHECKER.name,
         case,
         |_| true,
-        |operations, verdict| check_key(operations, verdict, shows_draining),
+        |operations, verdict| check_key(operations, verdict, shows_draining, has_batches),
     )
 }
 
@@ -65,6 +71,7 @@ fn is_drained(recording: &Recording) -> bool {
 
 /// Returns the start of the last operation that emptied the queue or found it empty.
 fn last_found_empty(operations: &[RecordedOperation<'_>]) -> Option<u32> {
+    let batches = Batches::of(operations);
     let means_empty = |value: &Datum| {
         let text = value.to_string().to_lowercase();
         ["empty", "exhausted", "not-found", "none"].iter().any(|word| text.contains(word))
@@ -72,7 +79,7 @@ fn last_found_empty(operations: &[RecordedOperation<'_>]) -> Option<u32> {
     let found_empty =
         |operation: &&RecordedOperation<'_>| match (operation.f(), operation.outcome, operation.completion) {
             ("drain", Outcome::Ok, _) => true,
-            ("dequeue", Outcome::Ok, _) => queue::is_empty(operation.value()),
+            ("dequeue", Outcome::Ok, _) => batches.dequeued(operation).is_empty(),
             ("dequeue" | "drain", Outcome::Fail, Some(record)) => match record.error.as_deref() {
                 Some(error) => means_empty(error) || means_empty(&record.value),
                 None => (record.value.is_nil() && operation.f() == "dequeue") || means_empty(&record.value),
@@ -96,8 +103,13 @@ struct Element<'o, 'r> {
 
 /// Counts the lost, unexpected, recovered and duplicated elements of one queue. `shows_draining` is
 /// true if the history shows when a queue was empty.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_draining: bool) -> Verdict {
-    let emptied = last_found_empty(operations);
+fn check_key(
+    operations: &[RecordedOperation<'_>],
+    mut verdict: Verdict,
+    shows_draining: bool,
+    has_batches: bool,
+) -> Verdict {
+    let (emptied, batches) = (last_found_empty(operations), Batches::of(operations));
     let mut elements: BTreeMap<&Datum, Element<'_, '_>> = BTreeMap::new();
     let (mut indeterminate_dequeues, mut has_indeterminate_drain) = (0_u64, false);
     for operation in operations {
@@ -115,7 +127,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
             ("drain", Outcome::Info) => has_indeterminate_drain = true,
             _ => {}
         }
-        for value in dequeued(operation) {
+        for value in batches.dequeued(operation) {
             let element = elements.entry(value).or_default();
             element.dequeued += 1;
             if element.attempts == 0 {
@@ -146,7 +158,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
     }
 
     let lost_elements = || elements.iter().filter(|(_, element)| element.must_be_dequeued > element.dequeued);
-    let is_definitely_lost = lost > 0 && !has_indeterminate_drain && lost > indeterminate_dequeues;
+    let may_hide_any_loss = has_indeterminate_drain || (has_batches && indeterminate_dequeues > 0);
+    let is_definitely_lost = !may_hide_any_loss && lost > indeterminate_dequeues;
     if is_definitely_lost && let Some((element, Element { first: Some(enqueue), .. })) = lost_elements().next() {
         verdict.found("lost", lost);
         verdict.violations += lost;

@@ -61,7 +61,7 @@ pub(crate) const IN_SETS: Translations =
 /// Names in a history whose messages have no offsets.
 pub(crate) const IN_QUEUES: Translations = &[
     ("enqueue", &["enqueue", "publish", "produce", "send", "offer", "push", "put"]),
-    ("dequeue", &["dequeue", "consume", "poll", "take"]),
+    ("dequeue", &["dequeue", "consume", "poll", "take", "fetch"]),
     ("drain", &["drain"]),
 ];
 

@@ -157,12 +157,24 @@ fn data_type(recording: &Recording, names: &[&str]) -> Option<Translations> {
         return (!clears).then_some(IN_SETS);
     }
 
-    let has_lists = || recording.client_records().any(|record| record.value.items().is_some() && &*record.f != "drain");
-    if fits(IN_QUEUES, &["enqueue", "dequeue"]) && !has_lists() {
+    if fits(IN_QUEUES, &["enqueue", "dequeue"]) && lists_are_batches(recording) {
         return (!is_fan_out(recording)).then_some(IN_QUEUES);
     }
     let has_offsets = || recording.records.iter().any(|record| record.value.get("offset").is_some());
     (is_textual && fits(IN_LOGS, &["send"]) && has_offsets()).then_some(IN_LOGS)
+}
+
+/// Whether only consumers have lists, and most of their items are first deliveries of sent messages.
+fn lists_are_batches(recording: &Recording) -> bool {
+    let records = |f| recording.client_records().filter(move |record| standard_name(IN_QUEUES, &record.f) == Some(f));
+    let mut sent: BTreeMap<&Datum, usize> = BTreeMap::new();
+    for record in records("enqueue") {
+        *sent.entry(&record.value).or_default() += usize::from(record.kind != EventType::Invoke);
+    }
+
+    let items: Vec<&Datum> = records("dequeue").filter_map(|record| record.value.items()).flatten().collect();
+    let first = items.iter().filter_map(|item| sent.get_mut(item).filter(|left| **left > 0).map(|left| *left -= 1));
+    (first.count() * 2 > items.len() || items.is_empty()) && sent.keys().all(|message| message.items().is_none())
 }
 
 /// Whether most messages reach several consumers, as they do in a topic but not in a queue.
@@ -170,7 +182,9 @@ fn is_fan_out(recording: &Recording) -> bool {
     let mut consumers: BTreeMap<(Option<&Datum>, &Datum), BTreeSet<&Process>> = BTreeMap::new();
     for record in recording.client_records().filter(|record| record.kind == EventType::Ok && !record.value.is_nil()) {
         if standard_name(IN_QUEUES, &record.f) == Some("dequeue") {
-            consumers.entry((record.key.as_ref(), &record.value)).or_default().insert(&record.process);
+            for message in record.value.items().unwrap_or(std::slice::from_ref(&record.value)) {
+                consumers.entry((record.key.as_ref(), message)).or_default().insert(&record.process);
+            }
         }
     }
 
