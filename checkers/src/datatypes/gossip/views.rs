@@ -9,6 +9,8 @@
 //!
 //! The value may also be a *member list*: a list of nodes, by itself or under `:members` or a similar
 //! name. It counts as an active view that may contain the node itself and has no default size limit.
+//! Members whose status is dead are not in the view ([`members`]). The verdict is unknown if it
+//! depends on an unclear status, or on the last view of a node that may have stopped since.
 //!
 //! A `crash` record removes the nodes in its `:value` from the last samples. Peers without a sample
 //! are counted but not checked. The evidence includes the in-degree, the clustering coefficient and
@@ -23,6 +25,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use super::members::{self, Status, name};
 use crate::checker::case::Case;
 use crate::checker::shape::is_composite;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
@@ -50,16 +53,73 @@ pub(crate) const CHECKER: Checker = Checker {
 const PATH_SOURCES_MAX: usize = 64;
 /// The maximum number of peers of one node from which the clustering coefficient is measured.
 const CLUSTERING_PEERS_MAX: usize = 64;
+/// A view that is this much older than the newest one belongs to an earlier round of samples.
+const ROUND_NANOS_MAX: u64 = 60_000_000_000;
 
+/// Checks the views, and confirms a violation without the nodes that may have stopped.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let verdict = Verdict::new(CHECKER.name);
-    match &case.recording {
-        Some(recording) => check_views(recording, &options.data, verdict),
-        None => verdict.unknown(
+    let Some(recording) = &case.recording else {
+        return Verdict::new(CHECKER.name).unknown(
             Reason::NotApplicable,
             "This model needs a history of general operations and values, and the input has none.",
-        ),
+        );
+    };
+    let verdict = check_views(recording, &options.data, &BTreeSet::new());
+    if verdict.judgement != Judgement::Violated {
+        return verdict;
     }
+
+    let stopped = possibly_stopped(recording);
+    let confirmed = check_views(recording, &options.data, &stopped);
+    if confirmed.judgement == Judgement::Violated {
+        return confirmed;
+    }
+    let nodes: Vec<Datum> = stopped.iter().map(|node| Datum::Symbol(node.as_str().into())).collect();
+    let reason = format!(
+        "The verdict depends on old views of nodes that may have stopped: {}. Record a `crash` with the name of \
+         each stopped node as its value. If those views are final, the model is violated:",
+        per_key::abbreviated_list(&nodes)
+    );
+    let mut unknown = Verdict::new(CHECKER.name).unknown(Reason::NotObserved, reason);
+    unknown.explanation.extend(verdict.explanation);
+    unknown
+}
+
+/// Returns the nodes that did not answer their last request, that do not list themselves as alive,
+/// or that by their times missed the last round of samples and are not in the newest view.
+fn possibly_stopped(recording: &Recording) -> BTreeSet<String> {
+    let mut replies: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+    for (at, record) in recording.records.iter().enumerate() {
+        if &*record.f == "view" && record.kind != EventType::Invoke {
+            replies.entry(node_of(record)).or_default().push(at);
+        }
+    }
+    let last_sample = |node: &str, replies: &[usize]| {
+        let record = Some(&recording.records[*replies.last()?]).filter(|record| is_sample(record))?;
+        Sample::parse(record, node).filter(|sample| !sample.may_have_left)
+    };
+    let samples = replies.iter().filter_map(|(node, replies)| Some((last_sample(node, replies)?, replies)));
+    let Some((newest, rounds)) = samples.max_by_key(|(_, replies)| replies.last()) else {
+        return replies.into_keys().collect();
+    };
+
+    let age = |at: usize| Some(newest.record.time?.saturating_sub(recording.records[at].time?));
+    let previous = rounds.iter().rev().nth(1).copied();
+    let missed_round = |own: &[usize]| {
+        let last = own[own.len() - 1];
+        let is_recent = age(last) <= Some(previous.and_then(age).unwrap_or(0) / 2);
+        !is_recent && (Some(last) < previous || own.len() < rounds.len() || age(last) > Some(ROUND_NANOS_MAX))
+    };
+    let stopped = replies
+        .iter()
+        .filter(|(node, own)| last_sample(node, own).is_none() || (missed_round(own) && !newest.active.contains(node)));
+    stopped.map(|(node, _)| node.clone()).collect()
+}
+
+/// Whether a `view` record has a result. A request that timed out has none.
+fn is_sample(record: &Record) -> bool {
+    let is_placeholder = record.error.is_some() || !is_composite(&record.value);
+    record.kind == EventType::Ok || (record.kind == EventType::Info && !is_placeholder)
 }
 
 /// The views of one node at one time.
@@ -67,7 +127,11 @@ struct Sample<'r> {
     record: &'r Record,
     active: Vec<String>,
     passive: Vec<String>,
+    /// The peers that may or may not be active, each with its status.
+    unclear: BTreeMap<String, &'r Datum>,
     is_member_list: bool,
+    /// Whether the node lists itself, but not as alive.
+    may_have_left: bool,
 }
 
 impl<'r> Sample<'r> {
@@ -80,20 +144,24 @@ impl<'r> Sample<'r> {
 
         let value = &record.value;
         let (active, passive) = (value.get("active"), value.get("passive"));
-        if active.or(passive).is_some() || value.entries().is_some_and(<[_]>::is_empty) {
-            return Some(Sample { record, active: names(active)?, passive: names(passive)?, is_member_list: false });
+        let is_member_list = active.or(passive).is_none() && !value.entries().is_some_and(<[_]>::is_empty);
+        let (active, passive, unclear) = (names(active)?, names(passive)?, BTreeMap::new());
+        let mut sample = Sample { record, active, passive, unclear, is_member_list, may_have_left: false };
+
+        for (peer, status) in if is_member_list { members::parse(value)? } else { Vec::new() } {
+            match status {
+                _ if peer == node => sample.may_have_left = status != Status::Alive,
+                Status::Alive => sample.active.push(peer),
+                Status::Unclear(status) => sample.unclear.extend([(peer, status)]),
+                Status::Dead => {}
+            }
         }
-
-        let field = ["members", "peers", "nodes", "neighbors", "alive"].into_iter().find_map(|field| value.get(field));
-        let mut active = names(Some(field.or((!value.is_nil()).then_some(value))?))?;
-        active.retain(|peer| peer != node);
-        Some(Sample { record, active, passive: Vec::new(), is_member_list: true })
+        Some(sample)
     }
-}
 
-/// Returns a node name as text.
-fn name(datum: &Datum) -> String {
-    datum.as_name().map_or_else(|| datum.to_string(), str::to_owned)
+    fn possible_peers(&self) -> impl Iterator<Item = &String> {
+        self.active.iter().chain(self.unclear.keys())
+    }
 }
 
 /// Returns the name of the node that reported a record.
@@ -107,22 +175,22 @@ fn node_of(record: &Record) -> String {
 }
 
 /// Checks each sample by itself, and then checks and measures the graph of the last active views.
-fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> Verdict {
+/// The graph omits the `stopped` nodes.
+fn check_views(recording: &Recording, options: &DataOptions, stopped: &BTreeSet<String>) -> Verdict {
+    let mut verdict = Verdict::new(CHECKER.name);
     let mut last: BTreeMap<String, Sample<'_>> = BTreeMap::new();
     let mut samples = 0_u64;
     let mut crashed = BTreeSet::new();
     let mut malformed = None;
     let mut violations = Violations { verdict: &mut verdict, message: None };
     for record in &recording.records {
-        match (record.f.as_ref(), record.kind) {
-            ("crash" | "kill", _) => {
+        match record.f.as_ref() {
+            "crash" | "kill" => {
                 let nodes = record.value.items().unwrap_or(std::slice::from_ref(&record.value));
                 nodes.iter().for_each(|node| drop(last.remove(&name(node))));
                 crashed.extend(nodes.iter().map(name));
             }
-            // A request that timed out is no sample.
-            ("view", EventType::Info) if !is_composite(&record.value) => {}
-            ("view", EventType::Ok | EventType::Info) => {
+            "view" if is_sample(record) => {
                 let node = node_of(record);
                 let Some(sample) = Sample::parse(record, &node) else {
                     malformed.get_or_insert(record);
@@ -138,15 +206,16 @@ fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdic
         }
     }
 
+    last.retain(|node, _| !stopped.contains(node));
     let nodes: Vec<&String> = last.keys().collect();
     let index: BTreeMap<&str, usize> = nodes.iter().enumerate().map(|(at, node)| (node.as_str(), at)).collect();
     let mut in_degree = vec![0_u64; nodes.len()];
     let mut neighbors: Vec<BTreeSet<usize>> = vec![BTreeSet::new(); nodes.len()];
     let mut unsampled: BTreeSet<&str> = BTreeSet::new();
     let links: BTreeSet<(&String, &String)> =
-        last.iter().flat_map(|(node, sample)| sample.active.iter().map(move |peer| (node, peer))).collect();
+        last.iter().flat_map(|(node, sample)| sample.possible_peers().map(move |peer| (node, peer))).collect();
     for (at, (node, sample)) in last.iter().enumerate() {
-        for peer in &sample.active {
+        for peer in sample.possible_peers() {
             let Some(&other) = index.get(peer.as_str()) else {
                 unsampled.insert(peer);
                 continue;
@@ -155,7 +224,7 @@ fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdic
             neighbors[at].insert(other);
             neighbors[other].insert(at);
             let theirs = &last[peer];
-            if !links.contains(&(peer, node)) && at != other {
+            if !links.contains(&(peer, node)) && at != other && !sample.unclear.contains_key(peer) {
                 let (here, there) = (sample.record.op_index(), theirs.record.op_index());
                 let message = format!(
                     "Node {node} has {peer} in its active view ({here}), but {peer} does not have {node} ({there})."
@@ -167,8 +236,9 @@ fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdic
 
     let components = components(&neighbors);
     let may_link = |peer: &String| !last.contains_key(peer) && !crashed.contains(peer);
-    let closed =
-        components.iter().filter(|component| !component.iter().any(|at| last[nodes[*at]].active.iter().any(may_link)));
+    let closed = components
+        .iter()
+        .filter(|component| !component.iter().any(|at| last[nodes[*at]].possible_peers().any(may_link)));
     if let Some(smallest) = closed.min_by_key(|component| component.len()).filter(|_| components.len() > 1) {
         let named: Vec<Datum> = smallest.iter().map(|at| Datum::Symbol(nodes[*at].as_str().into())).collect();
         let message = format!(
@@ -207,7 +277,7 @@ fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdic
         );
         return verdict.unknown(Reason::NotObserved, reason);
     }
-    conclude_without_violations(samples, nodes.len(), verdict)
+    conclude_without_violations(samples, &last, verdict)
 }
 
 /// Records the in-degrees, clustering and path lengths of the graph of active views.
@@ -226,7 +296,19 @@ fn measure_graph(in_degree: &[u64], neighbors: &[BTreeSet<usize>], verdict: &mut
 }
 
 /// Returns the verdict for valid views, which holds only if at least two nodes reported.
-fn conclude_without_violations(samples: u64, nodes: usize, verdict: Verdict) -> Verdict {
+fn conclude_without_violations(samples: u64, last: &BTreeMap<String, Sample<'_>>, verdict: Verdict) -> Verdict {
+    for (node, sample) in last {
+        if let Some((peer, status)) = sample.unclear.iter().find(|(peer, _)| last.contains_key(*peer)) {
+            let reason = format!(
+                "Node {node} lists {peer} as {status} ({}), and the verdict depends on whether that makes it a member. \
+                 Log each status as `alive` or `dead`.",
+                sample.record.op_index()
+            );
+            return verdict.unknown(Reason::Ambiguous, reason);
+        }
+    }
+
+    let nodes = last.len();
     if nodes < 2 {
         return verdict.unknown(
             Reason::NothingToJudge,
