@@ -7,6 +7,7 @@ pub(crate) mod convergence;
 pub(crate) mod dot_log_bounded;
 pub(crate) mod facts;
 pub(crate) mod final_state;
+pub(crate) mod final_values;
 pub(crate) mod gossip_cost;
 pub(crate) mod hints_drained;
 pub(crate) mod repairs;

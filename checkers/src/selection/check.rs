@@ -1,8 +1,8 @@
 //! The entry point that runs checkers by name.
 
-use super::aliases;
 use super::preparation::PreparedCase;
 use super::registry::{UnknownChecker, find};
+use super::{aliases, fit};
 use crate::checker::Checker;
 use crate::checker::case::Case;
 use crate::verdict::Verdict;
@@ -19,7 +19,8 @@ pub fn judge<S: AsRef<str>>(case: &Case, names: &[S], options: &CheckOptions) ->
     });
     let checkers = checkers.collect::<Result<Vec<_>, _>>()?;
     let prepared = PreparedCase::of(case);
-    let check = |(checker, name): (&Checker, &S)| note_alias(prepared.check(checker, options), name.as_ref());
+    let check =
+        |(checker, name): (&Checker, &S)| note_alias(fit::check(checker, case, &prepared, options), name.as_ref());
     Ok(checkers.into_iter().zip(names).map(check).collect())
 }
 

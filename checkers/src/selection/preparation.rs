@@ -152,7 +152,7 @@ impl<'c> PreparedCase<'c> {
     fn check_case(&self, checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
         // These models take nil for an empty object. Knossos's convention applies only to registers.
         let reads_nil_as_empty =
-            matches!(checker.name, "set" | "set-full" | "removals" | "counter" | "eventual" | "bank");
+            matches!(checker.name, "set" | "set-full" | "removals" | "counter" | "eventual" | "bank" | "final-values");
         if reads_nil_as_empty && !case.is_run() {
             let nil_reads = options.nil_reads.or(Some(NilReads::Absent));
             return super::nil_reads::check_model(checker, case, &CheckOptions { nil_reads, ..options.clone() });

@@ -144,6 +144,8 @@ impl TestSettings {
             }
             // The final reads also reveal duplicates, and the loss of an indeterminate add.
             _ if applicable == ["removals"] => (owned(&applicable), owned(&[EVENTUAL])),
+            // Like Jepsen's checker, `counter` does not compare reads with each other.
+            _ if applicable == ["counter"] => (owned(&applicable), owned(&[LINEARIZABLE])),
             _ => (owned(&applicable), Vec::new()),
         };
 

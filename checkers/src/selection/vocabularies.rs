@@ -7,6 +7,7 @@ use crate::checker::read_results::is_read;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain};
+use crate::cluster::final_values;
 use crate::datatypes::anomalies::{adya_g2, long_fork};
 use crate::datatypes::counters::counter;
 use crate::datatypes::queues::{queue, total_queue};
@@ -28,6 +29,7 @@ pub(crate) fn of(checker: &Checker) -> Option<&'static Vocabulary> {
         (_, "comments") => &COMMENTS,
         (_, "removals") => &removals::OPERATIONS,
         (_, "counter") => &counter::OPERATIONS,
+        (_, "final-values") => &final_values::OPERATIONS,
         (_, "queue") => &queue::OPERATIONS,
         (_, "total-queue") => &total_queue::OPERATIONS,
         (_, "unique-ids") => &unique_ids::OPERATIONS,

@@ -2,5 +2,6 @@
 
 mod agreement;
 mod applicable;
+mod fit;
 mod lattice;
 mod stores;

@@ -12,19 +12,20 @@
 //! acknowledged, or if a value is not an integer.
 //!
 //! If the increments return values, [`crate::datatypes::counters::increments`] checks the history
-//! instead.
+//! instead. A counter that clients also set, reset or delete must be [`linearizable`].
 
-use super::increments;
 use super::sums::{self, BOUNDS_ONLY, RANGES_MAX, Sums};
+use super::{increments, linearizable};
 use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
 use crate::checker::shape::{Shape, is_acknowledgement};
-use crate::checker::vocabulary::{Signature, Vocabulary};
+use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, final_reads, per_key};
-use crate::history::event::Outcome;
+use crate::history::event::{Function, Outcome};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
+use crate::history::registers::from_recording::register_function;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -37,12 +38,22 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Kingsbury, Jepsen: checker/counter",
     domain: Domain::Data(applies),
     order: TimeOrder::Needed,
-    check,
+    check: |case, options| check(case, options, false),
 };
 
+/// The substitute for `linearizable` on a history of counters.
+pub(crate) const LINEARIZABLE: Checker = Checker { check: |case, options| check(case, options, true), ..CHECKER };
+
 /// The operations that the model understands.
-pub(crate) static OPERATIONS: Vocabulary =
-    Vocabulary::of(&[Signature { matches: |op| is_read(op.f()), argument: Shape::Nothing, result: INTEGER }, CHANGE]);
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary {
+    conflicts,
+    ..Vocabulary::of(&[
+        Signature { matches: |op| is_read(op.f()), argument: Shape::Nothing, result: INTEGER },
+        CHANGE,
+        Signature { matches: |op| is_delete(op.f()), argument: Shape::Nothing, result: Shape::Acknowledgement },
+        Signature { matches: |op| is_assignment(op.f()), argument: INTEGER, result: Shape::Acknowledgement },
+    ])
+};
 
 /// An increment or a decrement.
 pub(crate) const CHANGE: Signature = Signature {
@@ -55,26 +66,56 @@ pub(crate) const CHANGE: Signature = Signature {
 
 const INTEGER: Shape = Shape::Custom("an integer", |value, _| matches!(value, Datum::Nil | Datum::Int(_)));
 
-fn applies(workload: &Workload<'_>) -> bool {
+/// Finds the assignments of a history without increments, which is a history of registers.
+fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
+    if operations.iter().any(|op| sign(op.f()).is_some()) {
+        return Vec::new();
+    }
+    let assignments = operations.iter().enumerate().filter(|(_, op)| is_assignment(op.f()));
+    assignments.map(|(at, _)| (at, "no client increments a counter")).collect()
+}
+
+fn is_delete(f: &str) -> bool {
+    register_function(f) == Some(Function::Delete)
+}
+
+/// Whether the function sets, resets or deletes the counter.
+pub(super) fn is_assignment(f: &str) -> bool {
+    f == "reset" || matches!(register_function(f), Some(Function::Write | Function::Delete))
+}
+
+/// Returns the value of an assignment. Nil restores the initial state.
+pub(super) fn assigned<'r>(assignment: &RecordedOperation<'r>) -> &'r Datum {
+    if is_delete(assignment.f()) { &Datum::Nil } else { assignment.argument() }
+}
+
+pub(super) fn has_assignments(operations: &[RecordedOperation<'_>]) -> bool {
+    operations.iter().any(|op| op.outcome != Outcome::Fail && is_assignment(op.f()))
+}
+
+pub(crate) fn applies(workload: &Workload<'_>) -> bool {
     if workload.has("add") || workload.has("broadcast") {
         return !workload.has("remove") && workload.adds_numbers();
     }
     workload.has_any(|f| sign(f).is_some())
 }
 
-/// Checks the results of increments if they return any, and otherwise the bounds of each read.
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let check_bounds = || {
+/// Checks the results of increments if they return any, and otherwise the reads.
+fn check(case: &Case, options: &CheckOptions, must_be_linearizable: bool) -> Verdict {
+    // If the records cannot be paired, the check of the reads reports that error.
+    let operations = case.recorded_operations().unwrap_or_default();
+    let check_reads = || {
+        if must_be_linearizable || has_assignments(&operations.all) {
+            return linearizable::check(case, None, options);
+        }
         per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
-            final_reads::require_success(operations, check_key(operations, verdict))
+            final_reads::require_success(operations, check_key(operations, 0, verdict))
         })
     };
-    let Some(Ok(operations)) = case.recording.as_ref().map(|recording| recording.operations()) else {
-        return check_bounds();
-    };
+
     let results = increments::results(&operations.all);
     if results.is_empty() {
-        return check_bounds();
+        return check_reads();
     }
     let is_constant = results.len() > 1 && results.iter().all(|result| *result == results[0]);
     let verdict = increments::check(case, &operations.all, &results, options);
@@ -82,8 +123,8 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         return verdict;
     }
     // A result that never varies may be a status code or a row count.
-    match check_bounds() {
-        bounds if bounds.judgement == Judgement::Violated => bounds,
+    match check_reads() {
+        reads if reads.judgement == Judgement::Violated => reads,
         _ => increments::downgrade_to_ambiguous(verdict, "The result is a status code."),
     }
 }
@@ -205,8 +246,8 @@ fn find_wrong_reads(
     wrong
 }
 
-/// Checks the reads of one key against the adds.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+/// Checks the reads of one key against the adds, for a counter that starts at `initial`.
+pub(super) fn check_key(operations: &[RecordedOperation<'_>], initial: i128, mut verdict: Verdict) -> Verdict {
     // Each entry has a position in the history, a tie-breaking rank, and the event.
     let mut events: Vec<(u32, u8, Event)> = Vec::new();
     let mut reads: Vec<(&RecordedOperation<'_>, i128)> = Vec::new();
@@ -227,7 +268,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
                 let ended = operation.ended.expect("a successful operation has ended");
                 events.push((operation.began, 1, Event::ReadBegins(reads.len())));
                 events.push((ended, 1, Event::ReadEnds(reads.len())));
-                reads.push((operation, i128::from(value)));
+                reads.push((operation, i128::from(value) - initial));
                 continue;
             }
             _ => continue,
@@ -267,6 +308,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
 
     if let Some(&(at, lowest, highest)) = wrong.first() {
         let (read, value) = reads[at];
+        let [value, lowest, highest] = [value, lowest, highest].map(|sum| initial + sum);
         verdict.involve(read.index());
         let reader = capitalized(&per_key::operation_label(read));
         verdict.explanation.push(if read.value().is_nil() {

@@ -10,7 +10,8 @@
 
 use std::collections::BTreeMap;
 
-use super::counter::{CHECKER, change};
+use super::counter::{CHECKER, change, has_assignments};
+use super::linearizable;
 use crate::checker::case::Case;
 use crate::checker::{final_reads, per_key};
 use crate::history::event::Outcome;
@@ -24,13 +25,13 @@ use crate::verdict::{Judgement, Verdict};
 
 /// A convention for the results of increments.
 #[derive(Clone, Copy)]
-struct Convention {
+pub(super) struct Convention {
     /// The value of the counter before the first increment.
-    initial: i128,
+    pub(super) initial: i128,
     /// Whether an increment returns the value before it instead of the value after it.
-    returns_previous: bool,
+    pub(super) returns_previous: bool,
     /// A sentence that states the convention in a verdict.
-    description: &'static str,
+    pub(super) description: &'static str,
 }
 
 impl Convention {
@@ -71,12 +72,10 @@ pub(crate) fn check(
     results: &[i64],
     options: &CheckOptions,
 ) -> Verdict {
-    let all_add_one = operations.iter().all(|operation| {
-        change(operation.f(), operation.argument())
-            .is_none_or(|amount| amount == 1 && operation.result().is_none_or(|result| result.as_int().is_some()))
-    });
     let check_with_convention = |convention: Convention| {
-        let mut verdict = if all_add_one {
+        let mut verdict = if has_assignments(operations) {
+            linearizable::check(case, Some(convention), options)
+        } else if all_add_one(operations) {
             per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
                 final_reads::require_success(operations, check_by_position(operations, verdict, convention))
             })
@@ -106,6 +105,14 @@ pub(crate) fn check(
         None if starts_at_zero && previous.violations < verdict.violations => previous,
         None => verdict,
     }
+}
+
+/// Whether every increment adds 1 and, if it succeeded, returned a number.
+pub(super) fn all_add_one(operations: &[RecordedOperation<'_>]) -> bool {
+    operations.iter().all(|operation| {
+        change(operation.f(), operation.argument())
+            .is_none_or(|amount| amount == 1 && operation.result().is_none_or(|result| result.as_int().is_some()))
+    })
 }
 
 /// Turns a violation into an unknown verdict, because the sentence `alternative` might explain it.
@@ -166,7 +173,11 @@ impl Observation<'_, '_> {
 /// The history is linearizable if no two increments have the same position, positions follow real
 /// time, and enough indeterminate increments (those with an unknown outcome) started early enough
 /// to fill the positions that no acknowledged increment returned.
-fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict, convention: Convention) -> Verdict {
+pub(super) fn check_by_position(
+    operations: &[RecordedOperation<'_>],
+    mut verdict: Verdict,
+    convention: Convention,
+) -> Verdict {
     let is_increment = |operation: &RecordedOperation<'_>| change(operation.f(), operation.argument()).is_some();
     let observations = operations.iter().filter_map(|operation| {
         let is_read = !is_increment(operation);
@@ -181,6 +192,7 @@ fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict,
     let mut indeterminate: Vec<u32> = indeterminate.map(|operation| operation.began).collect();
     indeterminate.sort_unstable();
 
+    let below_start = format!("The value is too low for a counter that starts at {}.", convention.initial);
     let mut increments: BTreeMap<i128, Observation<'_, '_>> = BTreeMap::new();
     // Each entry has the kind of violation, the operations involved, and an explanation.
     let mut violations: Vec<(&str, Vec<Observation<'_, '_>>, &str)> = Vec::new();
@@ -205,7 +217,7 @@ fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict,
         let unfilled_positions =
             observation.count - counts.partition_point(|count| *count <= observation.count) as i128;
         if observation.count < i128::from(!observation.is_read) {
-            violations.push(("too-low", vec![*observation], "The value is too low for a counter that starts at 0."));
+            violations.push(("too-low", vec![*observation], &below_start));
         } else if let Some(earlier) = highest.filter(|earlier| earlier.position() > observation.position()) {
             let explanation =
                 "The first operation completed before the second started, so the second value is too low.";

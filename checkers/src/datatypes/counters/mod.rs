@@ -2,4 +2,5 @@
 
 pub(crate) mod counter;
 mod increments;
+mod linearizable;
 pub(crate) mod sums;
