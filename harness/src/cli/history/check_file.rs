@@ -177,6 +177,9 @@ impl CheckResult {
             Judgement::Violated => Some(format!(
                 "For information: the stronger model `{checker}` does not hold. `--model {checker}` shows why."
             )),
+            Judgement::Unknown if checker == "linearizable" => {
+                Some(format!("For information: a short check did not decide the stronger model `{checker}`."))
+            }
             Judgement::Unknown => None,
         });
         information.chain(self.stored.as_ref().map(Comparison::describe)).map(|line| line + "\n").collect()
@@ -341,6 +344,9 @@ fn require_time_unit(args: &CheckArgs, input: &Input, loaded: &Routed) -> Result
     ))
 }
 
+/// The search steps per key for a model that the workload does not promise.
+const ADDITIONAL_STEPS_MAX: u64 = 2_000_000;
+
 /// The verdicts on a loaded history.
 #[derive(Default)]
 struct Findings {
@@ -384,8 +390,11 @@ fn check_models(
     }
 
     let mut verdicts = check_each(&required)?;
+    let mut brief = options();
+    brief.budget.steps_max = brief.budget.steps_max.min(ADDITIONAL_STEPS_MAX);
+    let additional = judge(case, &additional, &brief).map_err(|error| error.to_string())?;
     let (deciding, information): (Vec<_>, Vec<_>) =
-        check_each(&additional)?.into_iter().partition(|verdict| DefaultModels::decides(verdict, &verdicts));
+        additional.into_iter().partition(|verdict| DefaultModels::decides(verdict, &verdicts));
     verdicts.extend(deciding);
     Ok(Findings { verdicts, lattice: None, information, note })
 }
