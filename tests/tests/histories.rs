@@ -47,6 +47,26 @@ fn each_history_gets_its_verdict() {
     assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
+#[test]
+fn a_reading_can_be_saved_edited_and_passed_back() {
+    let workdir = TestDirectory::new();
+    workdir.file(
+        "log.csv",
+        "client,op,key,value,error,start,end\n0,put,k,1,,1,2\n1,get,k,1,,3,4\n1,get,k,,it's gone,5,6\n",
+    );
+    workdir.run(&["check", "log.csv"]).expect_code(2).expect_output("--assume");
+    workdir.run(&["check", "log.csv", "--assume", "errors.get: it's gone=absent"]).expect_code(1);
+
+    let save = ["inspect", "log.csv", "--save-reading", "reading.yaml"];
+    workdir.run(&save).expect_code(0).expect_output("[indeterminate, absent]");
+    workdir.run(&save).expect_code(64);
+    let saved = std::fs::read_to_string(workdir.path().join("reading.yaml")).unwrap();
+    for (meaning, code) in [("[indeterminate, absent]", 2), ("failed", 0), ("absent", 1), ("absnet", 64)] {
+        workdir.file("edited.yaml", &saved.replace("[indeterminate, absent]", meaning));
+        workdir.run(&["check", "log.csv", "--reading", "edited.yaml"]).expect_code(code);
+    }
+}
+
 /// Runs `hearsay` with `input` on its standard input.
 fn piped(workdir: &TestDirectory, arguments: &[&str], input: &[u8]) -> ProcessOutput {
     let mut child = workdir

@@ -108,6 +108,14 @@ fn acknowledged_kafka_messages_that_are_never_polled_are_unseen() {
 }
 
 #[test]
+fn a_compare_and_set_may_be_refused_only_if_the_value_differs() {
+    require!(python);
+
+    run_mode("lin-kv", "correct", "--node-count 1").expect_code(0);
+    run_mode("lin-kv", "refuses-cas", "--node-count 1").expect_code(1).expect_output("could not write");
+}
+
+#[test]
 fn forwarded_requests_reach_a_node_named_n0() {
     require!(python);
 

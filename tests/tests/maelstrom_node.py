@@ -53,7 +53,9 @@ def execute(body: Json) -> Json:
     if kind == "write":
         registers[key] = body["value"]
     if kind == "cas":
-        if MODE == "no-cas" or registers.get(key) != body["from"]:
+        if MODE == "no-cas":
+            return error(11)
+        if (MODE == "refuses-cas" and body["msg_id"] % 3) or registers.get(key) != body["from"]:
             return error(22)
         registers[key] = body["to"]
     return {}

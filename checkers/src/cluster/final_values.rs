@@ -1,5 +1,5 @@
 //! Checks `acknowledged-writes` and `convergence` on an imported history of registers, whose marked
-//! final reads stand in for the final state of a run.
+//! final reads replace the final state of a run.
 //!
 //! A mark declares that the system has settled, so no final read may return a value that an
 //! acknowledged change replaced. Values may repeat. `convergence` also compares the reads.

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::check::{ObjectResult, PriorCounts, check_object, check_objects};
+use super::counterexample::{Core, Why};
 use super::frontier::{Called, Ended, Limits, linearize};
 use super::objects::{Object, OperationLabel, brief, version};
 use super::specs::conditional::{ConditionalCall, ConditionalRegister, NIL, State};
@@ -65,6 +66,15 @@ pub(crate) fn confirm(mut verdict: Verdict, recording: &Recording, options: &Che
 
 impl Register {
     fn check(&self, budget: &Budget) -> ObjectResult {
+        if let Some([first, failed]) = self.lost_update() {
+            let sentence = "Only one write can replace a version.".to_owned();
+            let why = Some(Why { kind: "lost-update", sentence });
+            return ObjectResult::Violated {
+                failed,
+                core: Core { needed: vec![first, failed], why, ..Core::default() },
+            };
+        }
+
         // Most indeterminate writes take effect soon or never. That assumption keeps the search
         // small, and any order that it finds is valid.
         let mut prompt = self.calls.clone();
@@ -82,6 +92,29 @@ impl Register {
         let has_few_states = !self.model.has_versions && self.values <= ANY_STATE_MAX;
         let states: Option<Vec<State>> = has_few_states.then(|| (0..self.values).map(State::with).collect());
         check_object(&self.model, &self.initial, states.as_deref(), &self.calls, None, budget)
+    }
+
+    /// Finds, without a search, two writes that replaced the same version of a key that no client
+    /// deleted.
+    fn lost_update(&self) -> Option<[usize; 2]> {
+        let mut writes = vec![0_usize; self.values as usize];
+        for call in &self.calls {
+            if let ConditionalCall::Write { value, .. } = call.call {
+                writes[value as usize] += 1;
+            }
+        }
+
+        let mut replaced = BTreeMap::new();
+        let mut completed =
+            self.calls.iter().enumerate().filter(|(_, it)| it.ended.is_some() && writes[NIL as usize] == 0);
+        completed.find_map(|(at, call)| match call.call {
+            ConditionalCall::Write { condition: Some(Condition::Version(expected @ 1..)), value, version }
+                if version.map_or(writes[value as usize] == 1, |version| version != expected) =>
+            {
+                Some([replaced.insert(expected, at)?, at])
+            }
+            _ => None,
+        })
     }
 
     /// Counts the calls that observed the key after a write had completed.
@@ -157,7 +190,7 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
         let expected = if let Some(Condition::Value(value)) = condition(operation) { Some(value) } else { None };
         let read = operation.result().filter(|_| is_read(operation));
         let written = stored(operation).filter(|_| operation.outcome != Outcome::Fail);
-        for value in [read, expected, written.filter(|_| has_versions)].into_iter().flatten() {
+        for value in [read, expected, written.filter(|_| has_versions && operation.is_ok())].into_iter().flatten() {
             let next = numbers.len() as u32;
             numbers.entry(value).or_insert(next);
         }

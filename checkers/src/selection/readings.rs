@@ -14,6 +14,8 @@ use crate::verdict::{Judgement, Verdict};
 
 /// The maximum number of readings that are compared for one verdict.
 const READINGS_MAX: usize = 64;
+/// The maximum number of options that a message repeats for one group of earlier answers.
+const OPTIONS_MAX: usize = 3;
 
 /// Returns the verdict that all plausible readings of an imported history share, or `unknown`.
 ///
@@ -67,10 +69,11 @@ impl<E> Comparison<'_, E> {
     /// Visits every combination of answers until a verdict differs. The monotonic questions change
     /// together: if their weakest and their strictest answers agree, so does every mixture.
     fn run(&self, mut shared: Verdict) -> Result<Verdict, E> {
-        let mut pending = vec![(Answers::new(), self.alternatives.questions.clone())];
+        // Each entry has some answers, the questions that remain, and the options for those answers.
+        let mut pending = vec![(Answers::new(), self.alternatives.questions.clone(), String::new())];
         let mut readings = 1;
 
-        while let Some((mut answers, open)) = pending.pop() {
+        while let Some((mut answers, open, options)) = pending.pop() {
             for group in open.chunk_by(|a, b| a.is_monotonic && b.is_monotonic) {
                 for answer in 1..group[0].answers.len() {
                     readings += 1;
@@ -81,12 +84,13 @@ impl<E> Comparison<'_, E> {
                     let changed = with_answer(&answers, group, answer);
                     let (verdict, remaining) = self.check(&changed)?;
                     if !agree(&shared, &verdict) {
-                        return self.explain(answers, group, answer, [shared, verdict]);
+                        return self.explain((answers, &options), group, answer, [shared, verdict]);
                     }
                     if shared.judgement != Judgement::Holds && verdict.judgement == Judgement::Holds {
                         shared = verdict;
                     }
-                    pending.push((changed, remaining));
+                    let added: String = group.iter().take(OPTIONS_MAX).map(|it| option(it, answer) + " ").collect();
+                    pending.push((changed, remaining, options.clone() + &added));
                 }
                 answers = with_answer(&answers, group, 0);
             }
@@ -111,7 +115,7 @@ impl<E> Comparison<'_, E> {
     /// Finds by bisection a question of the `group` that changes the verdict, and reports it.
     fn explain(
         &self,
-        mut answers: Answers,
+        (mut answers, options): (Answers, &str),
         mut group: &[Question],
         answer: usize,
         mut verdicts: [Verdict; 2],
@@ -127,24 +131,27 @@ impl<E> Comparison<'_, E> {
             }
         }
 
-        let Question { name, answers: meanings, line, .. } = &group[0];
+        let line = group[0].line;
         let sentence = format!("The verdict depends on how the history is read, for example on line {line}.");
         let mut unknown = Verdict::new(&verdicts[0].checker).unknown(Reason::Ambiguous, sentence);
-        for (meaning, verdict) in [&meanings[0], &meanings[answer]].into_iter().zip(verdicts) {
-            let option = format!("`--assume {}`", shell_quoted(&format!("{name}={meaning}")));
+        for (answer, verdict) in [0, answer].into_iter().zip(verdicts) {
             let (result, details) = match verdict.judgement {
                 Judgement::Holds => ("the model holds.", Vec::new()),
                 Judgement::Violated => ("the model is violated:", verdict.explanation),
                 Judgement::Unknown => ("the verdict is unknown:", verdict.explanation.into_iter().take(1).collect()),
             };
-            unknown.explanation.push(format!("With {option}, {result}"));
+            unknown.explanation.push(format!("With `{options}{}`, {result}", option(&group[0], answer)));
             unknown.explanation.extend(details);
         }
-        if self.alternatives.questions.len() > 1 || !answers.is_empty() {
+        if self.alternatives.questions.len() > 1 {
             unknown.explanation.push("Other parts of the reading may matter too. `hearsay inspect` lists them.".into());
         }
         Ok(unknown)
     }
+}
+
+fn option(question: &Question, answer: usize) -> String {
+    format!("--assume {}", shell_quoted(&format!("{}={}", question.name, question.answers[answer])))
 }
 
 fn with_answer(answers: &Answers, questions: &[Question], answer: usize) -> Answers {

@@ -309,6 +309,12 @@ pub fn check_stream<'r>(
             );
             *verdict = Verdict::new("linearizable").unknown(Reason::Memory, why).unknown(Reason::Memory, help);
         }
+        if sample.is_textual && !verdict.kinds.is_empty() && verdict.kinds.iter().all(|found| found.kind == "thin-air")
+        {
+            let why = "A read returned a value that no client wrote. It could be an initial value, which one pass cannot \
+                       decide. Raise --memory.";
+            *verdict = Verdict::new(&verdict.checker).unknown(Reason::Memory, why);
+        }
         if is_zero_first {
             verdict.assume(INITIAL_ZERO_ASSUMPTION);
         }

@@ -36,11 +36,11 @@ fn unambiguous_dates_are_read() {
 }
 
 #[test]
-fn ambiguous_dates_are_refused_unless_the_operations_have_other_times() {
+fn an_ambiguous_date_is_refused_in_a_field_and_ignored_in_a_prefix() {
     for date in ["03/04/2026 10:00:01", "26/03/14 10:00:01", "Mar 14 10:00:01"] {
-        for time in times(date) {
-            assert!(time.as_ref().is_err_and(|error| error.contains("is ambiguous")), "{date}: {time:?}");
-        }
+        let [field, prefix] = times(date);
+        assert!(field.as_ref().is_err_and(|error| error.contains("is ambiguous")), "{date}: {field:?}");
+        assert_eq!(prefix, Ok(None), "the order of the file applies");
         let log = format!("{date} client=1 op=put value=1 start=1 end=2\n");
         Settings::default().read(&mut [("", &mut log.as_bytes())]).recording.unwrap();
     }

@@ -9,5 +9,6 @@ mod import;
 mod jsonl;
 mod log_conventions;
 mod random_logs;
+mod readings;
 mod record_order;
 mod routes;

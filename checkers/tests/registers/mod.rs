@@ -1,5 +1,6 @@
 //! Tests of the register models.
 
+mod conditional_writes;
 mod definitions;
 mod duplicate_writes;
 mod semantics;

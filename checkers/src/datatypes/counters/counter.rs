@@ -119,13 +119,13 @@ fn check(case: &Case, options: &CheckOptions, must_be_linearizable: bool) -> Ver
     }
     let is_constant = results.len() > 1 && results.iter().all(|result| *result == results[0]);
     let verdict = increments::check(case, &operations.all, &results, options);
-    if verdict.judgement != Judgement::Violated || !is_constant {
+    if verdict.judgement != Judgement::Violated || !is_constant || increments::are_totals_stated(case) {
         return verdict;
     }
     // A result that never varies may be a status code or a row count.
     match check_reads() {
         reads if reads.judgement == Judgement::Violated => reads,
-        _ => increments::downgrade_to_ambiguous(verdict, "The result is a status code."),
+        _ => increments::downgrade_to_ambiguous(verdict, "The result is a status code.", "totals=ignored"),
     }
 }
 

@@ -32,6 +32,8 @@ pub(super) struct Convention {
     pub(super) returns_previous: bool,
     /// A sentence that states the convention in a verdict.
     pub(super) description: &'static str,
+    /// The argument of `--assume` that selects the convention.
+    pub(super) assumption: &'static str,
 }
 
 impl Convention {
@@ -41,14 +43,23 @@ impl Convention {
     }
 }
 
-const RETURNS_NEW_VALUE: Convention =
-    Convention { initial: 0, returns_previous: false, description: "Each increment returns the new value." };
-const RETURNS_PREVIOUS_VALUE: Convention =
-    Convention { initial: 0, returns_previous: true, description: "Each increment returns the previous value." };
+const RETURNS_NEW_VALUE: Convention = Convention {
+    initial: 0,
+    returns_previous: false,
+    description: "Each increment returns the new value.",
+    assumption: "totals=new",
+};
+const RETURNS_PREVIOUS_VALUE: Convention = Convention {
+    initial: 0,
+    returns_previous: true,
+    description: "Each increment returns the previous value.",
+    assumption: "totals=previous",
+};
 const FIRST_INCREMENT_CREATES: Convention = Convention {
     initial: -1,
     returns_previous: false,
     description: "The first increment creates the counter with the value 0.",
+    assumption: "initial=value:-1",
 };
 
 /// Returns the results of the increments and decrements. The list is empty if every result merely
@@ -87,13 +98,18 @@ pub(crate) fn check(
     };
 
     let verdict = check_with_convention(RETURNS_NEW_VALUE);
-    if verdict.judgement != Judgement::Violated {
+    if verdict.judgement != Judgement::Violated || are_totals_stated(case) {
         return verdict;
     }
 
     let (previous, creates) =
         (check_with_convention(RETURNS_PREVIOUS_VALUE), check_with_convention(FIRST_INCREMENT_CREATES));
-    let starts_at_zero = results.contains(&0);
+    // A result of 0 cannot be a new value if the counter only grows, or if it is the first result.
+    let changes = || operations.iter().filter_map(|it| Some((it, change(it.f(), it.argument())?)));
+    let starts_at_zero = match changes().find(|(it, _)| it.is_ok()) {
+        Some((first, _)) if changes().any(|(_, amount)| amount <= 0) => first.result() == Some(&Datum::Int(0)),
+        _ => results.contains(&0),
+    };
     if previous.judgement == Judgement::Holds && starts_at_zero {
         return previous;
     }
@@ -101,10 +117,15 @@ pub(crate) fn check(
     let others = [(RETURNS_PREVIOUS_VALUE, &previous), (FIRST_INCREMENT_CREATES, &creates)];
     let possible = others.into_iter().find(|(_, other)| other.judgement != Judgement::Violated);
     match possible {
-        Some((convention, _)) => downgrade_to_ambiguous(verdict, convention.description),
+        Some((convention, _)) => downgrade_to_ambiguous(verdict, convention.description, convention.assumption),
         None if starts_at_zero && previous.violations < verdict.violations => previous,
         None => verdict,
     }
+}
+
+/// Whether the user stated the meaning of the results, which are then new values.
+pub(super) fn are_totals_stated(case: &Case) -> bool {
+    case.recording.as_ref().is_some_and(|recording| recording.reading.has_new_totals)
 }
 
 /// Whether every increment adds 1 and, if it succeeded, returned a number.
@@ -116,10 +137,10 @@ pub(super) fn all_add_one(operations: &[RecordedOperation<'_>]) -> bool {
 }
 
 /// Turns a violation into an unknown verdict, because the sentence `alternative` might explain it.
-pub(crate) fn downgrade_to_ambiguous(violated: Verdict, alternative: &str) -> Verdict {
+pub(crate) fn downgrade_to_ambiguous(violated: Verdict, alternative: &str, assumption: &str) -> Verdict {
     let message = format!(
-        "The verdict depends on what the result of an increment means. One possibility is this: {alternative} \
-         If increments return the new value instead, the model is violated:"
+        "The verdict depends on what the result of an increment means. One possibility is `--assume {assumption}`: \
+         {alternative} With `--assume totals=new`, the model is violated:"
     );
     let mut verdict = Verdict::new(&violated.checker).unknown(Reason::Ambiguous, message);
     verdict.explanation.extend(violated.explanation);

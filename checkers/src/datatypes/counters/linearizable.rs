@@ -12,6 +12,7 @@ use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
 use crate::checker::{final_reads, per_key};
 use crate::history::event::Outcome;
+use crate::history::recording::conditions::Condition;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::search::check::{ObjectResult, PriorCounts, check_object, check_objects};
 use crate::search::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};
@@ -48,7 +49,8 @@ fn check_key(
     operations.retain(|op| op.is_ok() || (op.outcome == Outcome::Info && !is_read(op.f())));
     operations.sort_by_key(|op| op.began);
 
-    let model = Counter { totals, only_grows: operations.iter().filter_map(amount).all(|amount| amount >= 0) };
+    let grows = |op: &RecordedOperation<'_>| amount(op).is_none_or(|amount| amount >= 0) && Condition::of(op).is_none();
+    let model = Counter { totals, only_grows: operations.iter().all(grows) };
     let Some(steps) = operations.iter().map(|op| model.parse(op)).collect::<Option<Vec<_>>>() else {
         return verdict.unknown(Reason::Malformed, "An operation on the counter has a value that is not an integer.");
     };
@@ -58,14 +60,18 @@ fn check_key(
         return verdict.unknown(Reason::NothingToJudge, "No operation returned the value of the counter.");
     }
 
+    // The periods take a conditional assignment for a plain one.
+    let creates_first = matches!(steps[0], Step::Swap(None, _));
+    let has_conditions = steps.iter().skip(creates_first.into()).any(|step| matches!(step, Step::Swap(..)));
+
     match check_periods(&operations, &model) {
         Finding::Violated(violated) => *violated,
-        Finding::Undecided => search(&operations, steps, &model, results, options),
-        Finding::Holds => {
+        Finding::Holds if !has_conditions => {
             verdict.count("reads_judged", results);
             let results = counted(results, "result");
             verdict.because(Judgement::Holds, format!("Checked {results}: one order explains every value."))
         }
+        Finding::Holds | Finding::Undecided => search(&operations, steps, &model, results, options),
     }
 }
 
@@ -249,6 +255,8 @@ enum Step {
     /// An amount, and the total that the add returned.
     Add(i64, Option<i64>),
     Assign(State),
+    /// An assignment that requires a value, or an absent counter.
+    Swap(Option<i64>, State),
 }
 
 impl Counter {
@@ -261,7 +269,11 @@ impl Counter {
         match op.f() {
             f if is_read(f) => counter::total(op.value()).map(|_| Step::Read(op.value().as_int())),
             f if is_assignment(f) => {
-                counter::total(assigned(op)).map(|_| Step::Assign(self.start(assigned(op).as_int())))
+                let state = counter::total(assigned(op)).map(|_| self.start(assigned(op).as_int()))?;
+                Some(match Condition::of(op) {
+                    Some(Condition::Value(expected)) => Step::Swap(expected.as_int(), state),
+                    _ => Step::Assign(state),
+                })
             }
             _ => Some(Step::Add(amount(op)?, self.totals.and_then(|_| op.result()?.as_int()))),
         }
@@ -282,13 +294,14 @@ impl SequentialModel for Counter {
                 total.is_none_or(|total| returned == total.into()).then_some(State { value, ..*state })
             }
             Step::Assign(state) => Some(state),
+            Step::Swap(expected, new) => self.step(state, &Step::Read(expected)).and(Some(new)),
         }
     }
 
     fn effect(&self, call: &Step) -> Effect {
         match call {
             Step::Read(_) => Effect::Observes,
-            Step::Add(..) => Effect::Changes,
+            Step::Add(..) | Step::Swap(..) => Effect::Changes,
             Step::Assign(_) => Effect::Overwrites,
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::checker::shape::is_composite;
 use crate::history::recording::datum::Datum;
 
-/// What a member list says about a node.
+/// The status of a node in a member list.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Status<'r> {
     Alive,

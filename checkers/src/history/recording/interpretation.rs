@@ -44,6 +44,8 @@ pub struct Reading {
     pub(crate) nil_reads: Option<NilReads>,
     /// Whether registers are known to start without a value, so that they cannot start at 0.
     pub(crate) starts_empty: bool,
+    /// Whether the result of an increment is known to be the new total.
+    pub(crate) has_new_totals: bool,
     /// Nanoseconds by which the clocks of two processes may differ.
     pub(crate) clock_error: u64,
     /// The amount of real-time order to assume.

@@ -19,6 +19,7 @@ const HEADER: &str = "\
 #   errors:     ok, indeterminate, failed, absent or mismatch; * in a key matches any text
 #   conditions: checked or ignored
 #   versions:   created, expected or ignored
+#   totals:     new, previous or ignored
 #   initial:    empty, preloaded or value:TEXT
 ";
 

@@ -127,7 +127,7 @@ const NOT_FOUND: [&str; 3] = ["notfound", "nosuch", "notexist"];
 
 /// Words that relate an error to the way to the data. An error with none of them keeps all its
 /// plausible meanings.
-pub(crate) const NOT_ABOUT_KEYS: [&str; 4] = ["cluster", "connect", "host", "leader"];
+pub(crate) const NOT_ABOUT_KEYS: [&str; 7] = ["cluster", "connect", "host", "leader", "replica", "route", "shard"];
 
 /// Whether the `letters` of a message say that something is missing which could be the key.
 pub(crate) fn says_not_found(letters: &str) -> bool {

@@ -44,6 +44,7 @@ pub struct Reading {
     pub(crate) errors: BTreeMap<String, Vec<ErrorMeaning>>,
     pub(crate) conditions: Vec<Conditions>,
     pub(crate) versions: Vec<Versions>,
+    pub(crate) totals: Vec<Totals>,
     pub(crate) initial: Vec<Initial>,
 }
 
@@ -54,7 +55,7 @@ pub enum ReadingError {
     /// A reading has no entry with this name.
     #[error(
         "a reading has no entry `{0}`; its entries are format, time_unit, keyed, fields.ROLE, functions.NAME, \
-         errors.TEXT, conditions, versions and initial"
+         errors.TEXT, conditions, versions, totals and initial"
     )]
     Name(String),
     /// The entry cannot have this value.
@@ -130,6 +131,15 @@ words! {
     }
 }
 
+words! {
+    /// The total that an increment returns.
+    Totals {
+        New = "new",
+        Previous = "previous",
+        Ignored = "ignored",
+    }
+}
+
 /// The state of each register or counter when the history begins.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Initial {
@@ -183,6 +193,7 @@ impl Reading {
             ("keyed", "") => self.keyed = Some(found.parse().map_err(|_| invalid("true or false".to_owned()))?),
             ("conditions", "") => self.conditions = each(meanings, Conditions::parse).map_err(invalid)?,
             ("versions", "") => self.versions = each(meanings, Versions::parse).map_err(invalid)?,
+            ("totals", "") => self.totals = each(meanings, Totals::parse).map_err(invalid)?,
             ("initial", "") => self.initial = each(meanings, Initial::parse).map_err(invalid)?,
             (_, "") => return Err(ReadingError::Name(name.to_owned())),
             ("fields", role) => self.fields.assign(role, meanings)?,
@@ -203,7 +214,33 @@ impl Reading {
 
     /// Whether an entry concerns the meaning of records, and not only their syntax.
     pub(crate) fn has_meanings(&self) -> bool {
-        self.functions.len() + self.errors.len() + self.conditions.len() + self.versions.len() + self.initial.len() > 0
+        self.names().next().is_some()
+    }
+
+    /// Returns the names of the entries that concern the meaning of records.
+    pub(crate) fn names(&self) -> impl Iterator<Item = String> {
+        let general = [
+            ("conditions", self.conditions.len()),
+            ("versions", self.versions.len()),
+            ("totals", self.totals.len()),
+            ("initial", self.initial.len()),
+        ];
+        (self.functions.keys().map(|name| format!("functions.{name}")))
+            .chain(self.errors.keys().map(|text| format!("errors.{text}")))
+            .chain(general.into_iter().filter(|(_, meanings)| *meanings > 0).map(|(name, _)| name.to_owned()))
+    }
+
+    /// Adds the meanings that are plausible in another reading of the same history.
+    pub(crate) fn include(&mut self, other: Reading) {
+        fn include<T: PartialEq>(meanings: &mut Vec<T>, mut others: Vec<T>) {
+            others.retain(|other| !meanings.contains(other));
+            meanings.append(&mut others);
+        }
+        for (text, meanings) in other.errors {
+            include(self.errors.entry(text).or_default(), meanings);
+        }
+        include(&mut self.conditions, other.conditions);
+        include(&mut self.initial, other.initial);
     }
 
     /// Returns the entry of `functions` for a name in any letter case.
@@ -241,6 +278,7 @@ impl Reading {
             ("errors", self.errors.iter().map(|(text, meanings)| (text, list(meanings))).collect()),
             ("conditions", list(&self.conditions)),
             ("versions", list(&self.versions)),
+            ("totals", list(&self.totals)),
             ("initial", list(&self.initial)),
         ];
         entries.retain(|(_, value)| !value.is_null() && *value != json!({}));

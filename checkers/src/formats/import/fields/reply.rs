@@ -92,6 +92,7 @@ impl Cause {
             _ if matches!(letters.as_str(), "412" | "mismatch" | "notapplied") => Cause::Mismatch,
             _ if has(&["conflict", "precondition", "mismatch"]) || matches!(code, Some(409 | 412)) => Cause::Conflict,
             _ if has(&outcome::NOT_ABOUT_KEYS) || code > Some(400) || words().any(names_failure) => Cause::Unrelated,
+            _ if has(&["connrefused", "unavailable", "denied"]) => Cause::Unrelated,
             _ if words().all(|word| !word.contains(char::is_alphabetic) || outcome::of_word(word).is_some()) => {
                 Cause::Unstated
             }

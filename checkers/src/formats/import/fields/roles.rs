@@ -41,6 +41,8 @@ pub(crate) enum Role {
     Applied,
     /// The version that a write expects.
     ExpectedVersion,
+    /// A flag that makes a write require an absent key.
+    IfAbsent,
 }
 
 /// Each role with its name in `--map` and its usual field names, best first.
@@ -78,10 +80,11 @@ const ROLES: [(Role, &str, &[&str]); Role::COUNT] = [
         "rowcount", "row-count", "rows", "deleted-count", "matched-count", "matched",
     ]),
     (Role::ExpectedVersion, "expected-version", &[]),
+    (Role::IfAbsent, "if-absent", &["if-absent"]),
 ];
 
 impl Role {
-    pub(crate) const COUNT: usize = 20;
+    pub(crate) const COUNT: usize = 21;
 
     pub(crate) fn all() -> impl Iterator<Item = Role> {
         ROLES.iter().map(|(role, ..)| *role)
@@ -111,6 +114,11 @@ impl Role {
     /// Whether the field holds a point in time.
     pub(crate) fn is_time(self) -> bool {
         matches!(self, Role::Time | Role::Start | Role::End)
+    }
+
+    /// Whether only the built-in models use the role.
+    pub(crate) fn is_built_in(self) -> bool {
+        matches!(self, Role::Offset | Role::Ttl | Role::Applied | Role::ExpectedVersion | Role::IfAbsent)
     }
 
     /// Whether all fields with this role count. For other roles, only the best field of a record

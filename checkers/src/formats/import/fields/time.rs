@@ -83,6 +83,10 @@ pub(crate) enum Stamp {
 }
 
 impl Stamp {
+    pub(crate) fn is_clear(&self) -> bool {
+        !matches!(self, Stamp::Ambiguous(_))
+    }
+
     pub(crate) fn parse(value: &Datum) -> Option<Stamp> {
         match value.untagged() {
             Datum::Int(time) => {
@@ -364,13 +368,13 @@ fn position_in(names: &str, word: &str) -> Option<usize> {
     names.split(' ').position(matches)
 }
 
-/// Returns the number of leading words that form a time of day or a date, even an ambiguous one.
+/// Returns the number of leading words that form a time of day or an unambiguous date.
 pub(crate) fn leading_words(words: &[&str]) -> Option<usize> {
     let words = &words[..words.len().min(DATE_WORDS_MAX)];
     let clock = words.iter().position(|word| word.contains(':'))?;
     let readings = (clock + 1..=words.len()).filter_map(|count| {
         let text = words[..count].join(" ");
-        Some((count, Stamp::parse(&Datum::text(&text))?))
+        Some((count, Stamp::parse(&Datum::text(&text)).filter(Stamp::is_clear)?))
     });
 
     // A word that does not change the time belongs to the message.

@@ -34,6 +34,8 @@ impl Source {
 #[derive(Debug, Default)]
 pub(super) struct Choices {
     pub(super) answers: Answers,
+    /// Whether a question without an answer gets its last meaning instead of its first.
+    pub(super) prefers_last: bool,
     /// The questions that `answers` does not cover.
     pub(super) open: Vec<Question>,
     /// All plausible meanings.
@@ -57,7 +59,7 @@ impl Choices {
             let answers = meanings.iter().map(ToString::to_string).collect();
             self.open.push(Question { name: name.to_owned(), answers, is_monotonic, line });
         }
-        meanings[answer.unwrap_or(0).min(meanings.len() - 1)].clone()
+        meanings[answer.unwrap_or(if self.prefers_last { usize::MAX } else { 0 }).min(meanings.len() - 1)].clone()
     }
 
     /// Like [`Choices::choose`], for an entry that applies to the entire history. The `plausible`

@@ -35,9 +35,12 @@ pub(super) fn attach<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits
     let Some(first) = writes.first() else { return };
 
     // Without a sign that the system tested it, an expected value may be only the client's belief.
-    let is_tested = |it: &&RecordedOperation<'_>| {
-        let is_declared = Mark::ExpectedVersion.of(it).or(Mark::Applied.of(it)).is_some();
-        functions::is_cas(it.f()) || is_refused(it) || (is_declared && has_users && !edits.source.is_condition_guessed)
+    let is_tested = |it: &&RecordedOperation<'r>| {
+        let is_flag = expected(it) == Some(&Datum::Nil);
+        let is_declared = is_flag || Mark::ExpectedVersion.of(it).or(Mark::Applied.of(it)).is_some();
+        functions::is_cas(it.f())
+            || (is_refused(it) && !is_flag)
+            || (is_declared && has_users && !edits.source.is_condition_guessed)
     };
     let plausible = [Conditions::Ignored, Conditions::Checked];
     let plausible = &plausible[usize::from(writes.iter().any(is_tested))..];

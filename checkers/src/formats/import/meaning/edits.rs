@@ -34,6 +34,8 @@ pub(super) struct Changes {
     pub(super) caveat: Option<String>,
     /// Whether a key without an initial write is known to start without a value.
     pub(super) starts_empty: bool,
+    /// Whether the result of an increment is known to be the new total.
+    pub(super) has_new_totals: bool,
 }
 
 /// Plans changes from the operations of a recording, which are in invocation order.
@@ -88,12 +90,13 @@ pub(super) fn plan(recording: &Recording, step: Step, source: &Source, choices: 
 
 impl Changes {
     pub(super) fn apply(self, recording: &mut Recording) {
-        let Changes { replaced, mut inserted, prepended, renamed, notes, caveat, starts_empty } = self;
+        let Changes { replaced, mut inserted, prepended, renamed, notes, caveat, starts_empty, has_new_totals } = self;
         if replaced.len() + inserted.len() + renamed.len() > 0 {
             recording.notes.extend(notes);
         }
         recording.reading.caveat = recording.reading.caveat.take().or(caveat);
         recording.reading.starts_empty |= starts_empty;
+        recording.reading.has_new_totals |= has_new_totals;
 
         for (position, record) in replaced {
             recording.records[position] = record;

@@ -42,7 +42,7 @@ pub(super) fn doubt_after_expiry(operations: &[RecordedOperation<'_>], edits: &m
     if let Some(operation) = operations.iter().find(expires) {
         edits.changes.caveat.get_or_insert(format!(
             "The time to live or lease on line {} may have ended, and expiry is not modeled for these operations. \
-             Record a history in which nothing expires.",
+             Record a history in which nothing expires, or state that with `--map ttl=`.",
             operation.invocation.line
         ));
     }
@@ -52,7 +52,8 @@ pub(super) fn doubt_after_expiry(operations: &[RecordedOperation<'_>], edits: &m
 pub(super) fn unit_caveat(line: u32) -> String {
     format!(
         "A time to live or lease may have ended before line {line}, but the log does not state its length in a known \
-         unit. Log that length, and put the units into the field names, as in `ttl_ms` and `start_ms`."
+         unit. Log that length, and put the units into the field names, as in `ttl_ms` and `start_ms`. If nothing \
+         expired, add `--map ttl=`."
     )
 }
 

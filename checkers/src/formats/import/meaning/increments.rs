@@ -1,10 +1,13 @@
-//! Finds out whether the only value of an increment can be its amount, the new total, or either.
+//! Interprets the values of increments, which can be amounts or totals.
 
 use std::collections::BTreeSet;
 
-use super::edits::by_key;
+use super::edits::{Edits, by_key};
+use crate::datatypes::counters::counter::change;
 use crate::formats::import::fields::functions::{counter_step, is_read};
+use crate::formats::import::fields::reading::Totals;
 use crate::history::event::Outcome;
+use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 
 /// Fewer values than this can look like totals by chance.
@@ -62,5 +65,23 @@ pub(super) fn classify(operations: &[RecordedOperation<'_>]) -> Values {
         (true, false) if is_redis && omits_values => Values::Totals,
         (true, false) if !is_redis => Values::EitherWithSteps,
         (true, _) => Values::Either,
+    }
+}
+
+/// Converts the result of each increment from its stated meaning to the new total.
+pub(super) fn apply_totals<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    let steps =
+        || operations.iter().filter_map(|it| Some((it, change(it.f(), it.argument())?, it.result()?.as_int()?)));
+    let Some((first, ..)) = steps().find(|(step, ..)| step.value() != step.argument()) else { return };
+    let meaning = edits.choices.settle("totals", |all| &mut all.totals, &[Totals::New], first.invocation.line);
+
+    edits.changes.has_new_totals = true;
+    for (step, amount, result) in steps() {
+        let value = match meaning {
+            Totals::New => return,
+            Totals::Previous => Datum::Int(result.saturating_add(amount)),
+            Totals::Ignored => step.argument().clone(),
+        };
+        edits.record(step.completion.unwrap_or(step.invocation)).value = value;
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::choices::{Choices, Source};
 use super::edits::{Step, plan};
-use super::{absence, conditions, errors, expiry, initial, leases, names, offsets, versions};
+use super::{absence, conditions, errors, expiry, increments, initial, leases, names, offsets, versions};
 use crate::datatypes::locks;
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::marks::Mark;
@@ -44,21 +44,35 @@ pub(crate) fn interpret(recording: &mut Recording, decoder: Option<&Decoder>, sy
         changes.apply(recording);
     }
     recording.records.iter_mut().for_each(Mark::remove_all);
-    recording.notes.extend(unused_entries(&source.synonyms.stated, &choices));
 
     if let Some((shared, at)) = fork {
-        let reread = move |answers: &Answers| {
-            let mut recording = shared.clone();
-            let mut choices =
-                Choices { answers: answers.clone(), resolved: source.synonyms.stated.clone(), ..Choices::default() };
+        let read = move |answers: Answers, prefers_last: bool| {
+            let (mut recording, resolved) = (shared.clone(), source.synonyms.stated.clone());
+            let mut choices = Choices { answers, prefers_last, resolved, ..Choices::default() };
             for step in &steps[at..] {
                 plan(&recording, *step, &source, &mut choices).apply(&mut recording);
             }
             recording.records.iter_mut().for_each(Mark::remove_all);
-            (recording, choices.open)
+            (recording, choices)
         };
+
+        // Some questions arise only under the strictest answers to earlier ones.
+        let (_, strictest) = read(Answers::new(), true);
+        choices.resolved.include(strictest.resolved);
+        choices.used.extend(strictest.used);
+
+        let reread = Arc::new(move |answers: &Answers| {
+            let (recording, choices) = read(answers.clone(), false);
+            (recording, choices.open)
+        });
         let (questions, records) = (choices.open, recording.records.len());
-        recording.reading.alternatives = Some(Alternatives { questions, reread: Arc::new(reread), records });
+        recording.reading.alternatives = Some(Alternatives { questions, reread, records });
+    }
+
+    // An unused entry is not an error, because one reading serves many histories.
+    let unused: Vec<String> = synonyms.stated.names().filter(|name| !choices.used.contains(name)).collect();
+    if !unused.is_empty() {
+        recording.notes.push(format!("warning: nothing in this history uses `{}`.", unused.join("`, `")));
     }
     choices.resolved
 }
@@ -77,7 +91,7 @@ fn steps(recording: &Recording, log: Option<&Decoder>, source: &Source) -> Vec<S
         Some(_) if has_marks && any(|record| locks::acquires(&record.f) == Some(true)) => leases::release_expired,
         _ => expiry::delete_expired,
     };
-    let steps: [(bool, Step); 9] = [
+    let steps: [(bool, Step); 10] = [
         (has_marks, absence::spelled_out),
         (has(Role::Offset), offsets::attach),
         (log.is_some() || !stated.functions.is_empty() || names::table(recording, source).is_some(), names::translate),
@@ -88,23 +102,9 @@ fn steps(recording: &Recording, log: Option<&Decoder>, source: &Source) -> Vec<S
             !stated.functions.is_empty() || source.functions.values().any(|f| functions::is_update(f)),
             absence::missed_updates,
         ),
+        (!stated.totals.is_empty(), increments::apply_totals),
         (log.is_some() || !stated.initial.is_empty(), initial::resolve),
         (has_marks && has(Role::Ttl), expire),
     ];
     steps.into_iter().filter_map(|(is_needed, step)| is_needed.then_some(step)).collect()
-}
-
-/// Warns about stated entries that had no effect. They are not errors, because one reading serves
-/// many histories.
-fn unused_entries(stated: &Reading, choices: &Choices) -> Option<String> {
-    let general = [
-        ("conditions", stated.conditions.len()),
-        ("versions", stated.versions.len()),
-        ("initial", stated.initial.len()),
-    ];
-    let names = (stated.functions.keys().map(|name| format!("functions.{name}")))
-        .chain(stated.errors.keys().map(|text| format!("errors.{text}")))
-        .chain(general.into_iter().filter(|(_, meanings)| *meanings > 0).map(|(name, _)| name.to_owned()));
-    let unused: Vec<String> = names.filter(|name| !choices.used.contains(name)).map(|it| format!("`{it}`")).collect();
-    (!unused.is_empty()).then(|| format!("warning: nothing in this history uses {}.", unused.join(", ")))
 }

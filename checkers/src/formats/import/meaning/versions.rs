@@ -73,16 +73,18 @@ fn plausible(operations: &[RecordedOperation<'_>]) -> &'static [Versions] {
     if operations.iter().any(|operation| Mark::ExpectedVersion.of(operation).is_some()) {
         return &[Versions::Created];
     }
-    let reads = operations.iter().filter_map(|read| Some(((read.key(), version(read)?), observed(read)?)));
+    let reads =
+        operations.iter().rev().filter_map(|read| Some(((read.key(), version(read)?), (observed(read)?, read.began))));
     let values: BTreeMap<_, _> = reads.collect();
 
     let (mut own, mut other, mut next) = (0, 0, 0);
     for write in operations.iter().filter(|it| it.is_ok() && stored(it).is_some()) {
         let Some(number) = version(write) else { continue };
-        let value_at = |number: u64| values.get(&(write.key(), number)).copied();
+        let value_at = |number: u64| values.get(&(write.key(), number)).map(|(value, _)| *value);
+        let was_read = values.get(&(write.key(), number)).is_some_and(|(_, began)| *began < write.began);
         // The write that creates a key has no version to expect.
         own += usize::from(value_at(number) == stored(write) && number > 0);
-        other += usize::from(value_at(number).is_some() && value_at(number) != stored(write));
+        other += usize::from(was_read && value_at(number) != stored(write));
         next += usize::from(value_at(number + 1) == stored(write));
     }
     match (other > own, next > own) {

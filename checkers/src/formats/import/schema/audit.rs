@@ -60,6 +60,10 @@ pub(super) fn is_metadata(field: &Field) -> bool {
         || matches!(field.word.as_str(), "request-id" | "req-id" | "op-id")
 }
 
+pub(super) fn names_status(field: &Field) -> bool {
+    field.word.split('-').any(|word| STATUS_WORDS.contains(&word))
+}
+
 /// Whether a field is a log level that the decoder reads by itself, or that never changes.
 fn is_log_level(field: &Field, profile: &Profile, rows: u64) -> bool {
     field.is_log_level() || (profile.levels == rows && !profile.varies)
@@ -285,7 +289,6 @@ impl Audit {
                 && !field.may_be_namespace()
                 && !context.reports_success
         };
-        let names_status = |field: &Field| field.word.split('-').any(|word| STATUS_WORDS.contains(&word));
         // Reads that returned a value show which value of a flag means success. In a return code,
         // that value is 0.
         let means_success = |field: &Field, usage: &Usage| match usage.flags_with_results {
@@ -467,7 +470,7 @@ pub(crate) fn check_map(fields: &Fields, mapping: &Mapping, map: &FieldMap) -> R
 
         if mapping.uses[field].role() != Some(*role) {
             let help = match mapping.layout {
-                _ if matches!(role, Role::Offset | Role::Ttl | Role::Applied | Role::ExpectedVersion) => {
+                _ if role.is_built_in() => {
                     "remove it; only the built-in models use this role, in application logs with suitable functions"
                 }
                 Layout::Operations => {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::expectations::is_filled;
 use super::mapping::{Mapping, Style, Use};
 use super::profile::Sample;
 use crate::datatypes::locks;
@@ -62,7 +63,8 @@ impl Conventions {
                 }
             }
 
-            conventions.acknowledges_inserts |= f == functions::PUT_IF_ABSENT
+            let needs_absence = f == functions::PUT_IF_ABSENT || values(row, &[Role::IfAbsent]).iter().any(is_filled);
+            conventions.acknowledges_inserts |= needs_absence
                 && values(row, &[Role::Result]).iter().any(|result| outcome::of_status(result) == Some(Signal::Ok));
             if functions::needs_value(f) {
                 let arguments = values(row, &[Role::Value, Role::Input]);

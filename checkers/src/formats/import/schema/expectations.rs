@@ -1,77 +1,161 @@
-//! Finds the field in which a write names the value or the version that it expects. Without that
-//! field, a write that ignored its condition would pass.
+//! Finds the field in which a write states its condition, whatever that field is called. Without it,
+//! a write that ignored its condition would pass.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::mapping::{Mapping, Use};
+use super::audit::{is_metadata, names_status};
+use super::mapping::{Mapping, Use, names_failure};
 use super::profile::Sample;
-use crate::formats::import::fields::functions;
+use crate::formats::import::fields::reply::{Cause, text_of};
 use crate::formats::import::fields::roles::{FieldMap, Role};
-use crate::formats::import::fields::row::{Fields, Row};
+use crate::formats::import::fields::row::{Field, Fields, Row};
 use crate::formats::import::fields::synonyms::{IN_REGISTERS, standard_name};
+use crate::formats::import::fields::{functions, numbers, outcome};
 use crate::history::recording::datum::Datum;
 
 /// The maximum number of fields without a role that are compared with each other.
 const CANDIDATES_MAX: usize = 8;
-const VALUE_ROLES: [Role; 3] = [Role::Value, Role::Input, Role::Result];
 
-/// Returns a cell unless it is empty or a default.
-fn filled(row: &Row, field: usize) -> Option<&Datum> {
-    row.get(field)
-        .filter(|value| !matches!(value, Datum::Nil | Datum::Bool(_) | Datum::Int(..=0)) && value.as_name() != Some(""))
+/// Whether a cell is neither empty nor a default.
+pub(super) fn is_filled(value: &Datum) -> bool {
+    let is_false = |text: &str| numbers::is_nil(text) || text.eq_ignore_ascii_case("false");
+    !matches!(value, Datum::Nil | Datum::Bool(false) | Datum::Int(..=0)) && !value.as_name().is_some_and(is_false)
 }
 
-/// Binds a field that only writes fill, if it repeats the values or versions of earlier operations.
+fn filled(row: &Row, field: usize) -> Option<&Datum> {
+    row.get(field).filter(|value| is_filled(value))
+}
+
+/// Gives a role to the fields that only writes fill, if their values behave like conditions.
 pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map: &FieldMap) {
-    let is_assigned = |role: Role| mapping.has(role) || map.has(role);
-    if !mapping.synonyms.is_enabled || is_assigned(Role::Expected) || is_assigned(Role::ExpectedVersion) {
-        return;
-    }
-    let is_free =
-        |field: &usize| mapping.uses[*field] == Use::Leftover && !super::audit::is_metadata(&fields.all[*field]);
+    let has_other_use = |field: &Field| is_metadata(field) || names_status(field) || names_failure(field);
+    let is_free = |field: &usize| mapping.uses[*field] == Use::Leftover && !has_other_use(&fields.all[*field]);
+    let free: Vec<usize> = (0..mapping.uses.len()).filter(is_free).collect();
     // A version inside a request, as in Porcupine's `Input.Version`, may be a condition too.
-    let is_sent = |field: &usize| !map.has(Role::Version) && fields.is_in_request(*field);
-    let candidates: Vec<usize> =
-        mapping.fields(Role::Version).filter(is_sent).chain((0..mapping.uses.len()).filter(is_free)).collect();
-    if candidates.is_empty() {
+    let sent = mapping.fields(Role::Version).find(|field| !map.has(Role::Version) && fields.is_in_request(*field));
+    let expected = mapping.fields(Role::Expected).next().filter(|_| !map.has(Role::Expected));
+    if !mapping.synonyms.is_enabled || (free.is_empty() && sent.or(expected).is_none()) {
         return;
     }
 
-    let name = |row: &Row| standard_name(IN_REGISTERS, functions::base(mapping.function(row)));
-    let (writes, others): (Vec<&Row>, Vec<&Row>) =
-        sample.rows.iter().partition(|row| name(row).is_some_and(|f| f != "get"));
-    let (only_in_writes, in_reads): (Vec<usize>, Vec<usize>) =
-        candidates.iter().partition(|field| others.iter().all(|row| filled(row, **field).is_none()));
-    let values: Vec<usize> = VALUE_ROLES.iter().flat_map(|role| mapping.fields(*role)).collect();
+    let rows = Rows::new(mapping, sample);
+    let is_only_in_writes = |field: &usize| rows.others.iter().all(|row| filled(row, *field).is_none());
+    let (mut candidates, in_reads): (Vec<usize>, Vec<usize>) = free.into_iter().partition(is_only_in_writes);
+    candidates.truncate(CANDIDATES_MAX);
     let versions: Vec<usize> = mapping.fields(Role::Version).chain(in_reads).take(CANDIDATES_MAX).collect();
-
-    let keys: Vec<usize> = mapping.fields(Role::Key).collect();
-    let key = |row: &Row| keys.iter().map(|part| row.get(*part).cloned()).collect::<Vec<_>>();
-    let value = |row: &Row| values.iter().find_map(|field| filled(row, *field)).cloned();
-    // Whether the field mostly repeats the `sources` of operations that had another value.
-    let repeats = |field: usize, sources: &[usize]| {
-        let cells = sample.rows.iter().flat_map(|row| sources.iter().map(move |source| (row, filled(row, *source))));
-        let seen: BTreeMap<_, _> =
-            cells.filter(|(_, cell)| cell.is_some()).map(|(row, cell)| ((key(row), cell), value(row))).collect();
-        let (mut all, mut found, mut own) = (0, 0, 0);
-        for row in writes.iter().filter(|row| filled(row, field).is_some()) {
-            let source = seen.get(&(key(row), filled(row, field)));
-            all += 1;
-            found += usize::from(source.is_some());
-            own += usize::from(source == Some(&value(row)));
-        }
-        own * 2 <= found
-            && (if is_sent(&field) && mapping.uses[field] != Use::Leftover { true } else { found * 4 > all * 3 })
+    let source = |field: usize, fits: fn(Overlap) -> bool| {
+        Some((field, *versions.iter().find(|it| **it != field && fits(rows.overlap(field, &[**it])))?))
     };
+    let is_open = |role: Role| !mapping.has(role) && !map.has(role);
 
-    let found = only_in_writes.into_iter().take(CANDIDATES_MAX).find_map(|field| {
-        let version = versions.iter().copied().find(|version| *version != field && repeats(field, &[*version]));
-        (version.is_some() || (is_free(&field) && repeats(field, &values))).then_some((field, version))
-    });
-    let Some((field, version)) = found else { return };
-    mapping.is_condition_guessed = mapping.uses[field] == Use::Leftover;
-    mapping.bind(field, if version.is_some() { Role::ExpectedVersion } else { Role::Expected });
-    if let Some(version) = version.filter(|_| !mapping.has(Role::Version) && !map.has(Role::Version)) {
-        mapping.bind(version, Role::Version);
+    let named =
+        sent.filter(is_only_in_writes).and_then(|field| source(field, |overlap| overlap.own * 2 <= overlap.found));
+    let has_no_values = |field: &usize| rows.overlap(*field, &rows.values).found == 0;
+    let named = named.or_else(|| source(expected.filter(has_no_values)?, Overlap::is_condition));
+    let guessed =
+        || candidates.iter().filter(|_| is_open(Role::Expected)).find_map(|it| source(*it, Overlap::is_condition));
+
+    let mut roles = Vec::new();
+    if let Some((field, version)) = named.or_else(guessed).filter(|_| is_open(Role::ExpectedVersion)) {
+        roles.push((field, Role::ExpectedVersion));
+        roles.extend(is_open(Role::Version).then_some((version, Role::Version)));
+    } else if is_open(Role::Expected) && is_open(Role::ExpectedVersion) {
+        let is_flag = |field: usize| sample.profile(field).all(sample.profile(field).flags);
+        let field =
+            candidates.iter().find(|field| !is_flag(**field) && rows.overlap(**field, &rows.values).is_condition());
+        roles.extend(field.map(|field| (*field, Role::Expected)));
+    }
+    candidates.retain(|field| is_open(Role::IfAbsent) && roles.iter().all(|(bound, _)| bound != field));
+    roles
+        .extend(candidates.into_iter().find(|field| rows.marks_creations(*field)).map(|field| (field, Role::IfAbsent)));
+
+    for (field, role) in roles {
+        mapping.is_condition_guessed |= mapping.uses[field] == Use::Leftover;
+        mapping.bind(field, role);
+    }
+}
+
+/// Counts of the writes that fill a field.
+#[derive(Clone, Copy, Default)]
+struct Overlap {
+    all: usize,
+    /// The writes whose cell appears in another field of some operation on the same key.
+    found: usize,
+    /// The writes for which that operation has the written value.
+    own: usize,
+}
+
+impl Overlap {
+    /// Whether the field mostly refers to other values of the key.
+    fn is_condition(self) -> bool {
+        self.found * 4 > self.all * 3 && self.own * 2 <= self.found
+    }
+}
+
+/// The sampled rows.
+struct Rows<'s> {
+    mapping: &'s Mapping,
+    /// The writes and deletes.
+    writes: Vec<&'s Row>,
+    others: Vec<&'s Row>,
+    /// The fields that hold values.
+    values: Vec<usize>,
+}
+
+impl<'s> Rows<'s> {
+    fn new(mapping: &'s Mapping, sample: &'s Sample) -> Rows<'s> {
+        let is_write = |row: &&Row| match mapping.function(row) {
+            // Porcupine's operations have codes in place of names.
+            "" => mapping.fields(Role::Input).any(|field| filled(row, field).is_some()),
+            f => standard_name(IN_REGISTERS, functions::base(f)).is_some_and(|f| f != "get"),
+        };
+        let (writes, others) = sample.rows.iter().partition(is_write);
+        let values = [Role::Value, Role::Input, Role::Result].into_iter().flat_map(|role| mapping.fields(role));
+        Rows { mapping, writes, others, values: values.collect() }
+    }
+
+    fn key(&self, row: &'s Row) -> Vec<Option<&'s Datum>> {
+        self.mapping.fields(Role::Key).map(|part| row.get(part)).collect()
+    }
+
+    /// Compares a field of the writes with the `sources` of all operations.
+    fn overlap(&self, field: usize, sources: &[usize]) -> Overlap {
+        let value = |row: &'s Row| self.values.iter().find_map(|field| filled(row, *field));
+        let mut seen = BTreeMap::new();
+        for row in self.writes.iter().chain(&self.others) {
+            seen.extend(sources.iter().filter_map(|source| Some(((self.key(row), filled(row, *source)?), value(row)))));
+        }
+
+        let mut overlap = Overlap::default();
+        for (row, cell) in self.writes.iter().filter_map(|row| Some((row, filled(row, field)?))) {
+            let source = seen.get(&(self.key(row), cell)).filter(|_| !matches!(cell, Datum::Bool(_)));
+            overlap.all += 1;
+            overlap.found += usize::from(source.is_some());
+            overlap.own += usize::from(source == Some(&value(row)));
+        }
+        overlap
+    }
+
+    /// Whether the field is a flag of writes that seem to need an absent key: some of them were
+    /// refused, and few of them overwrote a key.
+    fn marks_creations(&self, field: usize) -> bool {
+        let (flagged, plain): (Vec<&Row>, Vec<&Row>) = self.writes.iter().partition(|row| filled(row, field).is_some());
+        let deletes = plain.iter().filter(|row| functions::is_delete(self.mapping.function(row))).count();
+        let keys: BTreeSet<_> = flagged.iter().map(|row| self.key(row)).collect();
+        let is_constant = flagged.iter().all(|row| row.get(field) == flagged[0].get(field));
+
+        let has_reply = |row: &Row| {
+            let mut replies = self.mapping.fields(Role::Result).chain(self.mapping.fields(Role::Applied));
+            replies.any(|field| filled(row, field).is_some())
+        };
+        let expects_reply = flagged.iter().any(|row| has_reply(row));
+        let is_refused = |row: &Row| {
+            let statuses = self.mapping.fields(Role::Outcome).chain(self.mapping.fields(Role::Error));
+            let mut texts = statuses.filter_map(|field| filled(row, field)).filter(|it| outcome::flag(it).is_none());
+            texts.any(|status| Cause::of_text(&text_of(status)).may_observe()) || (expects_reply && !has_reply(row))
+        };
+        let refused = flagged.iter().filter(|row| is_constant && is_refused(row)).count();
+        let may_expire = self.mapping.has(Role::Ttl) && refused * 4 > flagged.len();
+        refused > 0 && (may_expire || flagged.len() - refused <= 2 * (keys.len() + deletes))
     }
 }

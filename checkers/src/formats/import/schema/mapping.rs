@@ -185,9 +185,7 @@ impl Mapping {
                     .any(|row| fits(self.function(row)) && row.get(number).is_some_and(|cell| !cell.is_nil()))
             };
             match self.uses[number].role() {
-                Some(Role::Offset | Role::Ttl | Role::Applied | Role::ExpectedVersion) if !is_enabled => {
-                    self.uses[number] = Use::Leftover
-                }
+                Some(role) if role.is_built_in() && !is_enabled => self.uses[number] = Use::Leftover,
                 Some(Role::Offset) if !self.sends_messages(sample) => self.uses[number] = Use::Leftover,
                 None if is_enabled
                     && matches!(field.word.as_str(), "amount" | "delta")

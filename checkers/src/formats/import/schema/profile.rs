@@ -62,7 +62,7 @@ impl Profile {
 
         // Parsing dates is slow, so stop at the first value that is not a time.
         if self.times + 1 == self.values
-            && let Some(time) = Stamp::parse(value)
+            && let Some(time) = Stamp::parse(value).filter(Stamp::is_clear)
         {
             self.times += 1;
             self.time_falls |= self.last_time.replace(time) > Some(time);

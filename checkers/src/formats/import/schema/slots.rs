@@ -1,6 +1,8 @@
 //! A row whose cells have been sorted into roles.
 
-use crate::formats::import::fields::outcome::Signal;
+use super::expectations::is_filled;
+use crate::formats::import::fields::functions;
+use crate::formats::import::fields::outcome::{self, Signal};
 use crate::formats::import::fields::reply::{Cause, Part, text_of};
 use crate::formats::import::fields::roles::Role;
 use crate::formats::import::fields::row::{Cell, Fields, Row};
@@ -50,6 +52,19 @@ impl Slots<'_> {
 
     pub(crate) fn cell(&self, role: Role) -> Option<&Cell> {
         self.slots[role as usize].map(|slot| &self.row.cells[usize::from(slot.cell)])
+    }
+
+    /// Whether the row has the flag of a write that requires an absent key.
+    pub(crate) fn is_if_absent(&self) -> bool {
+        self.cell(Role::IfAbsent)
+            .is_some_and(|cell| is_filled(&cell.value) && outcome::flag(&cell.value) != Some(false))
+    }
+
+    /// Whether the row of the function `f` has a condition that is not a part of its argument.
+    pub(crate) fn has_expectation(&self, f: &str) -> bool {
+        let has = |role| self.cell(role).is_some_and(|cell| !cell.value.is_nil() && cell.value.as_name() != Some(""));
+        (has(Role::ExpectedVersion) || ((has(Role::Expected) || self.is_if_absent()) && !functions::is_cas(f)))
+            && !functions::returns_value(f)
     }
 
     /// Adds a flag or a count to the reply.
