@@ -70,18 +70,16 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("node/core", &[]),
         ("node/config", &["core"]),
         ("node", &["commit", "core", "node-config"]),
-        // The YAML reader uses `checkers` only to suggest the nearest valid name.
-        ("harness/yaml", &["checkers"]),
+        ("harness/yaml", &["support"]),
         ("harness/faults", &["core", "workloads", "yaml"]),
         ("harness/plan", &["checkers", "core", "faults", "workloads"]),
-        ("harness/engine", &["checkers", "commit", "core", "faults", "plan", "workloads"]),
+        ("harness/engine", &["checkers", "commit", "core", "faults", "plan", "support", "workloads"]),
         ("harness/sandbox", &["checkers", "core", "engine", "faults", "node", "plan", "signals", "workloads"]),
         ("harness/subjects", &["checkers", "core", "engine", "faults", "plan", "sandbox", "workloads"]),
         // The simulator uses `report` only to print failures in its tests.
         ("harness/sim", &["checkers", "core", "engine", "faults", "plan", "report", "workloads"]),
-        ("harness/report", &["checkers", "engine", "workloads"]),
-        // The overlay simulator uses `checkers` only for the SVG frame of its diagrams.
-        ("harness/overlay", &["checkers", "core"]),
+        ("harness/report", &["checkers", "engine", "support", "workloads"]),
+        ("harness/overlay", &["core", "support"]),
         ("harness/inputs", &["checkers", "engine", "workloads"]),
         ("harness/analysis", &["checkers", "core", "engine", "plan", "sim", "workloads"]),
         ("harness/signals", &[]),

@@ -2,5 +2,6 @@
 
 pub(crate) mod hash;
 pub(crate) mod partial_order;
-pub(crate) mod suggest;
 pub(crate) mod text;
+
+pub(crate) use hearsay_support::suggest;

@@ -1,5 +1,7 @@
 //! Formats times, values and lists for explanations.
 
+pub(crate) use hearsay_support::counted;
+
 /// Formats a time such as `12.301 s`.
 pub(crate) fn format_seconds(nanoseconds: u64) -> String {
     format!("{}.{:03} s", nanoseconds / 1_000_000_000, nanoseconds / 1_000_000 % 1_000)
@@ -8,11 +10,6 @@ pub(crate) fn format_seconds(nanoseconds: u64) -> String {
 /// Formats a value as a number or `null`.
 pub(crate) fn format_value(value: Option<u64>) -> String {
     value.map_or_else(|| "null".to_owned(), |value| value.to_string())
-}
-
-/// Formats a count with its noun: `1 read`, `2 reads`.
-pub(crate) fn counted(count: u64, noun: &str) -> String {
-    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
 /// Joins items as `n1`, `n1 and n2` or `n1, n2 and n3`.

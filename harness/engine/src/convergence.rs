@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 use hearsay_checkers::FinalEntry;
 use hearsay_core::{ClusterConfig, Hints, Key, LocalEntry, NodeId, StatusReport, Value};
 use hearsay_plan::v2::Plan;
+use hearsay_support::counted;
 use hearsay_workloads::DataKind;
 
 use super::client::{FOREIGN_VALUE, decode_value};
-use super::proof::{Statuses, counted};
+use super::proof::Statuses;
 
 #[allow(deprecated)]
 pub use crate::compat::{keeps, kept};

@@ -13,9 +13,9 @@ use hearsay_core::NodeId;
 use hearsay_plan::subject::Password;
 use hearsay_plan::v2::Plan;
 use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher};
+use hearsay_support::counted;
 use hearsay_workloads::Expectation;
 
-use crate::proof::counted;
 use crate::report::{JudgedVerdict, required_outcome};
 use crate::schedule::non_members::all_nodes;
 

@@ -144,11 +144,6 @@ pub fn summary(missing: &[String]) -> String {
     text
 }
 
-/// Formats a count with its noun, such as `1 key` or `2 keys`.
-pub(crate) fn counted(count: u64, noun: &str) -> String {
-    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
-}
-
 fn reported_status(statuses: &Statuses, node: NodeId) -> Result<&StatusReport, &str> {
     match statuses.get(&node) {
         Some(Ok(status)) => Ok(status),

@@ -12,9 +12,9 @@
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
 
-use hearsay_checkers::svg::{self, Panel, px};
 use hearsay_core::NodeId;
 use hearsay_core::dissemination::MessageId;
+use hearsay_support::svg::{self, Panel, px};
 use maud::{Markup, html};
 
 use crate::{World, components_of};

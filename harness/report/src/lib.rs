@@ -15,12 +15,11 @@ mod figures;
 mod layout;
 pub mod logs;
 pub mod page;
-mod plural;
 mod text;
 mod unavailable;
 
 pub use compat::night;
 pub use digest::{render_digest, worst_of};
+pub use hearsay_support::counted;
 pub use layout::Layout;
-pub use plural::counted;
 pub use text::{header, render, render_brief, render_judgement, render_verdicts, simulated_header, verdict_line};

@@ -5,7 +5,7 @@
 
 use std::ops::RangeInclusive;
 
-use hearsay_checkers::nearest;
+use hearsay_support::suggest::nearest;
 
 use super::mistakes::{Mistake, Place};
 use super::spec::{KeySpec, Omitted, Shape};

@@ -108,7 +108,7 @@ impl Findings {
             let more = seeds.len().saturating_sub(SEEDS_NAMED_MAX);
             let more = if more > 0 { format!(" and {more} more") } else { String::new() };
             let Shortest { faults, operations, seed, directory } = shortest;
-            let faults = if *faults == 1 { "1 fault".to_owned() } else { format!("{faults} faults") };
+            let faults = hearsay_report::counted(*faults as u64, "fault");
             writeln!(out, "  {count:>5}  {}; seeds {}{more}", display_title(name), named.join(", "))?;
             writeln!(
                 out,

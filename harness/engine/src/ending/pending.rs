@@ -9,13 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::ring::Ring;
 use hearsay_core::{ClusterConfig, Key, LocalEntry, NodeId, StatusReport};
+use hearsay_support::counted;
 
 use crate::client::decode_value;
 use crate::convergence::{Scans, stores_hints, undelivered_hints};
 use hearsay_faults::{ActiveFaults, Requirements};
 use hearsay_plan::v2::{Plan, topology_at_end};
 
-use crate::proof::{Neighbourhood, Statuses, counted, list, missing};
+use crate::proof::{Neighbourhood, Statuses, list, missing};
 
 /// The maximum number of keys listed for each group of nodes.
 const KEYS_NAMED_MAX: usize = 5;

@@ -324,8 +324,7 @@ pub fn about(plan: &Plan) -> String {
     };
     let planted = plan.planted.as_ref().map_or(String::new(), |bug| format!("; PLANTED BUG: {bug}"));
 
-    // Shrunk plans often have counts of 1, so handle the singular.
-    let counted = |count: usize, noun: &str| if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") };
+    let counted = |count: usize, noun| hearsay_support::counted(count as u64, noun);
     let nodes = counted(cluster.members.len(), "node");
 
     let (read_level, write_level) = plan.level_names();

@@ -10,8 +10,8 @@ use maud::{Markup, html};
 use super::matrix::{Matrix, render_matrix};
 use super::run_link::render_run_link;
 use super::sites::{SiteTable, with_code};
-use super::tally::count;
 use super::{CampaignTally, Night, Row};
+use crate::counted;
 use crate::page::document::{command, document, tone};
 
 /// The number of new findings that start expanded. One bug often violates a dozen models.
@@ -41,7 +41,12 @@ fn render(
 ) -> String {
     let headline = match sites.zip(batch.campaigns.first()) {
         Some((sites, tally)) => {
-            format!("{}: {}, {}", tally.campaign, count(sites.rows.len() as u64, "site"), count(tally.runs(), "run"))
+            format!(
+                "{}: {}, {}",
+                tally.campaign,
+                counted(sites.rows.len() as u64, "site"),
+                counted(tally.runs(), "run")
+            )
         }
         None => matrix.headline(batch),
     };
@@ -99,7 +104,7 @@ fn render_finding(
                 span.(tone(row.outcome)) { (row.outcome.words()) ":" } " "
                 @if has_sentence { (with_code(row.gist())) } @else { (row.title()) }
                 span.soft {
-                    @if let Some(finding) = seeded_finding { ", in " (count(finding.runs, "run")) }
+                    @if let Some(finding) = seeded_finding { ", in " (counted(finding.runs, "run")) }
                     @if let Some(date) = row.known_since() { ", known since " (date) }
                 }
             }

@@ -5,8 +5,8 @@
 use std::fmt::Write;
 
 use super::matrix::{Entry, Matrix, Table};
-use super::tally::count;
 use super::{CampaignTally, Night, Row};
+use crate::counted;
 
 /// The maximum number of characters in a cell. The JUnit file and the store have the full text.
 const CELL_CHARS_MAX: usize = 400;
@@ -89,7 +89,7 @@ impl BoundedText {
         }
         if written < all {
             // `OMISSION_NOTE_BYTES` reserves space for these lines.
-            let omitted = count(all - written, name);
+            let omitted = counted(all - written, name);
             write!(self.text, "\nOmitted because of the size limit: {omitted}.\n")
                 .expect("writing to a String cannot fail");
         }

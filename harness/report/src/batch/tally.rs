@@ -381,7 +381,7 @@ impl Night {
     pub(super) fn headline(&self, noun: &str) -> String {
         let failing = self.campaigns.iter().filter(|tally| tally.outcome != Outcome::AsExpected).count();
         let verdict = if failing == 0 { String::new() } else { format!(" ({failing} not as expected)") };
-        let (campaigns, runs) = (count(self.campaigns.len() as u64, noun), count(self.runs(), "run"));
+        let (campaigns, runs) = (crate::counted(self.campaigns.len() as u64, noun), crate::counted(self.runs(), "run"));
         format!("{campaigns}{verdict}, {runs}{}", unavailable_clause(&self.campaigns))
     }
 
@@ -455,11 +455,6 @@ impl Row<'_> {
 pub fn unavailable_clause(campaigns: &[CampaignTally]) -> String {
     let checks = campaigns.iter().filter_map(|tally| tally.checkers.get(FAULT_INJECTION));
     clause(checks.flat_map(|check| check.findings.keys().map(String::as_str)).collect())
-}
-
-/// Formats a count with its noun, such as `1 run` or `2 runs`.
-pub(super) fn count(number: u64, noun: &str) -> String {
-    if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }
 
 /// Returns the name under which a problem is stored. Stored results depend on it; reword its

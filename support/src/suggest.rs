@@ -2,11 +2,6 @@
 
 /// Returns the known name with the smallest edit distance from `word`, or `None` if no name is
 /// close enough. Insertions, deletions, substitutions and transpositions each count as one edit.
-///
-/// ```
-/// assert_eq!(hearsay_checkers::nearest("linearisable", ["linearizable", "serializable"]), Some("linearizable"));
-/// assert_eq!(hearsay_checkers::nearest("frobnicate", ["linearizable", "serializable"]), None);
-/// ```
 pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     // A very long word is not a typo of any name, and is expensive to compare.
     let word: String = word.chars().take(64).collect::<String>().to_lowercase().replace('_', "-");
@@ -15,4 +10,13 @@ pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
     // If half of a short name differs, the word is not a typo of it.
     let is_typo = distance <= 2 && distance * 2 < name.chars().count();
     is_typo.then_some(name)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_a_similar_name_is_suggested() {
+        assert_eq!(super::nearest("linearisable", ["linearizable", "serializable"]), Some("linearizable"));
+        assert_eq!(super::nearest("frobnicate", ["linearizable", "serializable"]), None);
+    }
 }
