@@ -61,6 +61,24 @@ fn successive_restores_destroy_one_copy_of_a_write_but_not_two() {
 }
 
 #[test]
+fn a_wipe_that_a_failed_repair_prevents_is_untested() {
+    use plan::v2::{Fault, PlannedFault};
+
+    let mut plan = plan::v2::make_plan(&campaign::v2::parse("c", UNREPAIRED).unwrap(), 1);
+    let [restored, absent, wiped] = [1, 2, 3].map(hearsay_core::NodeId);
+    plan.faults = vec![
+        PlannedFault::new("f1".to_owned(), 2_000, 200, Fault::Restore { node: restored, age_ms: 1_000 }),
+        PlannedFault::new("f2".to_owned(), 3_000, 1_000, Fault::Crash { nodes: vec![absent] }),
+        PlannedFault::new("f3".to_owned(), 3_500, 200, Fault::Wipe { node: wiped }),
+    ];
+    let report = sim::v2::simulate(&plan, sim::Settings::default()).to_report(&plan, String::new(), String::new());
+
+    let [problem] = &report.problems[..] else { panic!("{:?}", report.problems) };
+    assert_eq!((report.exit_code, report.faults[2].left_out), (2, true));
+    assert!(problem.message.contains("logs/n1.log") && !problem.message.contains("phases.faults"), "{problem:?}");
+}
+
+#[test]
 fn a_restore_makes_quorum_reads_stale_and_loses_single_copies() {
     let place = TestDirectory::new();
     place.file("c.yaml", STALE);

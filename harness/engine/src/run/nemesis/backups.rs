@@ -6,7 +6,7 @@ use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::HarnessResult;
 use hearsay_plan::v2::PlannedFault;
 
-use super::{MILLISECOND, Nemesis};
+use super::{MILLISECOND, Nemesis, Obstacle};
 use crate::environment::unless_ended;
 use crate::schedule::timeline::FaultStep;
 
@@ -69,7 +69,7 @@ impl Nemesis<'_> {
         &mut self,
         index: usize,
         upcoming: &[(u64, FaultStep, usize)],
-    ) -> Result<(), String> {
+    ) -> Result<(), Obstacle> {
         if self.restored.is_empty() || self.fault(index).is_background() {
             return Ok(());
         }
@@ -86,7 +86,7 @@ impl Nemesis<'_> {
         while let Some(&node) = self.restored.first() {
             let is_member = self.probe.members().contains(&node);
             if is_member && unless_ended(self.environment, self.repair(node)).await != Some(true) {
-                return Err(format!("{node} has not caught up since it lost data"));
+                return Err(Obstacle::NotRepaired(node));
             }
             self.restored.remove(&node);
         }

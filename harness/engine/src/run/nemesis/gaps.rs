@@ -2,11 +2,37 @@
 
 use std::collections::BTreeSet;
 
+use hearsay_core::NodeId;
 use hearsay_faults::v2::Fault;
 
 use super::{MILLISECOND, Nemesis};
 use crate::RunOutcome;
 use crate::report::ProblemKind;
+
+/// The reason why the schedule could not reach a fault.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+pub(super) enum Obstacle {
+    #[error("earlier faults ran late, so it no longer fits in the fault phase")]
+    Late,
+    #[error("the cluster made no progress after the previous fault")]
+    NoProgress,
+    #[error("{0} has not caught up since it lost data")]
+    NotRepaired(NodeId),
+}
+
+impl Obstacle {
+    pub(super) fn help(self) -> String {
+        match self {
+            Obstacle::Late => "raise `phases.faults`".to_owned(),
+            Obstacle::NoProgress => "the logs of the nodes may show why".to_owned(),
+            Obstacle::NotRepaired(node) => {
+                format!(
+                    "its repair must reach every other replica, so weaken any `links` fault, or see logs/{node}.log"
+                )
+            }
+        }
+    }
+}
 
 impl Nemesis<'_> {
     /// Reports the faults that were meant for the leader and affected a random node instead.
@@ -32,8 +58,8 @@ impl Nemesis<'_> {
         }
     }
 
-    /// Reports the skipped faults that leave a part of the campaign untested: every upgrade, and a
-    /// late fault if no other fault of its kind took effect.
+    /// Reports the skipped faults that leave a part of the campaign untested: every upgrade, and an
+    /// unreached fault if no other fault of its kind took effect.
     pub(crate) fn report_untested_faults(&self, outcome: &mut RunOutcome) {
         let kind = |index: usize| match self.fault(index) {
             fault @ Fault::Custom { .. } => fault.title(),
@@ -45,10 +71,10 @@ impl Nemesis<'_> {
         for (&index, report) in
             self.reports.iter().filter(|(index, report)| report.left_out && !self.triggers.has(**index))
         {
-            let (is_late, is_upgrade) =
-                (self.late_faults.contains(&index), matches!(self.fault(index), Fault::Upgrade { .. }));
-            if is_upgrade || (is_late && covered.insert(kind(index))) {
-                let help = if is_late { "; raise `phases.faults`" } else { "" };
+            let (obstacle, is_upgrade) =
+                (self.obstacles.get(&index), matches!(self.fault(index), Fault::Upgrade { .. }));
+            if is_upgrade || (obstacle.is_some() && covered.insert(kind(index))) {
+                let help = obstacle.map(|obstacle| format!("; {}", obstacle.help())).unwrap_or_default();
                 let message = format!(
                     "{} ({}) was not tested, because it was {}{help}",
                     report.id, report.name, report.bit_evidence

@@ -37,6 +37,7 @@ use crate::fault_line::FaultLine;
 use crate::report::FaultReport;
 use crate::schedule::non_members::left_before;
 use crate::schedule::timeline::{FaultStep, targets, timeline};
+use gaps::Obstacle;
 use hearsay_faults::v2::Fault;
 use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, RingChange, Step};
 use hearsay_plan::v2::{Plan, PlannedFault};
@@ -82,8 +83,8 @@ pub(super) struct Nemesis<'a> {
     leader_misses: Vec<&'a str>,
     /// The link faults, the restores and the disk faults of Hearsay's nodes that had nothing to act on.
     idle_faults: Vec<usize>,
-    /// The faults that were skipped because earlier faults ran late.
-    late_faults: Vec<usize>,
+    /// The faults that the schedule could not reach, by index.
+    obstacles: BTreeMap<usize, Obstacle>,
     /// For each healed partition, whether it dropped only probes.
     partitions_probed: Vec<bool>,
     triggers: Triggers<'a>,
@@ -122,7 +123,7 @@ impl<'a> Nemesis<'a> {
             has_found_leader: false,
             leader_misses: Vec::new(),
             idle_faults: Vec::new(),
-            late_faults: Vec::new(),
+            obstacles: BTreeMap::new(),
             partitions_probed: Vec::new(),
             triggers: Triggers::of(plan),
             has_restores,
@@ -167,9 +168,9 @@ impl<'a> Nemesis<'a> {
             let may_skip = step == FaultStep::Inject && delay > 0 && !self.fault(index).changes_ring();
             if may_skip && due + self.faults[index].duration_ms * MILLISECOND > self.faults_end {
                 self.disarm();
-                self.skip_late(index, "earlier faults ran late, so it no longer fits in the fault phase")?;
+                self.skip_for(index, Obstacle::Late)?;
             }
-            if self.late_faults.contains(&index) {
+            if self.obstacles.contains_key(&index) {
                 continue;
             }
 
@@ -184,7 +185,7 @@ impl<'a> Nemesis<'a> {
             if self.waits_for_events && unless_ended(environment, self.await_progress(step, index)).await == Some(false)
             {
                 for &(.., later) in steps[position + 1..].iter().filter(|(_, step, _)| *step == FaultStep::Inject) {
-                    self.skip_late(later, "the cluster made no progress after the previous fault")?;
+                    self.skip_for(later, Obstacle::NoProgress)?;
                 }
                 break;
             }
@@ -272,10 +273,10 @@ impl<'a> Nemesis<'a> {
         let done = {
             let mut stepping = pin!(async {
                 if step == FaultStep::Inject
-                    && let Err(reason) = self.repair_restored(index, upcoming).await
+                    && let Err(obstacle) = self.repair_restored(index, upcoming).await
                     && !self.fault(index).empties().is_empty()
                 {
-                    return self.skip_late(index, &reason);
+                    return self.skip_for(index, obstacle);
                 }
                 self.arm_next(upcoming).await?;
                 match step {
@@ -387,9 +388,9 @@ impl<'a> Nemesis<'a> {
     }
 
     /// Skips a fault that the schedule cannot reach.
-    fn skip_late(&mut self, index: usize, reason: &str) -> HarnessResult<()> {
-        self.late_faults.push(index);
-        self.skip(index, new_report(&self.faults[index].id, self.fault(index)), reason.to_owned(), None)
+    fn skip_for(&mut self, index: usize, obstacle: Obstacle) -> HarnessResult<()> {
+        self.obstacles.insert(index, obstacle);
+        self.skip(index, new_report(&self.faults[index].id, self.fault(index)), obstacle.to_string(), None)
     }
 
     fn skip(

@@ -18,7 +18,7 @@ use hearsay_faults::{Event, HarnessResult, Step, Trigger};
 use hearsay_plan::Wait;
 use hearsay_plan::v2::Plan;
 
-use super::{MILLISECOND, Nemesis, new_report};
+use super::{MILLISECOND, Nemesis, Obstacle, new_report};
 use crate::RunOutcome;
 use crate::environment::unless_ended;
 use crate::report::{FaultReport, ProblemKind};
@@ -221,8 +221,8 @@ impl Nemesis<'_> {
         for (index, report) in self.reports.iter().filter(|(index, _)| self.triggers.has(**index)) {
             if covered.insert(combination(index)) {
                 let help = match report.is_unfired() {
-                    true => "check the pattern, raise `within` and `phases.faults`, or set `provoke`",
-                    false => "raise `phases.faults`",
+                    true => "check the pattern, raise `within` and `phases.faults`, or set `provoke`".to_owned(),
+                    false => self.obstacles.get(index).unwrap_or(&Obstacle::Late).help(),
                 };
                 let message = format!("{} ({}) was {}; {help}", report.id, report.name, report.bit_evidence);
                 outcome.problem(ProblemKind::FaultDidNotBite, message);
