@@ -4,6 +4,12 @@ use std::fs;
 use std::process::Stdio;
 use std::time::Duration;
 
+use hearsay::engine::facts::Facts;
+use hearsay::plan::v2::Plan;
+use hearsay::report::RunReport;
+use hearsay::shrink::RealProcesses;
+use hearsay::shrink::v2::{Trial, choose};
+use hearsay::store::{RunDirectory, load_json};
 use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, require, wait_for};
 
 use crate::matrix::signal;
@@ -173,4 +179,38 @@ fn subject_check_accepts_a_read_only_standby_but_needs_one_writable_node() {
         place.file("client.py", &CLIENT.replace("    if request[\"op\"] == \"write\":", &refusal));
         place.run(&["subject", "check", "subject.yaml"]).expect_code(code);
     }
+}
+
+/// A server that raises the same exception in two places: at a restart, and at its shutdown.
+const TWO_CRASHES: &str = r#"import signal, sys
+if sys.argv[1] == "again":
+    raise KeyError("term")
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+signal.sigwait([signal.SIGTERM])
+raise KeyError("term")
+"#;
+
+#[test]
+fn shrinking_keeps_the_same_crash_whatever_the_report_says() {
+    require!(python);
+
+    let place = workspace(
+        "first_start: [python3, server.py, first]\nstart: [python3, server.py, again]",
+        "phases: {warmup: 1s, faults: 1s, healed: 3s}\n\
+         faults: {between: 100ms, kinds: [crash: {nodes: one, for: 100ms, weight: 0}]}",
+    );
+    place.file("server.py", TWO_CRASHES);
+    place.run(&[&RUN[..], &["--set", "expect={restarts: holds}"]].concat()).expect_code(1);
+
+    let run = RunDirectory::open(&place.latest());
+    let mut report: RunReport = load_json(&run.verdict()).unwrap().unwrap();
+    report.verdicts.iter_mut().for_each(|judged| judged.verdict.explanation = vec!["Reworded.".to_owned()]);
+    let crash = choose("the run", &report, &Facts::load(&run, &report).unwrap(), &Default::default()).unwrap();
+    assert_eq!(crash.to_string(), "a node died: KeyError at server.py:3");
+
+    let trial = RealProcesses::new(hearsay_tests::program(), (1, 1), None, place.path().to_owned());
+    let mut plan = Plan::load(&run.plan()).unwrap();
+    assert!(trial.shows(&plan, &crash).is_some(), "{:?}", trial.broken());
+    plan.faults.clear();
+    assert_eq!((trial.shows(&plan, &crash), trial.broken()), (None, None), "only the other crash remains");
 }

@@ -51,6 +51,9 @@ fn faults_take_effect_at_their_events_and_an_unfired_trigger_is_untested() {
         .expect_output("triggered on n1 at the log line `saved the <epoch>`; paused")
         .expect_output("was untested: its trigger (before the rename of any file) did not fire");
 
+    let facts = std::fs::read(place.latest().join("facts.json")).unwrap();
+    assert!(!serde_json::from_slice::<hearsay::engine::facts::Facts>(&facts).unwrap().unfired_triggers.is_empty());
+
     let log = fs::read_to_string(place.latest().join("logs/n1.log")).unwrap();
     assert_eq!(Vec::from_iter(log.lines().filter(|line| line.starts_with("lost"))), ["lost 2"], "{log}");
 }

@@ -90,6 +90,9 @@ pub trait Environment {
         Ok(())
     }
 
+    /// Records that the trigger of the fault with this id did not fire.
+    fn keep_unfired_trigger(&self, _id: &str) {}
+
     /// Stores the phases and fault windows observed so far.
     fn keep_observed(&self, observed: &Observed) -> HarnessResult<()>;
 

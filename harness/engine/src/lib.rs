@@ -17,7 +17,7 @@
 //!
 //! [`store`] and [`metrics`] read and write a run's files. [`judge`] runs the checkers
 //! and produces a [`report`], whose outcome maps to an [`exit`] code. [`blame`] decides which
-//! failures belong to the system under test.
+//! failures belong to the system under test, from the run's [`facts`].
 
 pub mod blame;
 pub mod client;
@@ -28,6 +28,7 @@ mod ending;
 mod environment;
 mod evidence;
 pub mod exit;
+pub mod facts;
 mod fault_line;
 pub mod forbidden_logs;
 pub mod gossip;
@@ -59,6 +60,7 @@ pub use environment::{Environment, unless_ended};
 pub use fault_line::FaultLine;
 pub use outcome::{RunOutcome, UnstartedOperations};
 pub use records::Records;
+pub use verdicts::unexercised::stalled_writes;
 pub use version::{COMMIT, commit, set_commit};
 
 /// The successors of the items that take a plan or a fault. They accept every kind of fault.

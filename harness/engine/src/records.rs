@@ -3,10 +3,11 @@
 use hearsay_checkers::ReportedVersions;
 
 use crate::blame::Delays;
+use crate::facts::Facts;
 use crate::observation::{Observation, load_observations};
 use crate::store::{RunDirectory, StoreError, open_lines, plain_or_compressed};
 
-/// The polls, the delays and the versions that a run recorded.
+/// The polls, delays, versions and facts that a run recorded.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Records {
@@ -16,6 +17,8 @@ pub struct Records {
     pub delays: Delays,
     /// The versions in the history.
     pub versions: ReportedVersions,
+    /// The facts, unless the run is from an earlier release or has not finished.
+    pub facts: Option<Facts>,
 }
 
 impl Records {
@@ -30,6 +33,7 @@ impl Records {
             false => Ok(ReportedVersions::default()),
         };
         let versions = versions.map_err(|source| StoreError::Io { action: "cannot read", path, source })?;
-        Ok(Records { observations: load_observations(directory)?, delays: Delays::load(directory)?, versions })
+        let facts = Facts::recorded(directory)?;
+        Ok(Records { observations: load_observations(directory)?, delays: Delays::load(directory)?, versions, facts })
     }
 }

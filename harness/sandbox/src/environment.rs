@@ -20,7 +20,7 @@ use super::links::BadLinks;
 use super::load;
 use super::log_watch::LogWatch;
 use super::machine::Machine;
-use super::process::{NodeDied, Nodes};
+use super::process::{NodeDied, Nodes, report};
 use super::run_files;
 use super::stop::{Stop, Watch, stop_for, until_ended_early};
 use super::system::System;
@@ -30,6 +30,7 @@ use crate::logs::log_time;
 use crate::overload::{Monitor, nanoseconds};
 use crate::progress::Progress;
 use crate::recorder::{Recorder, RecorderError, RecorderWriter};
+use hearsay_engine::facts::Facts;
 use hearsay_engine::gossip::{Observation, Reply, Topic};
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::report::ProblemKind;
@@ -64,6 +65,7 @@ struct ProcessEnvironment<'a, S> {
     stop: &'a watch::Sender<Option<Stop>>,
     progress: &'a Progress,
     recording: OnceCell<(Recorder, RefCell<Option<RecorderWriter>>)>,
+    facts: RefCell<Facts>,
     faults: RefCell<JsonLines>,
     metrics: RefCell<JsonLines>,
     /// The file of observations, if the run polls its nodes.
@@ -127,6 +129,8 @@ async fn start_run_and_stop<S: System>(
     // The handlers come first, so that Ctrl-C while the nodes start still produces a report.
     let watch = Watch::new(mpsc::channel(1).1).context("cannot install signal handlers")?;
     let log_watch = plan.checks_logs().then(|| LogWatch::start(plan, &directory.logs())).transpose()?;
+    // The facts must fit in the store even if they say that it is full.
+    let reserved_space = run_files::reserve_space(directory.path());
     let monitor = Monitor::start();
     let (system, died) = start()?;
     let mut watch = watch.with_deaths(died);
@@ -159,6 +163,7 @@ async fn start_run_and_stop<S: System>(
         stop: &stop,
         progress,
         recording: OnceCell::new(),
+        facts: RefCell::default(),
         faults: RefCell::new(JsonLines::create(&directory.faults())?),
         metrics: RefCell::new(JsonLines::create(&directory.metrics())?),
         observations: RefCell::new(
@@ -211,18 +216,22 @@ async fn start_run_and_stop<S: System>(
              --disks plain to get the free space of the store directory"
         ));
     }
-    outcome.problems.extend(run_files::full_store(plan, directory, system.nodes()).map(Into::into));
+
+    let mut deaths = if let Some(Stop::NodeDied(died)) = &reason { vec![NodeDied::clone(died)] } else { Vec::new() };
+    let mut facts = processes.facts.take();
+    facts.incidents.extend(run_files::full_store(plan, directory, system.nodes()).map(Into::into));
     let exported = system.nodes().export_disks(directory);
-    while let Some(died) = watch.next_death() {
-        note_death(outcome, &died);
-    }
-    note_shutdown_crashes(outcome, system.nodes(), &running);
-    crate::process::report::record_problems(system.nodes(), outcome);
+    deaths.extend(std::iter::from_fn(|| watch.next_death()));
+    facts.exits = report::exits(system.nodes(), &deaths, &running);
+    report::record_problems(system.nodes(), &mut facts, outcome);
+    drop(reserved_space);
+    let saved = run_files::save_facts(plan, directory, facts);
+
     let writer = processes.recording.get().and_then(|(_, writer)| writer.borrow_mut().take());
     let written = writer.map_or(Ok(()), |writer| writer.finish().map(drop));
     stopped?;
     exported?;
-    measured.and(recorded)?;
+    measured.and(recorded).and(saved)?;
     // If the recorder failed, its error was already reported as the reason for stopping.
     if !matches!(reason, Some(Stop::Recorder(_))) {
         written?;
@@ -343,6 +352,10 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         self.observations.borrow_mut().iter_mut().try_for_each(|file| file.append(observation)).map_err(harness_error)
     }
 
+    fn keep_unfired_trigger(&self, id: &str) {
+        self.facts.borrow_mut().unfired_triggers.insert(id.to_owned());
+    }
+
     fn keep_fault_line(&self, line: &FaultLine<'_>) -> HarnessResult<()> {
         run_files::append_fault_line(&mut self.faults.borrow_mut(), line).map_err(harness_error)
     }
@@ -400,32 +413,14 @@ fn note_plain_disks(outcome: &mut RunOutcome, plan: &Plan, system: &impl System)
     }
 }
 
-fn note_death(outcome: &mut RunOutcome, died: &NodeDied) {
-    outcome.problem(ProblemKind::NodeDied, died.to_string());
-}
-
-/// Reports the nodes among `stopped` that crashed in the final shutdown, unless their exit has already
-/// been reported.
-fn note_shutdown_crashes(outcome: &mut RunOutcome, nodes: &Nodes, stopped: &[NodeId]) {
-    for &node in stopped {
-        let Some(NodeDied { status, log_tail: log, .. }) = nodes.last_crash(node) else { continue };
-        let exit = format!("{node} exited unexpectedly ({status})");
-        if !outcome.problems.iter().any(|problem| problem.message.starts_with(&exit)) {
-            let excerpt = if log.is_empty() { log } else { format!("; from its log:\n{log}") };
-            outcome.problem(ProblemKind::NodeDied, format!("{exit} during the final shutdown{excerpt}"));
-        }
-    }
-}
-
 fn note_end(outcome: &mut RunOutcome, reason: Option<&Stop>) {
     match reason {
-        None | Some(Stop::LoadEnded) => {}
+        None | Some(Stop::LoadEnded | Stop::NodeDied(_)) => {}
         Some(Stop::Interrupted) => {
             outcome.interrupted = true;
             let rest = "the run was interrupted, so the rest of the plan was not executed";
             outcome.problem(ProblemKind::DidNotEnd, rest);
         }
-        Some(Stop::NodeDied(died)) => note_death(outcome, died),
         Some(Stop::Recorder(error)) => outcome.problem(ProblemKind::Harness, error.to_string()),
     }
 }

@@ -29,6 +29,7 @@ use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use hearsay_engine::blame::{is_bug, is_crash};
+use hearsay_engine::facts::{CrashLog, Exit};
 use hearsay_engine::store::log_times::ProcessEvent;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
@@ -534,7 +535,6 @@ impl Shared {
         // The range is fixed under the lock, before the next start can append to the log.
         let log = slot.places.log.clone();
         let log_range = slot.running.as_ref().map_or(0, |running| running.log_start)..logs::position(&log);
-        let excerpt = LazyCell::new(|| log::crash_excerpt(&log, log_range.clone()));
 
         // A stack trace from before the request to stop does not explain the exit.
         let shutdown_start = slot.running.as_ref().and_then(|running| running.shutdown_start);
@@ -545,8 +545,14 @@ impl Shared {
         // The stop signal may have killed a wrapper script, whose server then crashed.
         let was_stopped = status.signal() == Some(self.place.stop_signal() as i32);
         let status = exits::reap_orphans(pid).into_iter().filter(|_| was_stopped).find(has_crashed).unwrap_or(status);
-        let describe = || NodeDied { node, pid, status: status.to_string(), log_tail: String::clone(&excerpt) };
-        slot.circumstances.crash = has_crashed(&status).then(describe);
+        let classified = LazyCell::new(|| {
+            let output = log::read_range(&log, log_range.clone());
+            let output = CrashLog::new(&output);
+            let died = NodeDied { node, pid, status: status.to_string(), log_tail: output.excerpt() };
+            let exit = Exit::of_process(node, &died.status, &output, &last_output, died.to_string());
+            (died, exit)
+        });
+        slot.circumstances.crash = has_crashed(&status).then(|| (*classified).clone());
 
         slot.collect_sidecar_failures(node);
         let running = slot.running.take();
@@ -571,9 +577,12 @@ impl Shared {
         self.ended.notify_all();
 
         if !is_expected {
-            let died = describe();
+            let (died, exit) = (*classified).clone();
             let failed_launch = launch_failure.map(|reason| (died.clone(), reason));
-            self.lock().entry(node).and_modify(|slot| slot.circumstances.failed_launches.extend(failed_launch));
+            self.lock().entry(node).and_modify(|slot| {
+                slot.circumstances.failed_launches.extend(failed_launch);
+                slot.circumstances.unexpected.insert(pid, exit);
+            });
             if self.deaths.try_send(died).is_err() {
                 self.deaths_dropped.fetch_add(1, Ordering::Relaxed);
             }

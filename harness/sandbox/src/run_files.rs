@@ -5,6 +5,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use hearsay_engine::blame::Fact;
+use hearsay_engine::facts::Facts;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::{JsonLines, RunDirectory, StoreError};
 use hearsay_engine::{FaultLine, RunOutcome};
@@ -57,7 +58,7 @@ pub(crate) fn full_store(plan: &Plan, directory: &RunDirectory, nodes: &Nodes) -
     }
 
     // Unlike the count of free blocks, a write also reflects quotas and reserved blocks.
-    let probe = tempfile::tempfile_in(store).and_then(|mut file| file.write_all(&[1; PROBE_BYTES]));
+    let probe = reserve_space(store);
     let is_full = probe.is_err_and(|error| matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded));
 
     let is_scarce = nix::sys::statvfs::statvfs(store)
@@ -67,6 +68,28 @@ pub(crate) fn full_store(plan: &Plan, directory: &RunDirectory, nodes: &Nodes) -
 
     (is_full || is_too_small)
         .then(|| Fact::StoreFull(format!("{} has no space for the nodes' files; {HELP}", store.display())))
+}
+
+/// Occupies some space in `directory` until the file is dropped.
+pub(crate) fn reserve_space(directory: &Path) -> std::io::Result<std::fs::File> {
+    let mut file = tempfile::tempfile_in(directory)?;
+    file.write_all(&[1; PROBE_BYTES])?;
+    Ok(file)
+}
+
+/// Stores the facts without any password that their messages quote. The logs are already redacted.
+pub(crate) fn save_facts(plan: &Plan, directory: &RunDirectory, mut facts: Facts) -> Result<(), StoreError> {
+    if plan.subject.is_none() {
+        // The simulator must be able to reproduce the signature, and it knows only the message.
+        facts.exits.iter_mut().for_each(|exit| exit.signature.clone_from(&exit.crash));
+    }
+    if let Some(password) = plan.subject.as_ref().and_then(|subject| subject.password().ok()?) {
+        let incidents = facts.incidents.iter_mut().map(|incident| &mut incident.problem.message);
+        for message in facts.exits.iter_mut().map(|exit| &mut exit.message).chain(incidents) {
+            *message = password.redact(message);
+        }
+    }
+    facts.save(directory)
 }
 
 /// Appends a fault record without any password that its evidence quotes.

@@ -4,8 +4,9 @@ use std::fmt;
 
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::facts::Facts;
 use hearsay_engine::report::{ProblemKind, RunReport};
-use hearsay_workloads::Expectation;
+use hearsay_workloads::{Expectation, RESTARTS};
 use serde::Serialize;
 
 /// A failure that a run exhibited.
@@ -14,7 +15,8 @@ use serde::Serialize;
 pub enum Anomaly {
     /// A node's process exited unexpectedly.
     NodeDied {
-        /// The panic message, with each number replaced by `#`. An empty message matches any crash.
+        /// The panic message, with each number replaced by `#`, or the signature of the exit. An empty
+        /// message matches any crash.
         words: String,
     },
     /// A checker found a violation.
@@ -26,6 +28,26 @@ pub enum Anomaly {
     },
     /// The cluster did not recover after the faults.
     NotWhole,
+}
+
+impl Anomaly {
+    /// Returns whether a run has this anomaly.
+    pub fn occurs_in(&self, report: &RunReport, facts: &Facts) -> bool {
+        anomalies_of(report, facts).iter().any(|found| match self {
+            Anomaly::NodeDied { words } => found.anomaly.is_exit() && has_crash(facts, words),
+            _ => found.anomaly == *self,
+        })
+    }
+
+    fn is_exit(&self) -> bool {
+        matches!(self, Anomaly::NodeDied { .. })
+            || matches!(self, Anomaly::Violation { checker, .. } if checker == RESTARTS)
+    }
+}
+
+/// Returns whether the exits of a run match the words of [`Anomaly::NodeDied`].
+pub(super) fn has_crash(facts: &Facts, words: &str) -> bool {
+    words.is_empty() || facts.exits.iter().any(|exit| exit.signature == words || exit.crash == words)
 }
 
 impl fmt::Display for Anomaly {
@@ -94,11 +116,11 @@ pub enum NothingToShrink {
 
 /// Returns all anomalies of a run, most important first: node crashes, safety violations, liveness
 /// violations, and a failure to recover.
-pub fn anomalies_of(report: &RunReport) -> Vec<Found> {
+pub fn anomalies_of(report: &RunReport, facts: &Facts) -> Vec<Found> {
     let problems = |kind| report.problems.iter().filter(move |problem| problem.kind == kind);
-    let deaths = problems(ProblemKind::NodeDied).map(|problem| Found {
-        anomaly: Anomaly::NodeDied { words: panic_message(&problem.message) },
-        expected: false,
+    let deaths = problems(ProblemKind::NodeDied).enumerate().map(|(index, _)| {
+        let words = facts.exits.get(index).map(|exit| exit.crash.clone()).unwrap_or_default();
+        Found { anomaly: Anomaly::NodeDied { words }, expected: false }
     });
     let mut violated: Vec<_> =
         report.verdicts.iter().filter(|judged| judged.verdict.judgement == Judgement::Violated).collect();
@@ -115,12 +137,12 @@ pub fn anomalies_of(report: &RunReport) -> Vec<Found> {
     deaths.chain(violations).chain(not_recovered).collect()
 }
 
-/// Returns the anomaly to shrink.
+/// Returns the anomaly to shrink. An exit is identified by its signature, even if `restarts` reports it.
 ///
 /// # Errors
 /// Returns an error if the run has no unexpected anomaly, or none that matches `choice`.
-pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly, NothingToShrink> {
-    let found = anomalies_of(report);
+pub fn choose(run: &str, report: &RunReport, facts: &Facts, choice: &Choice) -> Result<Anomaly, NothingToShrink> {
+    let found = anomalies_of(report, facts);
     let matches_choice = |anomaly: &Anomaly| match anomaly {
         Anomaly::Violation { checker, kind } => {
             choice.checker.as_ref().is_none_or(|asked| asked == checker)
@@ -131,7 +153,10 @@ pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly,
     let has_choice = choice.checker.is_some() || choice.kind.is_some();
     let mut matching = found.iter().filter(|found| matches_choice(&found.anomaly) && (has_choice || !found.expected));
     if let Some(found) = matching.next() {
-        return Ok(found.anomaly.clone());
+        let exit = facts.main_exit().filter(|exit| found.anomaly.is_exit() && !exit.signature.is_empty());
+        return Ok(
+            exit.map_or_else(|| found.anomaly.clone(), |exit| Anomaly::NodeDied { words: exit.signature.clone() })
+        );
     }
 
     let run = run.to_owned();
@@ -161,46 +186,4 @@ pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly,
         format!("use --model NAME to shrink an expected violation; the run found {all}")
     };
     Err(NothingToShrink::AsExpected { run, mend })
-}
-
-/// Extracts the message of a crashed node's panic or exception. Numbers become `#`, so that the
-/// messages of different runs compare equal.
-pub(super) fn panic_message(message: &str) -> String {
-    let text = match hearsay_engine::blame::crash_message(message) {
-        Some(text) => text,
-        // Stored runs of earlier releases use the second wording.
-        None => match message.split_once("exited unexpectedly: ").or_else(|| message.split_once("ended by itself: ")) {
-            Some((_, rest)) => rest.lines().next().unwrap_or_default(),
-            None => "",
-        },
-    };
-    let (mut normalized, mut is_address) = (String::new(), false);
-    for c in text.trim().chars() {
-        is_address = (is_address && c.is_ascii_hexdigit()) || (c == 'x' && normalized.ends_with('#'));
-        if !c.is_ascii_digit() && !is_address {
-            normalized.push(c);
-        } else if !normalized.ends_with('#') {
-            normalized.push('#');
-        }
-    }
-    normalized
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn real_and_simulated_panic_messages_are_equal() {
-        let simulated = "n3 ended by itself: entry 17 of 5 is missing";
-        let real = "n1 ended by itself (exit status: 101); the end of its log:\nthread 'main' panicked at node/x.rs:1:2:\n\
-                    entry 4 of 12 is missing\nnote: more";
-        assert_eq!(panic_message(simulated), "entry # of # is missing");
-        assert_eq!(panic_message("n3 exited unexpectedly: entry 17 of 5 is missing"), panic_message(simulated));
-        assert_eq!(panic_message(real), panic_message(simulated));
-        assert_eq!(panic_message("n1 ended by itself (signal: 9); the end of its log:\nnothing"), "");
-
-        let go = "n1 exited unexpectedly (exit status: 2); from its log:\npanic: entry 7 at 0xc0f1a8 gone\ngoroutine 1";
-        assert_eq!(panic_message(go), "panic: entry # at # gone");
-    }
 }

@@ -6,13 +6,25 @@ use std::sync::atomic::AtomicBool;
 
 use hearsay_checkers::Case;
 use hearsay_engine::Records;
-use hearsay_engine::report::Problem;
+use hearsay_engine::facts::Facts;
+use hearsay_engine::report::{Problem, RunReport};
 use hearsay_plan::Plan;
 
+use super::anomaly::{Choice, Found, NothingToShrink};
 use super::trial::{Caller, freeze};
 use super::{Anomaly, Budget, Ended, PlanSize, RealProcesses, Shrunk, Simulator, Witness, v2, witness_with_records};
 
 pub use super::trial::released::Trial;
+
+/// The released form of [`v2::anomalies_of`].
+pub fn anomalies_of(report: &RunReport) -> Vec<Found> {
+    v2::anomalies_of(report, &Facts::from_old_report(report))
+}
+
+/// The released form of [`v2::choose`].
+pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly, NothingToShrink> {
+    v2::choose(run, report, &Facts::from_old_report(report), choice)
+}
 
 /// The released form of [`v2::render`].
 pub fn render(shrunk: &Shrunk, plan: &Plan) -> String {

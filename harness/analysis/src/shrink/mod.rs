@@ -41,8 +41,8 @@ mod witness;
 #[cfg(test)]
 mod tests;
 
-pub use anomaly::{Anomaly, Choice, NothingToShrink, anomalies_of, choose};
-pub use compat::{Search, Trial, render, with_more_time, witness_of};
+pub use anomaly::{Anomaly, Choice, NothingToShrink};
+pub use compat::{Search, Trial, anomalies_of, choose, render, with_more_time, witness_of};
 pub use outcome::{Ended, Shrunk};
 pub use real::RealProcesses;
 pub use search::{Budget, processor_time};
@@ -51,8 +51,10 @@ pub use sweep::sweep;
 pub use trial::Simulator;
 pub use witness::{Focus, Witness, witness_with_records};
 
-/// The successors of the items that take a plan. They accept every kind of fault.
+/// The successors of the items that take a plan or a report. They accept every kind of fault, and use
+/// the recorded facts of a run.
 pub mod v2 {
+    pub use super::anomaly::{anomalies_of, choose};
     pub use super::outcome::render;
     pub use super::search::Search;
     pub use super::times::with_more_time;

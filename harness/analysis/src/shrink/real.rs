@@ -13,11 +13,12 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use hearsay_engine::Records;
+use hearsay_engine::facts::Facts;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
 use hearsay_plan::v2::Plan;
 
-use super::witness::{needs_report, witness_from_report, witness_with_records};
+use super::witness::{needs_report, witness_from_report, witness_of_exit, witness_with_records};
 use super::{Anomaly, Witness};
 use crate::shrink::v2::Trial;
 
@@ -169,6 +170,11 @@ fn stored_witness(plan: &Plan, directory: &RunDirectory, report: &RunReport, ano
         return witness_from_report(plan, report, anomaly);
     }
     let case = load_case(directory.path()).ok();
+    if let Anomaly::NodeDied { .. } = anomaly {
+        let facts = Facts::load(directory, report).ok()?;
+        return anomaly.occurs_in(report, &facts).then(|| witness_of_exit(plan, case.as_ref()));
+    }
+
     let ended = report.phases.last().map_or(0, |phase| phase.to);
     witness_with_records(
         plan,

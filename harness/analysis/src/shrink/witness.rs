@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hearsay_checkers::{Case, FinalEntry, Function, Judgement, KindCount, Operation, Verdict};
 use hearsay_engine::Records;
+use hearsay_engine::facts::Facts;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_engine::v2::judge::{judge_run, needs_more_than_case, options_of};
 use hearsay_engine::v2::load::Load;
@@ -13,7 +14,7 @@ use hearsay_plan::{FORBIDDEN_LOGS, PlannedOperation};
 use hearsay_workloads::{Action, Expectation, LIMITS, RESTARTS};
 
 use super::Anomaly;
-use super::anomaly::{anomalies_of, panic_message};
+use super::anomaly::has_crash;
 
 /// The maximum number of keys that get a focus when the verdict names no operations.
 const FOCUSES_MAX: usize = 6;
@@ -67,15 +68,9 @@ pub fn witness_with_records(
     let load_ms = plan.phases.load_ms();
     match anomaly {
         Anomaly::NodeDied { words } => {
-            let died = problems.iter().find(|problem| {
-                problem.kind == ProblemKind::NodeDied && (words.is_empty() || panic_message(&problem.message) == *words)
-            });
-            let last = case.and_then(|case| {
-                let operations = case.history.operations.iter();
-                operations.map(|operation| operation.completed.unwrap_or(operation.invoked)).max()
-            });
-            let until_ms = (last.unwrap_or(0) / 1_000_000).min(load_ms);
-            died.map(|_| Witness { until_ms, ..Witness::default() })
+            let facts = records.facts.clone().unwrap_or_else(|| Facts::from_old_results(&[], problems));
+            let has_died = problems.iter().any(|problem| problem.kind == ProblemKind::NodeDied);
+            (has_died && has_crash(&facts, words)).then(|| witness_of_exit(plan, case))
         }
         Anomaly::NotWhole => {
             let is_not_recovered = |problem: &Problem| problem.kind == ProblemKind::HealNotProven;
@@ -98,6 +93,13 @@ pub fn witness_with_records(
     }
 }
 
+/// Returns a witness that ends with the last operation, because an exit ends the run.
+pub(super) fn witness_of_exit(plan: &Plan, case: Option<&Case>) -> Witness {
+    let operations = case.into_iter().flat_map(|case| &case.history.operations);
+    let last = operations.map(|operation| operation.completed.unwrap_or(operation.invoked)).max();
+    Witness { until_ms: (last.unwrap_or(0) / 1_000_000).min(plan.phases.load_ms()), ..Witness::default() }
+}
+
 /// Whether the anomaly is a violation that the history alone does not show, such as an exceeded
 /// limit, a forbidden log line or an unexpected exit.
 pub(super) fn needs_report(plan: &Plan, anomaly: &Anomaly) -> bool {
@@ -105,9 +107,9 @@ pub(super) fn needs_report(plan: &Plan, anomaly: &Anomaly) -> bool {
     [LIMITS, FORBIDDEN_LOGS, RESTARTS].contains(&checker.as_str()) || needs_more_than_case(plan, checker)
 }
 
-/// Returns a witness that covers the entire plan if the report contains the anomaly.
+/// Returns a witness that covers the entire plan if the report contains the violation.
 pub(super) fn witness_from_report(plan: &Plan, report: &RunReport, anomaly: &Anomaly) -> Option<Witness> {
-    let is_reported = anomalies_of(report).iter().any(|found| found.anomaly == *anomaly);
+    let is_reported = anomaly.occurs_in(report, &Facts::default());
     is_reported.then(|| Witness { until_ms: plan.phases.load_ms(), ..Witness::default() })
 }
 

@@ -6,22 +6,20 @@ use std::path::Path;
 use hearsay_analysis::shrink::{Anomaly, witness_with_records};
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_core::NodeId;
-use hearsay_engine::Records;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::{FaultReport, Problem, ProblemKind, RunReport};
+use hearsay_engine::facts::{Exit, Facts};
+use hearsay_engine::report::{FaultReport, ProblemKind, RunReport};
 use hearsay_engine::store::{RunDirectory, load_case};
-use hearsay_faults::{Endpoint, Event};
+use hearsay_engine::{Records, stalled_writes};
+use hearsay_faults::Endpoint;
+use hearsay_faults::v2::Fault;
+use hearsay_workloads::RESTARTS;
 use serde::{Deserialize, Serialize};
 
 use super::episode::{Episode, Route};
 use super::script::Script;
 
 const NS_PER_MS: u64 = 1_000_000;
-/// The words that follow the node's name in the report of an exit.
-const EXITED: &str = " exited unexpectedly (";
-/// The words that mark the cause of an exit in a log, most specific first.
-const CAUSE_WORDS: [&str; 6] = ["panic", "fatal", "assert", "exception", "error", "fail"];
-const HARMLESS_LEVELS: [&str; 3] = ["WARN", "INFO", "DEBUG"];
 /// The number of episodes that are tried alone as the cause of a failure.
 const SUSPECTS_MAX: usize = 3;
 /// The last successful write can precede the fault that stopped the writes by about this time.
@@ -44,7 +42,7 @@ pub(super) struct Played {
 }
 
 /// Returns the episodes that a run began.
-pub(super) fn played(script: &Script, report: &RunReport) -> Vec<Played> {
+pub(super) fn played(script: &Script, report: &RunReport, facts: &Facts) -> Vec<Played> {
     let of = |index: usize| report.faults.iter().find(|fault| fault.id == script.plan.faults[index].id);
     let load = report.phases.iter().rfind(|phase| ["faults", "healed"].contains(&phase.name.as_str()));
     let mut until_ms = load.map_or(0, |phase| phase.to / NS_PER_MS);
@@ -53,7 +51,7 @@ pub(super) fn played(script: &Script, report: &RunReport) -> Vec<Played> {
     for scene in script.scenes.iter().rev() {
         let (faults, main) = (scene.faults.clone().map(of), of(scene.main));
         let from_ms = faults.clone().filter_map(|fault| fault?.from).min().map(|from| from / NS_PER_MS);
-        let is_unfired = main.is_some_and(FaultReport::is_unfired);
+        let is_unfired = main.is_some_and(|main| facts.unfired_triggers.contains(&main.id));
         let Some(from_ms) = from_ms.or(is_unfired.then_some(until_ms)) else { continue };
 
         let fault_ms = main.and_then(|main| Some(main.from? / NS_PER_MS..main.to? / NS_PER_MS));
@@ -123,7 +121,7 @@ pub(super) struct StoredRun {
 }
 
 /// Returns the failures of a run, except those that are only consequences of another.
-pub(super) fn failures(script: &Script, report: &RunReport, played: &[Played]) -> Vec<Failure> {
+pub(super) fn failures(script: &Script, report: &RunReport, facts: &Facts, played: &[Played]) -> Vec<Failure> {
     let failure = |symptom, outcome, effect: String, details: String, times_ms: &[u64]| Failure {
         symptom,
         outcome,
@@ -141,11 +139,13 @@ pub(super) fn failures(script: &Script, report: &RunReport, played: &[Played]) -
     };
 
     let mut all = Vec::new();
-    // An exit that the machine may have caused has another kind, and the outcome `unknown`.
-    let exits = report.problems.iter().filter(|it| it.kind == ProblemKind::NodeDied || it.message.contains(EXITED));
-    if let Some(Problem { kind, message }) = exits.rev().max_by_key(|problem| problem.kind.outcome()) {
-        let (effect, (cause, details)) = (describe_exit(report, message), cause_of_exit(message));
-        all.push(failure(Symptom::Exit(cause), kind.outcome(), effect, details, &[]));
+    // The verdict on restarts replaces the problems of the exits.
+    let is_judged = report.verdicts.iter().any(|judged| judged.verdict.checker == RESTARTS);
+    if let Some(exit) = facts.main_exit().filter(|_| !is_judged) {
+        let is_blamed = report.problems.iter().any(|problem| problem.kind == ProblemKind::NodeDied);
+        let outcome = if is_blamed { Outcome::Violation } else { Outcome::Unknown };
+        let (effect, details) = (describe_exit(script, report, exit), details_of_exit(report, exit));
+        all.push(failure(Symptom::Exit(exit.cause_words()), outcome, effect, details, &[]));
     }
 
     let unexpected = || report.verdicts.iter().filter(|judged| judged.outcome != Outcome::AsExpected);
@@ -167,48 +167,43 @@ pub(super) fn failures(script: &Script, report: &RunReport, played: &[Played]) -
     }
 
     // A fault that did not take effect only leaves its site untried.
-    let problems = report.problems.iter().filter(|problem| problem.kind != ProblemKind::FaultDidNotBite);
-    let verdicts = unexpected().map(|it| format!("{}: {}", it.verdict.checker, it.verdict.explanation.join("\n")));
-    let reason = problems.map(|problem| problem.message.clone()).chain(verdicts).next();
-    let (effect, times_ms) = match reason.as_deref().and_then(last_write_ms) {
-        Some(time_ms) => ("writes stop succeeding".to_owned(), vec![time_ms + WRITE_INTERVAL_MS, time_ms]),
-        None => ("the run has no verdict".to_owned(), Vec::new()),
-    };
-    Vec::from_iter(reason.map(|reason| failure(Symptom::Undecided, Outcome::Unknown, effect, reason, &times_ms)))
+    let problem = report.problems.iter().find(|problem| problem.kind != ProblemKind::FaultDidNotBite);
+    if problem.is_some_and(|problem| problem.kind == ProblemKind::OperationNeverSucceeded)
+        && let Ok(case) = load_case(Path::new(&report.directory))
+        && let Some((last_write, stall)) = stalled_writes(&script.plan, &case)
+    {
+        let (effect, time_ms) = ("writes stop succeeding".to_owned(), last_write / NS_PER_MS);
+        let times_ms = [time_ms + WRITE_INTERVAL_MS, time_ms];
+        return vec![failure(Symptom::Undecided, Outcome::Unknown, effect, stall.message, &times_ms)];
+    }
+
+    let mut verdicts = unexpected().map(|it| format!("{}: {}", it.verdict.checker, it.verdict.explanation.join("\n")));
+    let reason = problem.map(|problem| problem.message.clone()).or_else(|| verdicts.next());
+    let effect = "the run has no verdict".to_owned();
+    Vec::from_iter(reason.map(|reason| failure(Symptom::Undecided, Outcome::Unknown, effect, reason, &[])))
 }
 
-/// Returns the time of the last successful write, if the message of a problem says that writes have stopped.
-fn last_write_ms(message: &str) -> Option<u64> {
-    let (_, rest) = message.strip_prefix("no write ")?.split_once("succeeded after ")?;
-    Some((rest.split(' ').next()?.parse::<f64>().ok()? * 1e3) as u64)
-}
-
-fn describe_exit(report: &RunReport, message: &str) -> String {
-    let node = message.split_once(EXITED).and_then(|(start, _)| start.rsplit(' ').next()).unwrap_or("a node");
+fn describe_exit(script: &Script, report: &RunReport, exit: &Exit) -> String {
+    let node = exit.node.map_or("a node".to_owned(), |node| node.to_string());
     let affects_node = |fault: &&FaultReport| fault.from.is_some() && fault.nodes.split(' ').any(|name| name == node);
-    let restarts = |fault: &&FaultReport| !["pause", "partition"].iter().any(|name| fault.name.starts_with(name));
+    let restarts = |fault: &&FaultReport| {
+        let planned = script.plan.faults.iter().find(|planned| planned.id == fault.id);
+        planned.is_some_and(|planned| !matches!(planned.fault, Fault::Pause { .. } | Fault::Partition { .. }))
+    };
 
     let is_starting = report.faults.iter().filter(affects_node).rfind(restarts).is_some_and(|fault| !fault.healed);
     format!("{node} {}", if is_starting { "does not start" } else { "exits" })
 }
 
-/// Finds the line in the report of an exit that best explains it. Returns the constant words of that
-/// line, and the report without the log lines before it.
-pub(super) fn cause_of_exit(message: &str) -> (String, String) {
-    let lines: Vec<&str> = message.lines().collect();
-    let has = |index: usize, words: &[&str]| words.iter().any(|word| lines[index].to_lowercase().contains(word));
-    let is_warning = |index: usize| HARMLESS_LEVELS.iter().any(|level| lines[index].contains(level));
-    // Java prints the exception of a warning on the next line.
-    let is_harmless = |index| is_warning(index) || (is_warning(index - 1) && !has(index, &["panic", "fatal", "error"]));
-
-    let candidates = || (1..lines.len()).filter(|&index| !lines[index].starts_with([' ', '\t']) && !is_harmless(index));
-    let cause = CAUSE_WORDS.iter().find_map(|word| candidates().rfind(|&index| has(index, &[word])));
-    match cause.and_then(|index| Some((index, Event::Log(lines[index].to_owned()).generalized()?))) {
-        Some((index, Event::Log(pattern))) => {
-            (pattern.replace(".*", " "), [&lines[..1], &lines[index..]].concat().join("\n"))
-        }
-        _ => (String::new(), message.to_owned()),
+/// Returns the description of an exit without the log lines before its cause.
+fn details_of_exit(report: &RunReport, exit: &Exit) -> String {
+    // The problem also says why the system may not be to blame.
+    let problem = report.problems.iter().find(|problem| problem.message.ends_with(&exit.message));
+    let mut lines: Vec<&str> = problem.map_or(&exit.message, |problem| &problem.message).lines().collect();
+    if let Some(cause @ 1..) = lines.iter().rposition(|line| Some(*line) == exit.cause.as_deref()) {
+        lines.drain(1..cause);
     }
+    lines.join("\n")
 }
 
 /// Returns the end times of the operations in a counterexample, latest first.

@@ -17,7 +17,7 @@ use hearsay_plan::v2::{Plan, make_plan};
 use super::allowed::Allowed;
 use super::diagnosis::{Diagnosis, Replay};
 use super::episode::{Action, Aim, Episode, Exposure, Route};
-use super::failure::{Failure, Played, StoredRun, Symptom, cause_of_exit, suspects};
+use super::failure::{Failure, Played, StoredRun, Symptom, suspects};
 use super::script::Script;
 use super::search::{Options, Ran, Search};
 use crate::{BatchError, Shard};
@@ -349,16 +349,4 @@ fn an_intermittent_finding_is_kept_until_it_has_passed_in_several_searches() {
     let passed = |rechecks| (Outcome::AsExpected, rechecks);
     let searches = [0, 2, 0, 0, 0, 0].map(|failing| recheck(store.path(), failing));
     assert_eq!(searches, [passed(3), (Outcome::Violation, 2), passed(3), passed(3), passed(3), passed(0)]);
-}
-
-#[test]
-fn the_cause_of_an_exit_ignores_numbers_and_warnings() {
-    let noise = "WARN Unexpected exception\njava.lang.NullPointerException: zkDb\n\tat Error.fatal(A.java:1)";
-    for (log, expected) in [
-        ("an error\nfatal: the log starts after 101\nbye".to_owned(), "fatal the log starts after"),
-        (format!("ERROR exiting\njava.io.EOFException\n{noise}"), "java io EOFException"),
-        ("leader in term 3".to_owned(), ""),
-    ] {
-        assert_eq!(cause_of_exit(&format!("n1 exited unexpectedly (exit status: 1):\n{log}")).0, expected);
-    }
 }

@@ -6,6 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::facts::Facts;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::sightings::Sightings;
 use hearsay_engine::store::RunDirectory;
@@ -157,8 +158,12 @@ impl<'a> Explorer<'a> {
         let (report, sightings) =
             executed.map_err(|reason| self.lock().0.record_error(Outcome::HarnessFailed, reason)).ok()??;
 
-        let played = played(&script, &report);
-        let failures = failures(&script, &report, &played);
+        let facts = Facts::of_report(&report);
+        let facts =
+            facts.map_err(|error| self.lock().0.record_error(Outcome::HarnessFailed, error.to_string())).ok()?;
+
+        let played = played(&script, &report, &facts);
+        let failures = failures(&script, &report, &facts, &played);
         if failures.is_empty() {
             let mut problems = report.problems.iter().filter(|problem| problem.kind.outcome() > Outcome::Unknown);
             if let Some(problem) = problems.next() {

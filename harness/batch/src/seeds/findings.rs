@@ -4,9 +4,11 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use hearsay_analysis::shrink::{Anomaly, anomalies_of};
+use hearsay_analysis::shrink::Anomaly;
+use hearsay_analysis::shrink::v2::anomalies_of;
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::facts::Facts;
 use hearsay_engine::report::{ProblemKind, RunReport};
 use hearsay_plan::v2::Plan;
 use serde::Serialize;
@@ -78,7 +80,7 @@ impl Findings {
     pub(super) fn add(&mut self, report: &RunReport, shortest: &Shortest, stop_on: Option<&str>) -> bool {
         // `stop_on` also matches violations that the campaign expects.
         let matches_stop_on = stop_on.is_some_and(|wanted| {
-            let found = anomalies_of(report).into_iter().map(|found| stable_name(&found.anomaly));
+            let found = anomalies_of(report, &facts_of(report)).into_iter().map(|found| stable_name(&found.anomaly));
             found.chain(names(report)).any(|name| matches_name(&name, wanted))
         });
         for name in names(report) {
@@ -121,7 +123,7 @@ impl Findings {
 
 /// Returns the names of a run's unexpected results, such as `convergence: not-equal`.
 pub(super) fn names(report: &RunReport) -> Vec<String> {
-    let anomalies = anomalies_of(report).into_iter().filter(|found| !found.expected);
+    let anomalies = anomalies_of(report, &facts_of(report)).into_iter().filter(|found| !found.expected);
     let mut names: Vec<String> = anomalies.map(|found| stable_name(&found.anomaly)).collect();
 
     for judged in report.verdicts.iter().filter(|judged| judged.outcome != Outcome::AsExpected) {
@@ -160,6 +162,11 @@ pub(super) fn problem_names() -> impl Iterator<Item = &'static str> {
     let untitled =
         [NOT_READY, SIDECAR_FAILED, SYNC_IGNORED, NO_SUCCESS, KIND_NEVER_SUCCEEDED, PROTOCOL_ERROR, HARNESS_FAILED];
     TITLES.iter().flat_map(|(name, title)| [*name, *title]).chain(untitled)
+}
+
+/// Without readable facts, an exit is still a finding, but its name lacks the message of the crash.
+fn facts_of(report: &RunReport) -> Facts {
+    Facts::of_report(report).unwrap_or_default()
 }
 
 fn stable_name(anomaly: &Anomaly) -> String {

@@ -6,9 +6,9 @@ use hearsay_plan::subject::Client;
 use hearsay_plan::v2::Plan;
 use hearsay_workloads::{END_CHECKERS, Expectation, LIMITS, MEMBERSHIP, RESTARTS};
 
-use super::exits::Exit;
 use crate::client::CORRUPT_KIND;
 use crate::ending::final_reads::checks_commits;
+use crate::facts::runtimes::Severity;
 use crate::report::{JudgedVerdict, Problem, ProblemKind};
 
 /// The checkers that a correct system violates if a lease or a session expires.
@@ -51,7 +51,7 @@ pub(super) enum Failure<'a> {
     /// A node logged a forbidden line.
     LogLine(&'a Verdict),
     /// A node exited unexpectedly.
-    Exit(Exit),
+    Exit(Severity),
     /// The cluster did not become ready.
     NotReady,
     /// No operation succeeded.
@@ -61,8 +61,8 @@ pub(super) enum Failure<'a> {
 }
 
 impl<'a> Failure<'a> {
-    /// Classifies a verdict. Returns `None` if it is no failure.
-    pub(super) fn of_verdict(plan: Option<&Plan>, judged: &'a JudgedVerdict) -> Option<Failure<'a>> {
+    /// Classifies a verdict. Returns `None` if it is no failure. `exit` describes the run's main exit.
+    pub(super) fn of_verdict(plan: Option<&Plan>, judged: &'a JudgedVerdict, exit: Severity) -> Option<Failure<'a>> {
         let verdict = &judged.verdict;
         match (judged.expectation, verdict.judgement) {
             (Expectation::Violated, Judgement::Holds) => return Some(Failure::ViolationNotFound),
@@ -73,7 +73,7 @@ impl<'a> Failure<'a> {
         let has_kind = |kind: &str| verdict.kinds.iter().any(|found| found.kind == kind);
         Some(match verdict.checker.as_str() {
             _ if has_kind(CORRUPT_KIND) => Failure::WrongResult,
-            RESTARTS => Failure::Exit(verdict.explanation.iter().map(|message| Exit::of_message(message)).max()?),
+            RESTARTS => Failure::Exit(exit),
             FORBIDDEN_LOGS => Failure::LogLine(verdict),
             MEMBERSHIP if has_kind("undetected") => Failure::Undetected,
             "availability" => Failure::Unavailable,
@@ -88,9 +88,9 @@ impl<'a> Failure<'a> {
     }
 
     /// Classifies a problem. Returns `None` if it does not blame the system.
-    pub(super) fn of_problem(problem: &Problem) -> Option<Failure<'a>> {
+    pub(super) fn of_problem(problem: &Problem, exit: Severity) -> Option<Failure<'a>> {
         match problem.kind {
-            ProblemKind::NodeDied => Some(Failure::Exit(Exit::of_message(&problem.message))),
+            ProblemKind::NodeDied => Some(Failure::Exit(exit)),
             ProblemKind::Cluster => Some(Failure::NotReady),
             ProblemKind::NothingRan => Some(Failure::NothingRan),
             _ => None,

@@ -1,8 +1,8 @@
 //! Decides who is to blame for a failure: the system under test, the harness or the machine.
 //!
 //! ```text
-//! facts.rs, delays.rs    the failures of the harness and the delays that an environment reports
-//! failure.rs, exits.rs   the classes of failure
+//! delays.rs              the delays that an environment reports
+//! failure.rs             the classes of failure
 //! rules.rs, timing.rs    which cause can explain which class
 //! ```
 //!
@@ -14,17 +14,16 @@
 //! `docs/reference/verdicts.md` states the same rules as a table.
 
 mod delays;
-mod exits;
-mod facts;
 mod failure;
 pub(crate) mod rules;
 mod timing;
 
 pub use crate::compat::plans::Circumstances;
+pub use crate::facts::incidents::Fact;
+pub use crate::facts::legacy::reports_data_loss;
+pub use crate::facts::runtimes::{is_bug, is_crash};
 pub use delays::Delays;
-pub use exits::{crash_message, is_bug, is_crash};
-pub use facts::Fact;
-pub use rules::{reports_data_loss, withhold_violations};
+pub use rules::withhold_violations;
 
 #[cfg(test)]
 mod tests;

@@ -5,15 +5,16 @@ use hearsay_plan::v2::Plan;
 use hearsay_workloads::Expectation;
 
 use super::delays::Delays;
-use super::exits::Exit;
-use super::facts::{KILLED, NOT_LAUNCHED, STORE_FULL};
 use super::failure::Failure;
 use super::timing;
 use crate::exit::Outcome;
+use crate::facts::Facts;
+use crate::facts::incidents::Cause;
+use crate::facts::runtimes::Severity;
 use crate::overload::NOTE_PREFIX;
 use crate::report::{JudgedVerdict, Problem, ProblemKind, required_outcome};
 
-/// The circumstances of a run, apart from the facts among its problems.
+/// The circumstances of a run.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Circumstances<'a> {
@@ -22,50 +23,28 @@ pub struct Circumstances<'a> {
     delays: &'a Delays,
     /// Whether the user interrupted the run.
     pub interrupted: bool,
-}
-
-/// A cause of failures for which the system under test is not responsible.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Cause {
-    SyncNotHonored,
-    KilledAtStop,
-    /// The store was full, or a node could not be launched.
-    HarnessFailed,
-    /// A signal or an error of the harness may have ended the run early.
-    Interrupted,
-    Delayed,
-}
-
-impl Cause {
-    /// Returns the cause that a problem reports, if any.
-    fn of(problem: &Problem) -> Option<Cause> {
-        let begins_with = |prefix: &str| problem.message.starts_with(prefix);
-        match problem.kind {
-            ProblemKind::SyncNotHonored => Some(Cause::SyncNotHonored),
-            ProblemKind::DidNotEnd if begins_with(KILLED) => Some(Cause::KilledAtStop),
-            ProblemKind::Harness if begins_with(STORE_FULL) || begins_with(NOT_LAUNCHED) => Some(Cause::HarnessFailed),
-            _ => None,
-        }
-    }
-
-    /// Returns whether the harness may have destroyed data. That can only break a model, so it
-    /// casts doubt on expected violations too, and none on a pass.
-    fn loses_data(self) -> bool {
-        matches!(self, Cause::SyncNotHonored | Cause::KilledAtStop)
-    }
+    /// The recorded facts. Without them, the run counts as one of an earlier release.
+    pub facts: Option<&'a Facts>,
 }
 
 impl<'a> Circumstances<'a> {
     /// Describes a run that was not interrupted.
     pub fn new(plan: Option<&'a Plan>, case: Option<&'a Case>, delays: &'a Delays) -> Circumstances<'a> {
-        Circumstances { plan, case, delays, interrupted: false }
+        Circumstances { plan, case, delays, interrupted: false, facts: None }
     }
 
     /// Makes the failures unknown that something other than the system can explain. Returns a note
     /// for the report if the machine was overloaded.
     pub fn assign_blame(&self, verdicts: &mut [JudgedVerdict], problems: &mut Vec<Problem>) -> Option<String> {
-        let facts = problems.iter().filter_map(|problem| Some((Cause::of(problem)?, problem.message.clone())));
-        let mut causes: Vec<(Cause, String)> = facts.collect();
+        let facts = self.facts.cloned().unwrap_or_else(|| Facts::from_old_results(verdicts, problems));
+        let exit = facts.main_exit().map_or(Severity::Abort, |exit| exit.severity);
+        let cause_of = |problem: &Problem| match problem.kind {
+            ProblemKind::SyncNotHonored => Some(Cause::SyncNotHonored),
+            _ => facts.incidents.iter().find(|incident| incident.problem == *problem).map(|incident| incident.cause),
+        };
+
+        let reported = problems.iter().chain(facts.incidents.iter().map(|incident| &incident.problem));
+        let mut causes: Vec<_> = reported.filter_map(|it| Some((cause_of(it)?, it.message.clone()))).collect();
         causes.extend(self.interrupted.then(|| (Cause::Interrupted, "the run was interrupted".to_owned())));
         let has_failed = problems.iter().any(|problem| problem.kind == ProblemKind::Harness);
         causes.extend(has_failed.then(|| (Cause::Interrupted, "the harness failed".to_owned())));
@@ -73,7 +52,7 @@ impl<'a> Circumstances<'a> {
 
         let mut blamed = Vec::new();
         for judged in verdicts {
-            let Some(failure) = Failure::of_verdict(self.plan, judged) else { continue };
+            let Some(failure) = Failure::of_verdict(self.plan, judged, exit) else { continue };
             let is_expected = (judged.expectation, judged.outcome) == (Expectation::Violated, Outcome::AsExpected);
             let is_early = || self.case.is_some_and(|case| timing::precedes_faults(case, &judged.verdict));
             let applies = |cause: Cause| {
@@ -85,7 +64,7 @@ impl<'a> Circumstances<'a> {
         }
 
         for problem in problems.iter_mut() {
-            let Some(failure) = Failure::of_problem(problem) else { continue };
+            let Some(failure) = Failure::of_problem(problem, exit) else { continue };
             let Some((cause, reason)) = causes.iter().find(|(cause, _)| self.explains(*cause, failure)) else {
                 continue;
             };
@@ -94,11 +73,17 @@ impl<'a> Circumstances<'a> {
         }
 
         // The problems of a stored run may include an exit that was already withheld.
-        if causes.iter().filter(|(cause, _)| *cause == Cause::SyncNotHonored).count() > 1 {
+        if problems.iter().filter(|problem| problem.kind == ProblemKind::SyncNotHonored).count() > 1 {
             blamed.push(Cause::SyncNotHonored);
         }
-        problems
-            .retain(|problem| Cause::of(problem).is_none_or(|cause| !cause.loses_data() || blamed.contains(&cause)));
+
+        // A loss of data is a problem only if it explains a failure.
+        problems.retain(|problem| cause_of(problem).is_none_or(|cause| !cause.loses_data() || blamed.contains(&cause)));
+        for incident in facts.incidents.iter().filter(|it| it.cause.loses_data() && blamed.contains(&it.cause)) {
+            if !problems.contains(&incident.problem) {
+                problems.push(incident.problem.clone());
+            }
+        }
 
         let brief = || format!("{NOTE_PREFIX} for a short time. Lower --jobs, or use a less busy machine");
         self.delays.overload.map(|overload| overload.note()).or_else(|| blamed.contains(&Cause::Delayed).then(brief))
@@ -108,7 +93,7 @@ impl<'a> Circumstances<'a> {
     fn explains(&self, cause: Cause, failure: Failure<'_>) -> bool {
         use Failure::{Lease, MissingData, NotReady, NothingRan, ViolationNotFound, WrongResult};
         match (cause, failure) {
-            (_, Failure::Exit(Exit::Bug)) => false,
+            (_, Failure::Exit(Severity::Bug)) => false,
             (Cause::SyncNotHonored | Cause::KilledAtStop, _) => {
                 !matches!(failure, NotReady | NothingRan | ViolationNotFound)
             }
@@ -128,11 +113,6 @@ impl<'a> Circumstances<'a> {
 /// nothing was violated.
 pub fn withhold_violations(verdicts: &mut [JudgedVerdict], problems: &mut Vec<Problem>) {
     Circumstances::new(None, None, &Delays::default()).assign_blame(verdicts, problems);
-}
-
-/// Returns whether a problem says that the harness may have destroyed data of a node.
-pub fn reports_data_loss(problem: &Problem) -> bool {
-    Cause::of(problem).is_some_and(Cause::loses_data)
 }
 
 fn withhold_verdict(judged: &mut JudgedVerdict, cause: Cause, reason: &str) {

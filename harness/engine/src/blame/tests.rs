@@ -11,6 +11,7 @@ use hearsay_workloads::Expectation;
 use super::rules::Circumstances;
 use super::*;
 use crate::exit::Outcome::{self, AsExpected, HarnessFailed, NotConverged, Unknown, Violation};
+use crate::facts::Facts;
 use crate::forbidden_logs::MATCH_TIMES;
 use crate::gossip::NS_PER_MS;
 use crate::overload::Overload;
@@ -56,15 +57,49 @@ fn exit(status: &str) -> Problem {
     Problem { kind: ProblemKind::NodeDied, message }
 }
 
+/// Returns the outcome of an old run. A new run must have the same outcome, whatever its messages say.
 fn outcome(subject: &str, delays: &Delays, verdict: Option<JudgedVerdict>, mut problems: Vec<Problem>) -> Outcome {
     let (plan, case) = (make_plan(&campaign::v2::load(subject).unwrap(), 1), case());
-    let (circumstances, mut verdicts) = (Circumstances::new(Some(&plan), Some(&case), delays), Vec::from_iter(verdict));
-    circumstances.assign_blame(&mut verdicts, &mut problems);
-    let outcome = outcome_of(&verdicts, &problems);
+    let judge = |facts: Option<&Facts>, mut verdicts: Vec<JudgedVerdict>, mut problems: Vec<Problem>| {
+        let mut circumstances = Circumstances::new(Some(&plan), Some(&case), delays);
+        circumstances.facts = facts;
+        circumstances.assign_blame(&mut verdicts, &mut problems);
+        let outcome = outcome_of(&verdicts, &problems);
 
-    circumstances.assign_blame(&mut verdicts, &mut problems);
-    assert_eq!(outcome_of(&verdicts, &problems), outcome, "checking a stored run again changes nothing");
+        circumstances.assign_blame(&mut verdicts, &mut problems);
+        assert_eq!(outcome_of(&verdicts, &problems), outcome, "checking a stored run again changes nothing");
+        outcome
+    };
+
+    let mut verdicts = Vec::from_iter(verdict);
+    let outcome = judge(None, verdicts.clone(), problems.clone());
+    let mut facts = Facts::from_old_results(&verdicts, &problems);
+    for wording in ["", "the store is full", "n1 exited unexpectedly (signal: 11)"] {
+        let messages = problems.iter_mut().chain(facts.incidents.iter_mut().map(|incident| &mut incident.problem));
+        let messages = messages.map(|it| &mut it.message).chain(facts.exits.iter_mut().map(|it| &mut it.message));
+        let explanations = verdicts.iter_mut().flat_map(|judged| &mut judged.verdict.explanation);
+        messages.chain(explanations).for_each(|text| *text = wording.to_owned());
+        assert_eq!(judge(Some(&facts), verdicts.clone(), problems.clone()), outcome, "reworded as `{wording}`");
+    }
     outcome
+}
+
+#[test]
+fn the_most_severe_exit_decides() {
+    let problems = ["exit status: 1", "exit status: 101", "exit status: 0"].map(exit).into();
+    assert_eq!(outcome("etcd", &stall(17_500, 2_000), None, problems), Violation);
+}
+
+#[test]
+fn a_forced_kill_explains_a_model_that_the_run_did_not_check() {
+    let (kill, delays) = (Fact::KilledAtStop(NodeId(1), Duration::from_secs(6)), Delays::default());
+    let facts = Facts { incidents: vec![kill.clone().into()], ..Facts::default() };
+    let mut circumstances = Circumstances::new(None, None, &delays);
+    circumstances.facts = Some(&facts);
+
+    let (mut verdicts, mut problems) = ([violated("set", "lost")], Vec::new());
+    circumstances.assign_blame(&mut verdicts, &mut problems);
+    assert_eq!((verdicts[0].outcome, problems), (Unknown, vec![kill.into()]));
 }
 
 #[test]

@@ -5,9 +5,9 @@ use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_plan::v2::Plan;
 
 use super::delays::{Delays, REACTION_MAX, SECOND, TIMER_MIN};
-use super::exits::Exit;
 use super::failure::Failure;
 use crate::client::CORRUPT_KIND;
+use crate::facts::runtimes::Severity;
 use crate::forbidden_logs::MATCH_TIMES;
 use crate::schedule::load::availability;
 use crate::spans::{Span, spans};
@@ -18,9 +18,9 @@ const NS_PER_MS: u64 = SECOND / 1_000;
 pub(super) fn explains(delays: &Delays, plan: &Plan, case: Option<&Case>, failure: Failure<'_>) -> bool {
     let workload = 0..plan.phases.load_ms() * NS_PER_MS;
     match failure {
-        Failure::WrongResult | Failure::Exit(Exit::Abort | Exit::Bug) => false,
+        Failure::WrongResult | Failure::Exit(Severity::Abort | Severity::Bug) => false,
         // Some systems exit on purpose when they lose a session. Hearsay's node never does.
-        Failure::Exit(Exit::Deliberate | Exit::Exception) => {
+        Failure::Exit(Severity::Deliberate | Severity::Exception) => {
             plan.subject.is_some() && delays.may_have_triggered(delays.ended)
         }
         Failure::LogLine(verdict) => MATCH_TIMES.iter().all(|name| {

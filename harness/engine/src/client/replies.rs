@@ -12,7 +12,7 @@ use hearsay_checkers::{Case, Judgement, KindCount, OpIndex, Reason, Verdict};
 use hearsay_plan::v2::Plan;
 use hearsay_workloads::MEMBERSHIP;
 
-use super::values::CORRUPT_AT_NODE;
+use crate::facts::legacy;
 use crate::report::{JudgedVerdict, required_outcome};
 
 /// The start of the error of an operation with a corrupt reply. The value follows it.
@@ -21,9 +21,9 @@ pub const CORRUPT_MARK: &str = "[corrupt-reply] ";
 pub const MALFORMED_MARK: &str = "[malformed-result] ";
 /// The start of the error of an operation that Hearsay abandoned, together with its connection or its
 /// client process.
-pub const NO_RESPONSE_MARK: &str = "no response within ";
+pub const NO_RESPONSE_MARK: &str = "[no-response] ";
 /// The start of the error of an operation during which the client program exited or was killed.
-pub const PROGRAM_ENDED_MARK: &str = "the client program ";
+pub const PROGRAM_ENDED_MARK: &str = "[client-ended] ";
 /// The kind of violation that a corrupt reply is.
 pub(crate) const CORRUPT_KIND: &str = hearsay_checkers::gossip::CORRUPT_KIND;
 
@@ -44,7 +44,7 @@ struct Marked {
 /// Revises the verdicts of a run that has corrupt replies or malformed results.
 pub(crate) fn require_valid_replies(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerdict]) {
     let is_subject = plan.subject.is_some();
-    let corrupt = find(case, if is_subject { CORRUPT_MARK } else { CORRUPT_AT_NODE });
+    let corrupt = find(case, CORRUPT_MARK).or_else(|| (!is_subject).then(|| find(case, legacy::CORRUPT_AT_NODE))?);
     let malformed = is_subject.then(|| find(case, MALFORMED_MARK)).flatten();
 
     for JudgedVerdict { expectation, outcome, verdict } in verdicts {

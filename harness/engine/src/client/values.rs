@@ -5,15 +5,14 @@
 
 use hearsay_core::Value;
 
+use super::CORRUPT_MARK;
+
 /// The number that a history records for bytes that no client wrote. No workload writes it, so the
 /// checkers report a read of it as a read of an unwritten value.
 pub const FOREIGN_VALUE: u64 = u64::MAX;
 
 /// The element or sum that is recorded for bytes that no client wrote. It fits a signed integer.
 pub(super) const FOREIGN_NUMBER: u64 = i64::MAX as u64;
-
-/// The start of every error about such bytes from Hearsay's own node.
-pub(super) const CORRUPT_AT_NODE: &str = "the node answered with ";
 
 /// Separates the repetitions of a number in a large value.
 const SEPARATOR: u8 = b'|';
@@ -52,7 +51,7 @@ pub fn decode_value(value: &Value) -> Result<u64, String> {
 /// Returns the error message for bytes that no client wrote.
 pub(super) fn describe_corrupt_value(value: &Value) -> String {
     let shown = value.0.get(..32).unwrap_or(&value.0).escape_ascii();
-    format!("{CORRUPT_AT_NODE}{} bytes that no client wrote: {shown}", value.0.len())
+    format!("{CORRUPT_MARK}{} bytes that no client wrote: {shown}", value.0.len())
 }
 
 #[cfg(test)]

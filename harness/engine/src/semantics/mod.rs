@@ -20,7 +20,7 @@ const USE_WRITE_ORDER: [&str; 5] =
 /// Returns the sessions of a run and the knowledge about its order of writes.
 pub fn semantics_of(plan: &Plan, case: &Case, records: &Records) -> Semantics {
     let mut semantics = Semantics::default();
-    semantics.sessions = sessions::sessions(plan, case);
+    semantics.sessions = sessions::sessions(plan, case, records.facts.is_none());
     semantics.real_time_writes = orders_writes_by_time(plan);
     semantics.clock_faults = write_order::clock_faults(plan, case);
     if plan.subject.as_ref().is_none_or(|subject| subject.write_order() == WriteOrder::Version) {

@@ -11,6 +11,7 @@ use hearsay_plan::subject::{Client, SessionScope};
 use hearsay_plan::v2::Plan;
 
 use crate::client::{MALFORMED_MARK, NO_RESPONSE_MARK, PROGRAM_ENDED_MARK};
+use crate::facts::legacy;
 use crate::schedule::load::Load;
 
 /// An operation, from either form of the history.
@@ -32,10 +33,10 @@ enum Ends {
 }
 
 /// Returns the session of each operation that is not in the session of its process.
-pub(super) fn sessions(plan: &Plan, case: &Case) -> BTreeMap<OpIndex, ProcessId> {
+pub(super) fn sessions(plan: &Plan, case: &Case, is_old_run: bool) -> BTreeMap<OpIndex, ProcessId> {
     let Some(subject) = &plan.subject else { return clients(plan, case) };
     match subject.session_scope() {
-        None => group(plan, case, false, |step| lost_state(&subject.client, step)),
+        None => group(plan, case, false, |step| lost_state(&subject.client, step, is_old_run)),
         Some(SessionScope::Connection) => {
             group(plan, case, true, |step| if step.outcome == Outcome::Ok { Ends::Nothing } else { Ends::OwnSession })
         }
@@ -48,12 +49,14 @@ pub(super) fn clients(plan: &Plan, case: &Case) -> BTreeMap<OpIndex, ProcessId> 
     group(plan, case, false, |_| Ends::Nothing)
 }
 
-fn lost_state(client: &Client, step: &Step<'_>) -> Ends {
-    let has_ended = step.error.trim_start_matches(MALFORMED_MARK).starts_with(PROGRAM_ENDED_MARK);
+fn lost_state(client: &Client, step: &Step<'_>, is_old_run: bool) -> Ends {
+    let error = step.error.trim_start_matches(MALFORMED_MARK);
+    let has = |mark, old_words| error.starts_with(mark) || (is_old_run && error.starts_with(old_words));
+    let has_ended = has(PROGRAM_ENDED_MARK, legacy::PROGRAM_ENDED);
     match client {
         _ if step.outcome != Outcome::Info => Ends::Nothing,
         Client::Program { shared: true, .. } if has_ended => Ends::AllSessions,
-        Client::Program { shared: false, .. } if has_ended || step.error.starts_with(NO_RESPONSE_MARK) => {
+        Client::Program { shared: false, .. } if has_ended || has(NO_RESPONSE_MARK, legacy::NO_RESPONSE) => {
             Ends::OwnSession
         }
         // Maelstrom defines a session as a process, and the ZooKeeper client opens a new session.

@@ -28,6 +28,21 @@ const PROGRAM: &str = r#"{"program": ["c"]}"#;
 const WRITES: &str = "p0 w x=1 [7000..7010]\np2 w x=2 [7100..7110]\np3 r x=2 [7120..7130]\np3 r x=2 [7140..7150]\n";
 
 #[test]
+fn only_a_mark_ends_a_session_in_a_new_run() {
+    let reads = "p4 r x=1 [7160..7170]\np4 r x=2 [7180..7190]\np1 r x=2 [7200..7210]\np1 r y [7300..] info\np11 r x=1 [7400..7410]";
+    let records = Records { facts: Some(Default::default()), ..Records::default() };
+    for (error, expected) in [
+        ("[no-response] any text", Judgement::Holds),
+        ("[client-ended] any text", Judgement::Holds),
+        ("no response within 5 ms", Judgement::Violated),
+    ] {
+        let mut case = dsl::case(&format!("{WRITES}{reads}")).unwrap();
+        case.history.operations.iter_mut().find(|operation| operation.key == "y").unwrap().error = Some(error.into());
+        assert_eq!(monotonic_reads(&subject_plan(PROGRAM, ""), &case, &records).judgement, expected, "{error}");
+    }
+}
+
+#[test]
 fn a_session_ends_only_with_the_state_of_its_client() {
     let (shared, killed, exited) =
         (r#"{"program": ["c"], "shared": true}"#, "no response within 5 ms", "the client program exited");

@@ -254,13 +254,11 @@ pub fn build_report(
             if has_success && !verdicts.iter().chain(&restarts).chain(&logs).any(is_violated) {
                 problems.extend(unexercised_operations(plan, case));
                 problems.extend(unexercised_upgrades(plan, case));
-                problems.extend(unexercised_faults(plan, case));
+                problems.extend(unexercised_faults(plan, case).map(|(_, problem)| problem));
                 // Only a paced plan gives the cluster time to recover after each fault.
                 match stuck_node(plan, case) {
-                    Some(message) if plan.is_paced() => {
-                        problems.push(Problem { kind: ProblemKind::OperationNeverSucceeded, message });
-                    }
-                    note => run_outcome.notes.extend(note),
+                    Some((_, problem)) if plan.is_paced() => problems.push(problem),
+                    stuck => run_outcome.notes.extend(stuck.map(|(_, problem)| problem.message)),
                 }
             }
         }
@@ -279,6 +277,7 @@ pub fn build_report(
 
     let mut circumstances = Circumstances::new(Some(plan), case.and_then(Result::ok), &records.delays);
     circumstances.interrupted = run_outcome.interrupted;
+    circumstances.facts = records.facts.as_ref();
     run_outcome.notes.extend(circumstances.assign_blame(&mut verdicts, &mut problems));
 
     if outcome_of(&verdicts, &problems) == Outcome::AsExpected {

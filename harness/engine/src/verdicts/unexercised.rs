@@ -131,9 +131,15 @@ pub(crate) fn unfinished_phases(phases: &[Phase], verdicts: &[JudgedVerdict]) ->
     })
 }
 
+/// If the cluster or one node stopped accepting writes for good, returns the time of its last
+/// successful write in nanoseconds, and the problem that reports it.
+pub fn stalled_writes(plan: &Plan, case: &Case) -> Option<(u64, Problem)> {
+    unexercised_faults(plan, case).or_else(|| stuck_node(plan, case))
+}
+
 /// Returns a problem if writes succeeded only before the first fault, although many came after the last.
 /// A paced plan waits for writes after its last fault, so one of those must succeed.
-pub(crate) fn unexercised_faults(plan: &Plan, case: &Case) -> Option<Problem> {
+pub(crate) fn unexercised_faults(plan: &Plan, case: &Case) -> Option<(u64, Problem)> {
     let first = case.faults.iter().map(|fault| fault.from).min()?;
     let last = case.faults.iter().map(|fault| fault.to).max()?;
     let mut writes = spans(case);
@@ -145,29 +151,29 @@ pub(crate) fn unexercised_faults(plan: &Plan, case: &Case) -> Option<Problem> {
     let is_awaited = plan.is_paced() && plan.workload.data_type() != Some(DataType::Lock);
     let (limit, moment) = if is_awaited { (last, "the last fault ended") } else { (first, "the first fault") };
 
-    (last_success < limit && failures >= SUFFICIENT_SUCCESSES).then(|| Problem {
-        kind: ProblemKind::OperationNeverSucceeded,
-        message: format!(
-            "no write succeeded after {:.1} s, which is before {moment}; the history has their errors",
-            last_success as f64 / 1e9
-        ),
-    })
+    let message = format!(
+        "no write succeeded after {:.1} s, which is before {moment}; the history has their errors",
+        last_success as f64 / 1e9
+    );
+    let problem = Problem { kind: ProblemKind::OperationNeverSucceeded, message };
+    (last_success < limit && failures >= SUFFICIENT_SUCCESSES).then_some((last_success, problem))
 }
 
 /// Describes a node that stopped accepting writes for good, although every node accepted them before the
 /// first fault. Reads verify a recovery, so they do not reveal such a node.
-pub(crate) fn stuck_node(plan: &Plan, case: &Case) -> Option<String> {
+pub(crate) fn stuck_node(plan: &Plan, case: &Case) -> Option<(u64, Problem)> {
     let first = case.faults.iter().map(|fault| fault.from).min()?;
     let healed = case.phases.iter().find(|phase| phase.name == "healed")?;
     let mut writes = spans(case);
     writes.retain(|span| is_write(plan, span) && (span.f == "txn" || UNCONDITIONAL.contains(&span.f)));
 
     let (node, last_success) = find_stuck_node(&writes, first..healed.from)?;
-    Some(format!(
+    let message = format!(
         "no write through {node} succeeded after {:.1} s, although other nodes accepted writes; the history has \
          the errors",
         last_success as f64 / 1e9
-    ))
+    );
+    Some((last_success, Problem { kind: ProblemKind::OperationNeverSucceeded, message }))
 }
 
 /// Returns a node that still refuses writes after the period of the `faults`, with the time of its last success.

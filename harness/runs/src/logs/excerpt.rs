@@ -38,8 +38,8 @@ type Distance = Option<(u64, u64)>;
 pub(crate) fn excerpts(run: &RunDirectory, report: &RunReport) -> Vec<LogExcerpt> {
     // The page shows models with the same counterexample as one violation.
     let mut explanations = BTreeSet::new();
-    let findings = Finding::all(report).filter(|finding| match *finding {
-        Finding::Exit(_) => true,
+    let findings = Finding::all(run, report).filter(|finding| match *finding {
+        Finding::Exit => true,
         Finding::Model(verdict) => !is_allowed(report, verdict) && explanations.insert(&verdict.explanation),
     });
 

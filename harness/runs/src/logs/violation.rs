@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use hearsay_checkers::Verdict;
+use hearsay_engine::facts::Facts;
 use hearsay_engine::forbidden_logs::{first_match_line, first_match_time};
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_engine::store::log_times::{OMISSION_NOTICE, ProcessEvent};
@@ -17,27 +18,26 @@ use super::events::OperationEvent;
 use super::log_file::LogFile;
 use crate::RunsError;
 
-const EXITED: &str = " exited unexpectedly";
-
 /// The part of a report that states a violation.
 #[derive(Clone, Copy)]
 pub(super) enum Finding<'a> {
-    /// The message about an unexpected exit, which begins with the name of the node.
-    Exit(&'a str),
+    Exit,
     Model(&'a Verdict),
 }
 
 impl<'a> Finding<'a> {
     /// Lists the findings of a report, with the unexpected ones first.
-    pub(super) fn all(report: &'a RunReport) -> impl Iterator<Item = Finding<'a>> {
-        let is_unjudged_exit = |it: &Problem| it.kind == ProblemKind::DidNotEnd && it.message.contains(EXITED);
-        let exit = report.problems.iter().find(|it| it.kind == ProblemKind::NodeDied || is_unjudged_exit(it));
-        exit.map(|problem| Finding::Exit(&problem.message)).into_iter().chain(violations(report).map(Finding::Model))
+    pub(super) fn all(run: &RunDirectory, report: &'a RunReport) -> impl Iterator<Item = Finding<'a>> {
+        let has = |kind| report.problems.iter().any(|problem| problem.kind == kind);
+        let is_judged = violations(report).any(|verdict| verdict.checker == RESTARTS);
+        let has_exit = has(ProblemKind::NodeDied)
+            || (has(ProblemKind::DidNotEnd) && !is_judged && exited_node(run, report).is_some());
+        has_exit.then_some(Finding::Exit).into_iter().chain(violations(report).map(Finding::Model))
     }
 
     pub(super) fn model(self) -> &'a str {
         match self {
-            Finding::Exit(_) => RESTARTS,
+            Finding::Exit => RESTARTS,
             Finding::Model(verdict) => &verdict.checker,
         }
     }
@@ -64,8 +64,8 @@ impl Violation {
     /// # Errors
     /// Returns an error if the run has no such violation, or if its files are damaged.
     pub fn find(run: &RunDirectory, report: &RunReport, model: Option<&str>) -> Result<Violation, RunsError> {
-        let Some(finding) = Finding::all(report).find(|it| model.is_none_or(|model| model == it.model())) else {
-            let violated: Vec<&str> = Finding::all(report).map(Finding::model).collect();
+        let Some(finding) = Finding::all(run, report).find(|it| model.is_none_or(|model| model == it.model())) else {
+            let violated: Vec<&str> = Finding::all(run, report).map(Finding::model).collect();
             return Err(match model {
                 Some(model) if !violated.is_empty() => RunsError::NotViolated(model.to_owned(), violated.join(", ")),
                 _ => RunsError::NoViolation,
@@ -82,9 +82,9 @@ impl Violation {
         let logs = LogFile::all(run, report.simulation.is_some())?;
         let (mut indexes, mut log_entry, mut reported_time) = (BTreeSet::new(), None, None);
         match finding {
-            Finding::Exit(message) => log_entry = find_exit(&logs, message)?,
+            Finding::Exit => log_entry = find_exit(&logs, exited_node(run, report))?,
             Finding::Model(verdict) if verdict.checker == RESTARTS => {
-                log_entry = find_exit(&logs, verdict.explanation.first().map_or("", String::as_str))?;
+                log_entry = find_exit(&logs, exited_node(run, report))?;
             }
             Finding::Model(verdict) if verdict.checker == FORBIDDEN_LOGS => {
                 (log_entry, reported_time) = (find_forbidden_line(&logs, verdict)?, first_match_time(verdict));
@@ -125,14 +125,19 @@ pub(crate) fn unjudged_exits(run: &RunDirectory) -> Vec<Problem> {
     LogFile::all(run, false).unwrap_or_default().iter().filter_map(exit_in).collect()
 }
 
+/// Returns the name of the first node that exited unexpectedly.
+fn exited_node(run: &RunDirectory, report: &RunReport) -> Option<String> {
+    Some(Facts::load(run, report).ok()?.exits.first()?.node?.to_string())
+}
+
 fn find_operations(run: &RunDirectory, indexes: &BTreeSet<u64>) -> Result<Vec<LogEntry>, StoreError> {
     let events = OperationEvent::all(run)?.filter(|it| !matches!(it, Ok(event) if !indexes.contains(&event.index)));
     events.take(2 * indexes.len()).map(|event| Ok(event?.entry(true))).collect()
 }
 
 /// Finds a node's first unexpected exit. Without one, the node crashed in its last shutdown.
-fn find_exit(logs: &[LogFile], message: &str) -> Result<Option<LogEntry>, StoreError> {
-    let Some(log) = logs.iter().find(|log| message.split(' ').next() == Some(&log.name)) else { return Ok(None) };
+fn find_exit(logs: &[LogFile], node: Option<String>) -> Result<Option<LogEntry>, StoreError> {
+    let Some(log) = logs.iter().find(|log| node.as_ref() == Some(&log.name)) else { return Ok(None) };
 
     let mut exit = None;
     for stamp in log.stamps() {

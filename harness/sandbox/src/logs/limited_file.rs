@@ -10,10 +10,9 @@ use std::io::{self, Write};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
+use hearsay_engine::facts::{CRASH_MARKERS, FATAL_WORDS};
 use hearsay_engine::store::log_times::OMISSION_NOTICE;
 use memchr::{memmem, memrchr};
-
-use super::markers::{CRASH_MARKERS, FATAL_WORDS};
 
 /// The size of the head of a log.
 pub(crate) const HEAD_BYTES: u64 = 32 << 20;

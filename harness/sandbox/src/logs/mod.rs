@@ -16,7 +16,6 @@
 
 mod limited_file;
 mod log;
-pub(crate) mod markers;
 mod redactor;
 mod registry;
 #[cfg(test)]

@@ -1,10 +1,12 @@
 //! Records the circumstances of a node's exit that its exit status does not show.
 
+use std::collections::BTreeMap;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
+use hearsay_engine::facts::Exit;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
@@ -23,7 +25,9 @@ pub(super) struct Circumstances {
     /// The unexpected exits that came before the main program ran, each with its reason.
     pub(super) failed_launches: Vec<(NodeDied, String)>,
     /// The most recent exit, if it was a crash.
-    pub(super) crash: Option<NodeDied>,
+    pub(super) crash: Option<(NodeDied, Exit)>,
+    /// The unexpected exits, by process ID.
+    pub(super) unexpected: BTreeMap<u32, Exit>,
     /// The timeout after which a fault killed the node during a graceful shutdown.
     pub(super) killed_after: Option<Duration>,
     /// Whether the node may exit only because it is being removed from its cluster.
@@ -45,7 +49,7 @@ impl Nodes {
     }
 
     /// Returns the exit of a node that is down because it crashed, even if that exit was allowed.
-    pub(crate) fn last_crash(&self, node: NodeId) -> Option<NodeDied> {
+    pub(super) fn last_crash(&self, node: NodeId) -> Option<(NodeDied, Exit)> {
         self.last_end(node).and(self.circumstances(node).crash)
     }
 

@@ -1,28 +1,52 @@
-//! Adds failed launches, forced kills, failed sidecars and ineffective sync calls to the outcome of a run.
+//! Adds exits, failed launches, forced kills, failed sidecars and ineffective sync calls to the results of a run.
 
 use std::collections::BTreeSet;
 
+use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::blame::Fact;
-use hearsay_engine::report::{Problem, ProblemKind};
+use hearsay_engine::facts::{CrashLog, Exit, Facts};
+use hearsay_engine::report::ProblemKind;
 
-use super::Nodes;
+use super::{NodeDied, Nodes};
 
-/// Records what went wrong on the nodes' machines. The outcome must already list the unexpected exits.
-pub(crate) fn record_problems(nodes: &Nodes, outcome: &mut RunOutcome) {
+/// Returns the exits of main programs: the `deaths`, and the crashes of the nodes that the final
+/// shutdown `stopped`.
+pub(crate) fn exits(nodes: &Nodes, deaths: &[NodeDied], stopped: &[NodeId]) -> Vec<Exit> {
+    let mut exits = Vec::new();
+    for died in deaths.iter().filter(|died| nodes.launch_failure(died).is_none()) {
+        // A system may also report a process that it watches itself.
+        let NodeDied { node, pid, status, log_tail: log } = died;
+        let classify = || Exit::of_process(*node, status, &CrashLog::new(log), log, died.to_string());
+        exits.push(nodes.circumstances(*node).unexpected.remove(pid).unwrap_or_else(classify));
+    }
+
+    let crashes = stopped.iter().filter_map(|node| nodes.last_crash(*node));
+    for (died, mut exit) in crashes.filter(|(died, _)| !deaths.contains(died) && nodes.launch_failure(died).is_none()) {
+        let NodeDied { node, status, log_tail: log, .. } = died;
+        let excerpt = if log.is_empty() { log } else { format!("; from its log:\n{log}") };
+        exit.message = format!("{node} exited unexpectedly ({status}) during the final shutdown{excerpt}");
+        exits.push(exit);
+    }
+    exits
+}
+
+/// Adds what went wrong on the nodes' machines to `facts`, and reports all facts as problems.
+pub(crate) fn record_problems(nodes: &Nodes, facts: &mut Facts, outcome: &mut RunOutcome) {
     for node in nodes.all() {
         let circumstances = nodes.circumstances(node);
-        outcome.problems.extend(circumstances.killed_after.map(|timeout| Fact::KilledAtStop(node, timeout).into()));
+        facts.incidents.extend(circumstances.killed_after.map(|timeout| Fact::KilledAtStop(node, timeout).into()));
 
         for (died, _) in &circumstances.failed_launches {
-            let (exit, mut message) = (died.to_string(), nodes.launch_failure(died).unwrap_or_default());
+            let mut message = nodes.launch_failure(died).unwrap_or_default();
             if !died.log_tail.is_empty() {
                 message = format!("{message}; from the node's log:\n{}", died.log_tail);
             }
-            outcome.problems.retain(|problem| !problem.message.starts_with(&exit));
-            outcome.problems.push(Fact::NotLaunched(message).into());
+            facts.incidents.push(Fact::NotLaunched(message).into());
         }
     }
+    facts.exits.iter().for_each(|exit| outcome.problem(ProblemKind::NodeDied, &exit.message));
+    outcome.problems.extend(facts.incidents.iter().map(|incident| incident.problem.clone()));
 
     // A sidecar that fails after every restart is reported once per node.
     let mut reported = BTreeSet::new();
@@ -38,6 +62,8 @@ pub(crate) fn record_problems(nodes: &Nodes, outcome: &mut RunOutcome) {
     if let Some(message) = nodes.ineffective_sync() {
         outcome.notes.push(format!("weaker evidence: {message}; a violation would be reported as unknown"));
         // This problem comes first, because it can be the cause of the others.
-        outcome.problems.insert(0, Problem { kind: ProblemKind::SyncNotHonored, message });
+        let fact = Fact::SyncNotHonored(message);
+        outcome.problems.insert(0, fact.clone().into());
+        facts.incidents.insert(0, fact.into());
     }
 }

@@ -16,6 +16,7 @@ use crate::observe::trace::Trace;
 use crate::run::environment::{Simulation, State};
 use crate::settings::{SECOND, Settings};
 use crate::world::{LogLine, World};
+use hearsay_engine::facts::{Exit, Facts};
 use hearsay_engine::gossip::Observation;
 use hearsay_engine::metrics::sampled_counters;
 use hearsay_engine::report::marks::by_name;
@@ -49,6 +50,7 @@ pub struct Simulated {
     workload_began: u64,
     /// The phases and faults of the run, with the times at which they happened.
     observed: Observed,
+    facts: Facts,
 }
 
 impl Simulated {
@@ -77,6 +79,7 @@ impl Simulated {
         if !self.logs.is_empty() {
             LogClock::save(directory, self.workload_began)?;
         }
+        self.facts.save(directory)?;
         write_json(&directory.phases(), &self.observed)?;
         self.final_state().into_iter().try_for_each(|state| write_json(&directory.final_state(), state))
     }
@@ -98,6 +101,7 @@ impl Simulated {
         let mut records = Records::default();
         records.observations.clone_from(&self.observations);
         records.versions = ReportedVersions::read(&mut &self.history[..]).expect("the history is in memory");
+        records.facts = Some(self.facts.clone());
         records
     }
 }
@@ -134,6 +138,7 @@ fn run_plan(plan: &Plan, settings: Settings, watch: Watch, inspector: Option<Sha
                 logs: BTreeMap::new(),
                 workload_began: 0,
                 observed: Observed::default(),
+                facts: Facts::default(),
             };
         }
     };
@@ -166,8 +171,11 @@ fn join_configurations(plan: &Plan) -> BTreeMap<NodeId, Joining> {
 /// Converts the final state of a run into its files and the input for the checkers.
 fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
     let State { mut world, recording, fault_lines, metrics, observations, .. } = state;
-    if let Some((node, message)) = world.died() {
-        ran.problem(ProblemKind::NodeDied, format!("{node} exited unexpectedly: {message}"));
+    let mut facts = Facts::default();
+    if let Some((node, panic)) = world.died() {
+        let message = format!("{node} exited unexpectedly: {panic}");
+        ran.problem(ProblemKind::NodeDied, &message);
+        facts.exits.push(Exit::of_panic(*node, panic, message));
     }
 
     let observed = ran.observed(recording.time(world.now()));
@@ -198,6 +206,7 @@ fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
     });
 
     Simulated {
+        facts,
         ran,
         case,
         tape,

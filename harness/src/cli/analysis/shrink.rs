@@ -8,9 +8,10 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use hearsay_analysis::shrink::v2::{Search, Trial, render};
-use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, PlanSize, Shrunk, Simulator, choose};
+use hearsay_analysis::shrink::v2::{Search, Trial, choose, render};
+use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, PlanSize, Shrunk, Simulator};
 use hearsay_batch::watch_signals;
+use hearsay_engine::facts::Facts;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, load_json, write_atomically, write_json};
 use hearsay_engine::v2::judge::shell_word;
@@ -18,6 +19,7 @@ use hearsay_node::cli::parse_time;
 use hearsay_plan::v2::Plan;
 use hearsay_report::escape;
 use hearsay_sim::v2::simulate;
+use hearsay_workloads::RESTARTS;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::shrink_real;
@@ -279,8 +281,10 @@ fn load_target(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget,
         None
     };
     let real = report.as_ref().is_some_and(|report| report.simulation.is_none());
-    let report = match report {
-        Some(report) => report,
+    let (facts, report) = match report {
+        Some(report) => {
+            (Facts::load(&RunDirectory::open(&plan_dir), &report).map_err(|error| error.to_string())?, report)
+        }
         None if plan.can_be_simulated().is_err() => {
             return Err(format!(
                 "{name} cannot be simulated and has no recorded verdict\n\
@@ -288,10 +292,13 @@ fn load_target(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget,
             ));
         }
         // The plan has no verdict yet.
-        None => simulate(&plan, simulator.settings).to_report(&plan, String::new(), String::new()),
+        None => {
+            let simulated = simulate(&plan, simulator.settings);
+            (simulated.records().facts.unwrap_or_default(), simulated.to_report(&plan, String::new(), String::new()))
+        }
     };
 
-    let anomaly = choose(&name, &report, &choice).map_err(|error| error.to_string())?;
+    let anomaly = choose(&name, &report, &facts, &choice).map_err(|error| error.to_string())?;
     // The saved name must keep referring to the same run.
     let name = if args.run.is_dir() { plan_dir.display().to_string() } else { name };
     Ok(ShrinkTarget { name, plan_dir, plan, anomaly, real })
@@ -356,7 +363,10 @@ fn explanation(anomaly: &Anomaly, report: &RunReport) -> Vec<String> {
             judged.map_or(Vec::new(), |judged| judged.verdict.explanation.clone())
         }
         Anomaly::NodeDied { .. } | Anomaly::NotWhole => {
-            report.problems.iter().map(|problem| problem.message.clone()).collect()
+            let verdicts = report.verdicts.iter().map(|judged| &judged.verdict);
+            let exits =
+                verdicts.filter(|it| it.checker == RESTARTS && it.violations > 0).flat_map(|it| &it.explanation);
+            exits.chain(report.problems.iter().map(|problem| &problem.message)).cloned().collect()
         }
     }
 }

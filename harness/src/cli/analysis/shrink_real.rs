@@ -10,7 +10,8 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use hearsay_analysis::shrink::v2::{Search, Trial, with_more_time};
-use hearsay_analysis::shrink::{Budget, RealProcesses, Simulator, anomalies_of};
+use hearsay_analysis::shrink::{Budget, RealProcesses, Simulator};
+use hearsay_engine::facts::Facts;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::v2::Plan;
@@ -212,7 +213,7 @@ fn store_final_runs(
     for (directory, report) in
         hearsay_checkers::parallel::map(&workers, workers.len() as u64, work).into_iter().flatten()
     {
-        let reproduces = anomalies_of(&report).iter().any(|found| found.anomaly == target.anomaly);
+        let reproduces = Facts::load(&directory, &report).is_ok_and(|facts| target.anomaly.occurs_in(&report, &facts));
         count += u32::from(reproduces);
         if reproduces || last.is_none() {
             last = Some((directory, report));

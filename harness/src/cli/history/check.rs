@@ -181,6 +181,7 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
     let report = load_json::<RunReport>(&run.verdict()).ok().flatten();
     let mut circumstances = Circumstances::new(plan.as_ref(), Some(&case), &records.delays);
     circumstances.interrupted = report.is_some_and(|report| report.interrupted);
+    circumstances.facts = records.facts.as_ref();
     let overload = circumstances.assign_blame(&mut verdicts, &mut problems);
 
     let outcome = outcome_of(&verdicts, &problems);

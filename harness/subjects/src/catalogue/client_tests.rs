@@ -93,9 +93,9 @@ fn locks_with_a_lease_retire_only_on_request() {
 async fn a_process_that_may_hold_a_session_gets_time_for_a_late_response() {
     for (model, keys, seconds, error) in [
         ("monotonic-reads", "", 3, "the response took more than 1000 ms"),
-        ("monotonic-reads", "", 60, "no response within 6000 ms"),
-        ("monotonic-reads", "session: client", 3, "no response within 1000 ms"),
-        ("linearizable", "", 3, "no response within 1000 ms"),
+        ("monotonic-reads", "", 60, "[no-response] no response within 6000 ms"),
+        ("monotonic-reads", "session: client", 3, "[no-response] no response within 1000 ms"),
+        ("linearizable", "", 3, "[no-response] no response within 1000 ms"),
     ] {
         let mut plan = make_plan(&campaign("register: {}", model, keys), 1);
         plan.subject.as_mut().unwrap().client = subject::Client::Program { command: Vec::new(), shared: false };

@@ -201,7 +201,7 @@ impl hearsay_sandbox::Client for PlannedClient {
             Ok(answer) => answer,
             Err(_) => {
                 self.session.forget(node);
-                Answer::Unknown(format!("{NO_RESPONSE_MARK}{} ms", limit.as_millis()))
+                Answer::Unknown(format!("{NO_RESPONSE_MARK}no response within {} ms", limit.as_millis()))
             }
         };
         if request.data == "lock" && request.f == "acquire" && matches!(answer, Answer::Ok(_)) {

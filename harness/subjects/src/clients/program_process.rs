@@ -37,7 +37,7 @@ fn indeterminate(reason: String) -> Response {
 }
 
 fn exited() -> String {
-    format!("{PROGRAM_ENDED_MARK}exited; see logs/clients.log for its output")
+    format!("{PROGRAM_ENDED_MARK}the client program exited; see logs/clients.log for its output")
 }
 
 /// A running client program. Dropping this value kills it.
@@ -94,7 +94,7 @@ async fn exchange(
             biased;
             length = output.read_until(b'\n', &mut line) => {
                 if output.limit() == 0 {
-                    return Err(format!("{PROGRAM_ENDED_MARK}wrote a line of more than {LINE_BYTES_MAX} bytes"));
+                    return Err(format!("{PROGRAM_ENDED_MARK}the client program wrote a line of more than {LINE_BYTES_MAX} bytes"));
                 }
                 length.ok().filter(|length| *length > 0).ok_or_else(exited)?;
                 if !line.trim_ascii().is_empty() {
@@ -118,14 +118,14 @@ async fn exchange(
             }
         }
     }
-    Err(format!("{PROGRAM_ENDED_MARK}is not reading its standard input"))
+    Err(format!("{PROGRAM_ENDED_MARK}the client program is not reading its standard input"))
 }
 
 /// Parses a response and passes it to its client, if that is still waiting.
 fn deliver(line: &[u8], waiting: &mut Waiting, latest: u64, shared: bool) -> Result<(), String> {
     let protocol_error = |help: &str| {
         let excerpt: String = String::from_utf8_lossy(line).trim().chars().take(100).collect();
-        format!("{PROGRAM_ENDED_MARK}printed `{excerpt}`; {help}")
+        format!("{PROGRAM_ENDED_MARK}the client program printed `{excerpt}`; {help}")
     };
     let malformed = || {
         protocol_error(

@@ -21,27 +21,19 @@ use hearsay_plan::v2::Plan;
 use super::{MILLISECOND, Nemesis, Obstacle, new_report};
 use crate::RunOutcome;
 use crate::environment::unless_ended;
-use crate::report::{FaultReport, ProblemKind};
+use crate::report::ProblemKind;
 use crate::schedule::timeline::FaultStep;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The number of acknowledged writes that show progress. The first may have been in flight already.
 const PROGRESS_WRITES: u64 = 4;
-/// The beginning of the evidence of a fault whose trigger did not fire.
-const UNFIRED: &str = "untested: its trigger";
-
-impl FaultReport {
-    /// Returns whether the fault waited for an event that did not occur.
-    pub fn is_unfired(&self) -> bool {
-        self.left_out && self.bit_evidence.starts_with(UNFIRED)
-    }
-}
 
 /// The triggers and waits of a run. The maps are keyed by the index of the fault.
 pub(super) struct Triggers<'a> {
     planned: BTreeMap<usize, Trigger>,
     waits: &'a [Wait],
     armed: Option<usize>,
+    unfired: BTreeSet<usize>,
     /// A description of each event at which a trigger fired.
     pub(super) fired: BTreeMap<usize, String>,
     /// The most recently observed leader.
@@ -52,7 +44,14 @@ impl<'a> Triggers<'a> {
     pub(super) fn of(plan: &'a Plan) -> Triggers<'a> {
         let faults = plan.faults.iter().enumerate();
         let planned = faults.filter_map(|(index, fault)| Some((index, plan.triggers.get(&fault.id)?.clone())));
-        Triggers { planned: planned.collect(), waits: &plan.waits, armed: None, fired: BTreeMap::new(), leader: None }
+        Triggers {
+            planned: planned.collect(),
+            waits: &plan.waits,
+            armed: None,
+            unfired: BTreeSet::new(),
+            fired: BTreeMap::new(),
+            leader: None,
+        }
     }
 
     pub(super) fn has_waits(&self) -> bool {
@@ -122,9 +121,11 @@ impl Nemesis<'_> {
                 if trigger.occurrence > 1 { format!(", occurrence {}", trigger.occurrence) } else { String::new() };
             let end = if primitives.now() >= latest { ", when the fault phase ended" } else { "" };
 
+            self.triggers.unfired.insert(index);
+            self.environment.keep_unfired_trigger(&planned.id);
             report.left_out = true;
             report.bit_evidence =
-                format!("{UNFIRED} ({}{count}) did not fire within {seconds:.1} s{end}", trigger.event);
+                format!("untested: its trigger ({}{count}) did not fire within {seconds:.1} s{end}", trigger.event);
             self.log_step(&report, "left-out", None, Some(&report.bit_evidence))?;
             self.reports.insert(index, report);
             return Ok(false);
@@ -220,7 +221,7 @@ impl Nemesis<'_> {
 
         for (index, report) in self.reports.iter().filter(|(index, _)| self.triggers.has(**index)) {
             if covered.insert(combination(index)) {
-                let help = match report.is_unfired() {
+                let help = match self.triggers.unfired.contains(index) {
                     true => "check the pattern, raise `within` and `phases.faults`, or set `provoke`".to_owned(),
                     false => self.obstacles.get(index).unwrap_or(&Obstacle::Late).help(),
                 };

@@ -1,8 +1,8 @@
 //! The text by which a crash message is recognized in a log.
 
-pub(crate) const PYTHON_TRACEBACK: &str = "Traceback (most recent call last)";
+pub(super) const PYTHON_TRACEBACK: &str = "Traceback (most recent call last)";
 /// Text with which runtimes and databases announce a crash.
-pub(crate) const CRASH_MARKERS: &[&str] = &[
+pub const CRASH_MARKERS: &[&str] = &[
     // Rust
     "panicked at",
     "has overflowed its stack",
@@ -48,5 +48,5 @@ pub(crate) const CRASH_MARKERS: &[&str] = &[
     "crashed by signal",
 ];
 /// Log levels and other words that usually mean that a process is about to exit.
-pub(crate) const FATAL_WORDS: &[&str] =
+pub const FATAL_WORDS: &[&str] =
     &["fatal", "panic", "ftl", "emerg", "emergency", "crit", "critical", "severe", "crash"];

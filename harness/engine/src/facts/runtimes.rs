@@ -1,4 +1,6 @@
-//! Classifies the exit statuses of nodes.
+//! Reads exit statuses, and the crash reports of language runtimes.
+
+use serde::{Deserialize, Serialize};
 
 /// The signals that only a bug in the program raises: SIGILL, SIGFPE and SIGSEGV.
 const BUG_SIGNALS: [u32; 3] = [4, 8, 11];
@@ -21,10 +23,15 @@ const PYTHON_CHAINS: [&str; 2] = [
     "During handling of the above exception, another exception occurred:",
     "The above exception was the direct cause of the following exception:",
 ];
+/// Parts of the stack frames in standard libraries, which many different crashes share.
+const LIBRARY_FRAMES: [&str; 6] = ["/src/runtime/", "\truntime/", "/src/log/", "java.base/", "node:", "/lib/python3"];
+/// The number of lines after a message in which its stack frames are sought.
+const TRACE_LINES: usize = 30;
 
 /// The ways in which a process can end, in ascending order of severity.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Exit {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Severity {
     /// The program chose to exit, or was asked to.
     Deliberate,
     /// The program did not catch an exception, which may be an ordinary error such as a timeout.
@@ -35,43 +42,37 @@ pub(super) enum Exit {
     Bug,
 }
 
-impl Exit {
+impl Severity {
     /// Classifies a status such as `exit status: 1` or `signal: 11 (SIGSEGV)`. The log
     /// matters only if a language runtime reports a crash in it.
-    fn of_status<'a>(status: &str, log: impl FnOnce() -> &'a str) -> Exit {
+    pub(super) fn of_status<'a>(status: &str, log: impl FnOnce() -> &'a str) -> Severity {
         let number_after = |prefix: &str| -> Option<u32> {
             status.strip_prefix(prefix)?.split(|letter: char| !letter.is_ascii_digit()).next()?.parse().ok()
         };
         let code = number_after("exit status: ");
 
         match number_after("signal: ").or_else(|| code?.checked_sub(SIGNAL_BASE)) {
-            Some(signal) if BUG_SIGNALS.contains(&signal) => Exit::Bug,
-            Some(signal) if ABORT_SIGNALS.contains(&signal) => Exit::Abort,
-            _ if code == Some(PANICKED) => Exit::Abort,
-            _ if code == Some(GO_PANICKED) => Exit::of_go_log(log()),
-            _ if code == Some(FAILED) && uncaught_exception(log()).is_some() => Exit::Exception,
-            _ => Exit::Deliberate,
+            Some(signal) if BUG_SIGNALS.contains(&signal) => Severity::Bug,
+            Some(signal) if ABORT_SIGNALS.contains(&signal) => Severity::Abort,
+            _ if code == Some(PANICKED) => Severity::Abort,
+            _ if code == Some(GO_PANICKED) => Severity::of_go_log(log()),
+            _ if code == Some(FAILED) && uncaught_exception(log()).is_some() => Severity::Exception,
+            _ => Severity::Deliberate,
         }
     }
 
     /// The Go runtime handles every crash itself, including the signals, and reports it in a fixed format.
-    fn of_go_log(log: &str) -> Exit {
+    fn of_go_log(log: &str) -> Severity {
         let has_line = |starts: &[&str]| log.lines().any(|line| starts.iter().any(|start| line.starts_with(start)));
         let has_stack_trace = has_line(&["goroutine "]) || log.contains(".go:");
 
         if has_stack_trace && has_line(&["[signal SIGSEGV: ", "SIGSEGV: ", "SIGILL: ", "SIGFPE: "]) {
-            Exit::Bug
+            Severity::Bug
         } else if has_stack_trace && has_line(&["panic: ", "fatal error: ", "SIGABRT: ", "SIGBUS: "]) {
-            Exit::Abort
+            Severity::Abort
         } else {
-            Exit::Deliberate
+            Severity::Deliberate
         }
-    }
-
-    /// Classifies the report of an unexpected exit. Its first parenthesis holds the status, and an
-    /// excerpt of the log follows.
-    pub(super) fn of_message(message: &str) -> Exit {
-        message.split_once('(').map_or(Exit::Abort, |(_, status)| Exit::of_status(status, || message))
     }
 }
 
@@ -104,23 +105,43 @@ fn uncaught_python_exception(traceback: &str) -> Option<&str> {
 }
 
 /// Returns the message with which the runtime of Rust, Go, Java, Node.js or Python reports a crash in `log`.
-pub fn crash_message(log: &str) -> Option<&str> {
+pub(super) fn crash_message(log: &str) -> Option<&str> {
     // The message of a Rust panic is on the line after its location.
     let rust = || log.split_once("panicked at ")?.1.lines().nth(1);
     let is_go_report = |line: &&str| ["panic: ", "fatal error: "].iter().any(|start| line.starts_with(start));
-    let go = || log.lines().find(is_go_report).filter(|_| Exit::of_go_log(log) > Exit::Deliberate);
+    let go = || log.lines().find(is_go_report).filter(|_| Severity::of_go_log(log) > Severity::Deliberate);
     rust().or_else(go).or_else(|| uncaught_exception(log))
+}
+
+/// Returns the place in the program that raised the last `message` in `log`, such as `wal.go:12`.
+pub(super) fn crash_location(log: &str, message: &str) -> Option<String> {
+    // Go reports a data race or a deadlock in whichever goroutine notices it.
+    let (before, after) = log.rsplit_once(message).filter(|_| !message.starts_with("fatal error: "))?;
+    let is_indented = |line: &&str| line.starts_with([' ', '\t']);
+
+    let rust = before.lines().next_back().and_then(|line| Some(line.split_once("panicked at ")?.1));
+    let python = before.lines().rev().take_while(is_indented).filter(|line| line.starts_with("  File "));
+    let others = after.lines().skip(1).take(TRACE_LINES).filter(is_indented);
+    let is_own = |frame: &&str| frame.contains("-packages/") || !LIBRARY_FRAMES.iter().any(|part| frame.contains(part));
+
+    rust.into_iter().chain(python).chain(others).filter(is_own).find_map(|frame| {
+        frame.replace("\", line ", ":").split([' ', '\t', '/', '(', ')', '"', ',']).find_map(|word| {
+            let mut parts = word.split(':');
+            let (file, line) = (parts.next()?, parts.next()?.parse::<u32>().ok()?);
+            file.contains(char::is_alphabetic).then(|| format!("{file}:{line}"))
+        })
+    })
 }
 
 /// Returns whether an exit status is a failure even if a fault allows the node to exit or abort.
 pub fn is_bug<'a>(status: &str, log: impl FnOnce() -> &'a str) -> bool {
-    Exit::of_status(status, log) == Exit::Bug
+    Severity::of_status(status, log) == Severity::Bug
 }
 
 /// Returns whether an exit status, as the standard library prints it, is a failure even if the
 /// node was asked to stop. `log` returns the end of the log, and is called only if the status is ambiguous.
 pub fn is_crash<'a>(status: &str, log: impl FnOnce() -> &'a str) -> bool {
-    Exit::of_status(status, log) > Exit::Deliberate
+    Severity::of_status(status, log) > Severity::Deliberate
 }
 
 #[cfg(test)]

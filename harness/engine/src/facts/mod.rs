@@ -1,0 +1,89 @@
+//! The typed facts of a run. An environment classifies each event once, where it occurs. Blame,
+//! `explore`, `shrink` and the reports use the result, so no message has to keep its wording.
+//!
+//! ```text
+//! exits.rs        an unexpected exit, classified from its status and its log
+//!   runtimes.rs   the crash reports of language runtimes, which can decide a verdict
+//!   crash_log.rs  the other lines that explain an exit, which only describe it
+//! incidents.rs    the failures of the harness
+//! legacy.rs       the facts of a run that recorded only sentences
+//! ```
+
+mod crash_log;
+mod exits;
+pub(crate) mod incidents;
+pub(crate) mod legacy;
+mod markers;
+pub(crate) mod runtimes;
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use crate::report::RunReport;
+use crate::store::{RunDirectory, StoreError, load_json, write_json};
+
+pub use crash_log::CrashLog;
+pub use exits::Exit;
+pub use incidents::Incident;
+pub use markers::{CRASH_MARKERS, FATAL_WORDS};
+
+/// The contents of `facts.json`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Facts {
+    /// The unexpected exits in the order in which they were noticed, whoever is to blame.
+    pub exits: Vec<Exit>,
+    /// The failures of the harness that can have harmed the nodes.
+    pub incidents: Vec<Incident>,
+    /// The ids of the faults that waited for an event that did not occur.
+    pub unfired_triggers: BTreeSet<String>,
+}
+
+impl Facts {
+    /// Returns the facts of a stored run of any release.
+    ///
+    /// # Errors
+    /// Returns an error if the file is unreadable or damaged.
+    pub fn load(run: &RunDirectory, report: &RunReport) -> Result<Facts, StoreError> {
+        Ok(Facts::recorded(run)?.unwrap_or_else(|| Facts::from_old_report(report)))
+    }
+
+    /// Returns the facts of a run that has just ended, and is therefore where its report says.
+    ///
+    /// # Errors
+    /// Returns an error if the file is unreadable or damaged.
+    pub fn of_report(report: &RunReport) -> Result<Facts, StoreError> {
+        match report.directory.as_str() {
+            "" => Ok(Facts::from_old_report(report)),
+            directory => Facts::load(&RunDirectory::open(Path::new(directory)), report),
+        }
+    }
+
+    pub(crate) fn recorded(run: &RunDirectory) -> Result<Option<Facts>, StoreError> {
+        load_json(&path(run))
+    }
+
+    /// Writes the file. Even empty facts are saved, because only old runs lack the file.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be written.
+    pub fn save(&self, run: &RunDirectory) -> Result<(), StoreError> {
+        write_json(&path(run), self)
+    }
+
+    /// Returns the first of the most severe exits. It decides who is to blame for all of them.
+    pub fn main_exit(&self) -> Option<&Exit> {
+        self.exits.iter().min_by_key(|exit| Reverse(exit.severity))
+    }
+}
+
+fn path(run: &RunDirectory) -> PathBuf {
+    run.path().join("facts.json")
+}
+
+#[cfg(test)]
+mod tests;
