@@ -265,8 +265,11 @@ fn a_valid_log_is_never_violated_and_a_broken_log_never_holds() {
                 }
             }
 
-            let recording =
-                read(log.as_bytes(), &style.settings(&log)).unwrap_or_else(|error| panic!("{error}: {context}"));
+            // Without this entry, the error could be the system's word for an absent key.
+            let (mut settings, mut reading) = (style.settings(&log), Reading::default());
+            reading.assume("errors.boom", &["indeterminate"]).unwrap();
+            settings.use_reading(reading);
+            let recording = read(log.as_bytes(), &settings).unwrap_or_else(|error| panic!("{error}: {context}"));
             let mut converted = Vec::new();
             write_recording(&recording, random.pick(&ExportFormat::ALL), &mut converted).unwrap();
             assert_eq!(check(recording), expected, "with --map: {context}");

@@ -66,7 +66,7 @@ fn workload_sections(workloads: &[KeySpec]) -> String {
     let summary =
         |workload: &KeySpec| [format!("[`{0}`](#workload{0})", workload.name), workload.description.to_owned()];
     text += &table(["Workload", "Description"], workloads.iter().map(summary));
-    text += "### Common workload keys\n\nAll workloads except `broadcast` and `options` have these keys.\n\n";
+    text += "### Common workload keys\n\nMost workloads have these keys.\n\n";
     text += &(key_table(&common) + &nested_sections(4, "workload.NAME.", &common));
     for workload in workloads {
         let mut keys = nested_keys(workload).to_vec();
