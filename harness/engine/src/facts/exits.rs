@@ -5,7 +5,7 @@ use hearsay_faults::Event;
 use serde::{Deserialize, Serialize};
 
 use super::crash_log::{CrashLog, shorten};
-use super::runtimes::{Severity, crash_location, crash_message};
+use super::runtimes::{Severity, crash_location, crash_message, root_cause};
 
 /// An unexpected exit of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +32,9 @@ impl Exit {
         let (severity, crash) = (Severity::of_status(status, || last_output), crash_message(last_output));
         // A program that died of an invalid instruction had no chance to say why.
         let error = crash.or_else(|| log.final_error().filter(|_| severity != Severity::Bug));
-        let signature = error.and_then(|error| signature(error, crash_location(last_output, error)));
+        let errors = error.into_iter().chain(error.and_then(|error| root_cause(last_output, error)));
+        let signatures = errors.filter_map(|error| signature(error, crash_location(last_output, error)));
+        let signature = signatures.reduce(|outer, root| format!("{outer}, caused by {root}"));
 
         Exit {
             node: Some(node),

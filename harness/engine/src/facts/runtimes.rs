@@ -23,6 +23,7 @@ const PYTHON_CHAINS: [&str; 2] = [
     "During handling of the above exception, another exception occurred:",
     "The above exception was the direct cause of the following exception:",
 ];
+const JAVA_CAUSE: &str = "Caused by: ";
 /// Parts of the stack frames in standard libraries, which many different crashes share.
 const LIBRARY_FRAMES: [&str; 6] = ["/src/runtime/", "\truntime/", "/src/log/", "java.base/", "node:", "/lib/python3"];
 /// The number of lines after a message in which its stack frames are sought.
@@ -111,6 +112,19 @@ pub(super) fn crash_message(log: &str) -> Option<&str> {
     let is_go_report = |line: &&str| ["panic: ", "fatal error: "].iter().any(|start| line.starts_with(start));
     let go = || log.lines().find(is_go_report).filter(|_| Severity::of_go_log(log) > Severity::Deliberate);
     rust().or_else(go).or_else(|| uncaught_exception(log))
+}
+
+/// Returns the innermost exception that the last `message` in `log` wraps, in Python or Java.
+pub(super) fn root_cause<'a>(log: &'a str, message: &str) -> Option<&'a str> {
+    let (before, after) = log.rsplit_once(message)?;
+    let is_in_trace = |line: &&str| line.starts_with([' ', '\t']) || line.starts_with(JAVA_CAUSE);
+    let java = after.lines().skip(1).take_while(is_in_trace).filter_map(|line| line.strip_prefix(JAVA_CAUSE)).last();
+
+    let is_wrapped = |traceback: &&str| PYTHON_CHAINS.iter().any(|link| traceback.trim_end().ends_with(link));
+    let (_, frames) = before.rsplit_once(PYTHON_TRACEBACK).unwrap_or_default();
+    let ends_traceback = frames.lines().all(|line| line.starts_with(' '));
+    let python = before.rsplit(PYTHON_TRACEBACK).skip(1).take_while(is_wrapped).last().filter(|_| ends_traceback);
+    java.or_else(|| python?.lines().find(|line| !line.starts_with(' ')))
 }
 
 /// Returns the place in the program that raised the last `message` in `log`, such as `wal.go:12`.

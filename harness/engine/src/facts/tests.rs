@@ -37,6 +37,18 @@ fn a_signature_has_the_error_and_its_place_but_no_data() {
             "KeyError at a.py:3",
         ),
         (1, "Traceback (most recent call last):\n  File \"a.py\", line 3, in serve\nKeyError: 1", "KeyError at a.py:3"),
+        (
+            1,
+            "Traceback (most recent call last):\n  File \"a.py\", line 3, in load\nKeyError: 1\n\n\
+             The above exception was the direct cause of the following exception:\n\n\
+             Traceback (most recent call last):\n  File \"a.py\", line 9, in <module>\nRuntimeError: no start",
+            "RuntimeError no start at a.py:9, caused by KeyError at a.py:3",
+        ),
+        (
+            1,
+            "Exception in thread \"main\" Failed\n\tat Db.main(Db.java:2)\nCaused by: Corrupt\n\tat Db.load(Db.java:8)",
+            "Failed at Db.java:2, caused by Corrupt at Db.java:8",
+        ),
         (1, "2026/03/14 10:00:01 cannot open /tmp/try-abc/wal", "cannot open"),
         (1, "request failed\nserving", "exit status: 1"),
         (139, "request failed", "exit status: 139"),
