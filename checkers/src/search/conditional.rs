@@ -1,4 +1,4 @@
-//! Checks the conditions and the refusals of writes for linearizability.
+//! Checks the conditions and the refusals of writes for linearizability or sequential consistency.
 //!
 //! The faster register checks take a conditional write for a plain write, and skip failed
 //! operations. Their violations are therefore certain, and this search confirms their other verdicts
@@ -6,9 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use fixedbitset::FixedBitSet;
+
 use super::check::{ObjectResult, PriorCounts, check_object, check_objects};
 use super::counterexample::{Core, Why};
-use super::frontier::{Called, Ended, Limits, linearize};
+use super::frontier::{Called, Effect, Ended, Limits, SequentialModel, linearize};
 use super::objects::{Object, OperationLabel, brief, version};
 use super::specs::conditional::{ConditionalCall, ConditionalRegister, NIL, State};
 use crate::checker::per_key::has_nothing_to_judge;
@@ -21,24 +23,38 @@ use crate::history::recording::pairing::RecordedOperation;
 use crate::history::registers::from_recording::register_function;
 use crate::verdict::budget::Budget;
 use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
 
 /// The first attempt lets an indeterminate write take effect only during this many further calls.
 const PROMPT_CALLS: usize = 64;
 /// The maximum number of values from which a counterexample may start.
 const ANY_STATE_MAX: u32 = 64;
+/// The number of calls that the search for a sequential order may examine.
+const SESSION_STEPS_MAX: u64 = 50_000_000;
+/// The cost of storing a state in that search.
+const STATE_STEPS: usize = 128;
+
+/// The order that the calls must respect.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Order {
+    RealTime,
+    Sessions,
+}
 
 /// The calls on one key.
 pub(crate) struct Register {
     pub(crate) model: ConditionalRegister,
     pub(crate) initial: Vec<State>,
     pub(crate) calls: Vec<Called<ConditionalCall>>,
+    /// For each call, the last earlier call of its client that has a known outcome.
+    predecessors: Vec<Option<usize>>,
     values: u32,
 }
 
 /// Completes a `verdict` that disregards conditions and refusals.
-pub(crate) fn confirm(mut verdict: Verdict, recording: &Recording, options: &CheckOptions) -> Verdict {
-    if verdict.judgement == Judgement::Violated || recording.no_real_time {
+pub(crate) fn confirm(mut verdict: Verdict, recording: &Recording, order: Order, options: &CheckOptions) -> Verdict {
+    if verdict.judgement == Judgement::Violated || (recording.no_real_time && order == Order::RealTime) {
         return verdict;
     }
     let registers = registers(recording);
@@ -48,9 +64,15 @@ pub(crate) fn confirm(mut verdict: Verdict, recording: &Recording, options: &Che
 
     let parallelism = options.threads.clamp(1, registers.len() as u64);
     let budget = Budget { memory_bytes_max: options.budget.memory_bytes_max / parallelism, ..options.budget.clone() };
-    let check = |object: &Object<Register>| (object.calls.check(&budget), object.calls.observations(), None);
+    let check = |Object { calls: register, .. }: &Object<Register>| {
+        // A linearization respects the sessions too, and is much quicker to find.
+        let linearized = (!recording.no_real_time).then(|| register.check(&budget));
+        let result = linearized.filter(|result| order == Order::RealTime || *result == ObjectResult::Holds);
+        (result.unwrap_or_else(|| register.check_sessions(&budget)), register.observations(), None)
+    };
+    let kind = if order == Order::RealTime { "not-linearizable" } else { "not-sequential" };
     let begun = Verdict { assumptions: verdict.assumptions.clone(), ..Verdict::new(&verdict.checker) };
-    let found = check_objects(&registers, begun, options, "not-linearizable", PriorCounts::default(), check);
+    let found = check_objects(&registers, begun, options, kind, PriorCounts::default(), check);
 
     let decides = match found.judgement {
         Judgement::Holds => has_nothing_to_judge(&verdict),
@@ -92,6 +114,43 @@ impl Register {
         let has_few_states = !self.model.has_versions && self.values <= ANY_STATE_MAX;
         let states: Option<Vec<State>> = has_few_states.then(|| (0..self.values).map(State::with).collect());
         check_object(&self.model, &self.initial, states.as_deref(), &self.calls, None, budget)
+    }
+
+    /// Searches depth first for an order that respects only the sessions.
+    fn check_sessions(&self, budget: &Budget) -> ObjectResult {
+        let count = self.calls.len();
+        let mut open: Vec<_> = self.initial.iter().map(|state| (*state, FixedBitSet::with_capacity(count))).collect();
+        let (mut visited, mut stuck) = (BTreeSet::new(), 0);
+
+        while let Some((state, done)) = open.pop() {
+            let Some(missing) = done.zeroes().find(|at| self.calls[*at].ended.is_some()) else {
+                return ObjectResult::Holds;
+            };
+            stuck = stuck.max(missing);
+            if (visited.len() * (count + STATE_STEPS)) as u64 > budget.steps_max.min(SESSION_STEPS_MAX)
+                || budget.is_over()
+            {
+                let reason = "The conditional writes are not linearizable, and the search for another order gave up.";
+                return ObjectResult::Unknown(Inconclusive::new(Reason::Undecided, reason));
+            }
+
+            let ready = done.zeroes().filter(|at| self.predecessors[*at].is_none_or(|earlier| done[earlier]));
+            let steps: Vec<_> =
+                ready.filter_map(|at| Some((at, self.model.step(&state, &self.calls[at].call)?))).collect();
+            // An observation that is possible now rules nothing out, so it needs no alternatives.
+            let observation = steps.iter().find(|(at, _)| self.model.effect(&self.calls[*at].call) == Effect::Observes);
+            for &(at, next) in observation.map_or(&steps[..], std::slice::from_ref).iter().rev() {
+                let mut done = done.clone();
+                done.insert(at);
+                if visited.insert((next, done.clone())) {
+                    open.push((next, done));
+                }
+            }
+        }
+
+        let sentence = "No order that respects the sessions explains this result and those before it.".to_owned();
+        let why = Some(Why { kind: "not-sequential", sentence });
+        ObjectResult::Violated { failed: stuck, core: Core { needed: vec![stuck], why, ..Core::default() } }
     }
 
     /// Finds, without a search, two writes that replaced the same version of a key that no client
@@ -234,7 +293,14 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
         Called { call, began: operation.began.into(), ended: ended.map(u64::from), optional: false }
     };
 
+    let mut latest = BTreeMap::new();
+    let predecessor = |(at, operation): (usize, &RecordedOperation<'_>)| match operation.outcome {
+        Outcome::Info => latest.get(&operation.client()).copied(),
+        Outcome::Ok | Outcome::Fail => latest.insert(operation.client(), at),
+    };
+
     Register {
+        predecessors: operations.iter().enumerate().map(predecessor).collect(),
         model: ConditionalRegister { has_versions },
         initial: [NIL].into_iter().chain(zero).map(State::with).collect(),
         calls: operations.iter().map(call).collect(),
@@ -253,7 +319,7 @@ fn label(operation: &RecordedOperation<'_>) -> OperationLabel {
     };
     let version = version(operation).map(|version| format!(" as version {version}")).unwrap_or_default();
 
-    let link = if is_refused { "because" } else { "on the condition that" };
+    let link = if is_refused { "and was told that" } else { "on the condition that" };
     let not = if is_refused { "not " } else { "" };
     let clause = match (condition(operation), is_refused) {
         (None, _) => String::new(),

@@ -28,7 +28,7 @@ use crate::history::recording::interpretation::NilReads;
 use crate::history::recording::{Record, Recording};
 use crate::history::registers::from_recording::{INITIAL_ZERO_ASSUMPTION, begins_as_zero};
 use crate::history::transactions::TransactionHistory;
-use crate::registers::atomicity::linearizable;
+use crate::registers::atomicity::{linearizable, sequential};
 use crate::transactions::checker::{check_transactions, transactions};
 use crate::transactions::level::Level;
 use crate::util::text::counted;
@@ -166,8 +166,11 @@ impl<'c> PreparedCase<'c> {
         let is_linearizable = checker.name == linearizable::CHECKER.name;
         if is_linearizable {
             verdict = upgrade_vacuous(verdict, recording);
-        } else if verdict.judgement == Judgement::Holds && recording.records.iter().any(is_conditional) {
-            verdict.assume("The refusals of writes are not checked, nor any condition but that of `cas`. `linearizable` checks them.");
+        } else if verdict.judgement == Judgement::Holds
+            && checker.name != sequential::CHECKER.name
+            && recording.records.iter().any(is_conditional)
+        {
+            verdict.assume("This model does not cover the conditions of writes. `linearizable` checks them.");
         }
         if applicable::is_importable_register_model(checker.name) && begins_as_zero(recording) {
             if !is_linearizable && verdict.judgement == Judgement::Violated {

@@ -6,7 +6,7 @@
 //! output format.
 
 use hearsay_checkers::export::{ExportFormat, write_recording};
-use hearsay_checkers::import::Settings;
+use hearsay_checkers::import::{Reading, Settings};
 use hearsay_checkers::record::Recording;
 use hearsay_checkers::{Case, CheckOptions, Judgement, applicable, judge};
 

@@ -68,6 +68,19 @@ fn the_rest_of_the_log_can_show_that_an_error_is_not_about_the_key() {
 }
 
 #[test]
+fn a_status_for_a_missing_object_may_be_about_its_bucket() {
+    let table = "op,key,value,status,error; put,k,a,200,; get,k,a,200,; get,k,,404,?";
+    assert_ambiguous(&table.replace('?', "NoSuchBucket"), REGISTER, [Holds, Violated]);
+    assert_table(&table.replace('?', "object not found"), REGISTER, Violated);
+}
+
+#[test]
+fn a_list_of_keys_or_elements_is_not_taken_for_one() {
+    assert_table("op,value; sadd,[1]; smembers,[1]", "set", Unknown);
+    assert_table("op,key,value; put,[7],a; put,7,b; get,7,b; get,[7],a", REGISTER, Unknown);
+}
+
+#[test]
 fn the_deciding_error_is_found_among_many() {
     let others: String = (0..200).map(|number| format!("; get,j,,entry e{number} not found")).collect();
     let table = format!("op,key,value,error; put,k,a,; get,k,a,{others}");
@@ -83,6 +96,9 @@ fn an_increment_may_log_an_amount_or_a_total() {
     assert_both("op,value; set,10; incr,11; incr,12; get,?", "counter", "12", "11");
     assert_ambiguous("op,amount,result; incrby,5,1; incrby,2,1; get,,7", "counter", [Holds, Violated]);
 
+    assert_both("op,amount,result; add,5,5; add,3,8; get,,?", "counter", "8", "5");
+    assert_assuming("op,amount,result; incrby,5,5; incrby,5,5; get,,10", "counter", &["totals=new"], Violated);
+
     let table = "op,amount,result; incrby,5,0; incrby,2,5; get,,7";
     assert_assuming(table, "counter", &["totals=previous"], Holds);
     assert_assuming(table, "counter", &["totals=new", "initial=empty"], Violated);
@@ -93,6 +109,7 @@ fn keys_may_have_been_loaded_before_the_log_began() {
     let table = "op,key,value; get,k,seed; put,k,a; get,k,a";
     assert_ambiguous(table, REGISTER, [Violated, Holds]);
     assert_table(&format!("{table}; get,k,seed"), REGISTER, Violated);
+    assert_ambiguous(&format!("{table}; put,k,seed; get,k,seed"), REGISTER, [Violated, Holds]);
     assert_assuming(table, REGISTER, &["initial=value:seed"], Holds);
     assert_assuming(&format!("{table}; get,j,"), REGISTER, &["initial=value:seed"], Violated);
     assert_assuming("op,value; get,0; put,1; get,1", REGISTER, &["initial=empty"], Violated);
@@ -111,12 +128,21 @@ fn conditions_and_refusals_are_checked() {
         ("op,value,expected_version,version; put,a,0,1; put,b,1,2; put,c,?,3", "2", "1"),
         ("op,value,expected_version,version,status; put,a,0,1,200; put,b,?,,412", "5", "1"),
         ("op,value,if_match,etag,status; put,a,,x,200; get,a,,x,200; put,b,x,y,200; put,c,?,,412", "x", "y"),
+        ("op,value,nx,result; set,a,true,OK; get,,,a; set,b,?,OK", "false", "true"),
+        ("op,value,result; putIfAbsent,a,; get,,a; putIfAbsent,b,?", "a", ""),
         ("op,value,version; put,a,0; get,a,1; put,b,1; get,b,2; put,c,?", "2", "1"),
         ("op,key,value,error; insert,k,a,; select,k,a,; update,?,b,no such key", "j", "k"),
     ] {
         assert_both(table, REGISTER, correct, broken);
     }
-    assert_both("op,value,result; setnx,0,1; incrby,5,5; setnx,0,?", "counter", "0", "1");
+    assert_both("op,value,result; setnx,0,1; incrby,5,5; get,,5; setnx,0,?", "counter", "0", "1");
+}
+
+#[test]
+fn sequential_consistency_allows_a_stale_refusal_only_in_another_session() {
+    let table = "thread,op,expected,value,applied; a,put,,1,; a,put,,2,; a,get,,2,; ?,cas,2,3,false";
+    assert_both(table, "sequential", "b", "a");
+    assert_both("thread,op,value,result; a,setnx,x,1; a,get,,x; b,setnx,y,?", "sequential", "0", "1");
 }
 
 #[test]
@@ -126,6 +152,8 @@ fn a_write_may_have_a_condition_that_the_log_does_not_declare() {
         "op,key,value,error; insert,k,a,; select,k,a,; delete,k,,; insert,k,b,duplicate key",
         "op,key,value,rows; insert,k,a,1; update,k,b,0; select,k,a,",
         "op,key,value,only_new,status; put,k,a,x,200; put,k,b,x,412; put,k,c,x,200; get,k,c,,200",
+        "op,key,value,rows; insert,k,a,1; insert,k,b,1; select,k,b,",
+        "op,key,value,rows; insert,k,a,1; delete,k,,1; update,k,b,1; select,k,b,",
         "op,key,value,guard; put,k,a,; put,k,b,a; put,k,c,a; get,k,c,",
         "op,expected,value,error; put,,a,; get,,a,; cas,a,b,E_STALE",
     ] {

@@ -4,7 +4,7 @@
 use std::cell::LazyCell;
 
 use hearsay_checkers::{
-    Case, Judgement, Opportunity, Reason, Verdict, export, implies, judge, lost_writes, opportunities,
+    Case, EventType, Judgement, Opportunity, Reason, Verdict, export, implies, judge, lost_writes, opportunities,
 };
 use hearsay_plan::v2::Plan;
 use hearsay_workloads::{DataType, WorkloadSpec, single_append_steps};
@@ -89,6 +89,10 @@ fn require_subject_evidence(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerd
             add_note(verdict, note);
         }
 
+        if verdict.judgement == Judgement::Holds && has_unchecked_refusals(case, verdict) {
+            add_note(verdict, "No refusal was checked, because no `cas` failed with `precondition-failed`.");
+        }
+
         let corrupt = i64::MAX.to_string();
         if plan.workload.load().value_bytes > 0 && verdict.explanation.iter().any(|text| text.contains(&corrupt)) {
             add_note(verdict, &format!("{corrupt} stands for a value that was truncated or altered."));
@@ -162,6 +166,14 @@ pub(crate) fn add_note(verdict: &mut Verdict, note: &str) {
         (Judgement::Holds, [shown, ..]) | (Judgement::Unknown, [.., shown]) => *shown = format!("{shown} {note}"),
         _ => verdict.explanation.push(note.to_owned()),
     }
+}
+
+/// Whether some compare-and-sets failed, and none stated a reason that `linearizable` could check.
+fn has_unchecked_refusals(case: &Case, verdict: &Verdict) -> bool {
+    let mut records = case.recording.iter().flat_map(|recording| &recording.records);
+    verdict.checker == "linearizable"
+        && !verdict.evidence.contains_key("refusals_judged")
+        && records.any(|record| record.kind == EventType::Fail && &*record.f == "cas")
 }
 
 /// Replaces a verdict whose search gave up, if a model that implies it holds. The order of register

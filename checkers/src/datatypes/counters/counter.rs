@@ -113,7 +113,7 @@ fn check(case: &Case, options: &CheckOptions, must_be_linearizable: bool) -> Ver
         })
     };
 
-    let results = increments::results(&operations.all);
+    let results = increments::results(case, &operations.all);
     if results.is_empty() {
         return check_reads();
     }

@@ -63,13 +63,13 @@ const FIRST_INCREMENT_CREATES: Convention = Convention {
 };
 
 /// Returns the results of the increments and decrements. The list is empty if every result merely
-/// echoes its argument.
-pub(crate) fn results(operations: &[RecordedOperation<'_>]) -> Vec<i64> {
+/// echoes its argument, unless the user stated that the results are totals.
+pub(crate) fn results(case: &Case, operations: &[RecordedOperation<'_>]) -> Vec<i64> {
     let changes = || operations.iter().filter(|operation| change(operation.f(), operation.argument()).is_some());
     let is_informative = |operation: &RecordedOperation<'_>| {
         operation.value().as_int().is_some() && operation.value() != operation.argument()
     };
-    if !changes().any(is_informative) {
+    if !are_totals_stated(case) && !changes().any(is_informative) {
         return Vec::new();
     }
     changes().filter_map(|operation| operation.result()?.as_int()).collect()

@@ -47,7 +47,7 @@ use crate::registers::versions::check::{check_guarantee, initial_verdict};
 use crate::registers::versions::deletes::explains_reads_by_time_order;
 use crate::registers::versions::graph::VersionGraph;
 use crate::search::check::{check_duplicate_writes, check_recording, confirm_by_search};
-use crate::search::conditional;
+use crate::search::conditional::{self, Order};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -141,7 +141,7 @@ pub(crate) fn prove_by_zones(registers: &Registers, options: &CheckOptions) -> O
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let verdict = check_values(case, options);
     match case.recording.as_ref().filter(|_| case.registers.is_none() && options.real_time_writes) {
-        Some(recording) => conditional::confirm(verdict, recording, options),
+        Some(recording) => conditional::confirm(verdict, recording, Order::RealTime, options),
         None => verdict,
     }
 }

@@ -14,6 +14,7 @@ use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::registers::versions::check::check_guarantee;
+use crate::search::conditional::{self, Order};
 use crate::search::sessions;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
@@ -45,5 +46,10 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
     let needs_search = matches!(verdict.reason(), Some(Reason::NotApplicable | Reason::Ambiguous));
     let recording = case.recording.as_ref().filter(|_| needs_search && case.history.operations.is_empty());
-    recording.and_then(|recording| sessions::check_recording(CHECKER.name, recording, &options)).unwrap_or(verdict)
+    let searched = recording.and_then(|recording| sessions::check_recording(CHECKER.name, recording, &options));
+    let verdict = searched.unwrap_or(verdict);
+    match &case.recording {
+        Some(recording) => conditional::confirm(verdict, recording, Order::Sessions, &options),
+        None => verdict,
+    }
 }

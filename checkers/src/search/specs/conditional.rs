@@ -9,7 +9,7 @@ use crate::search::frontier::{Effect, SequentialModel};
 pub(crate) const NIL: u32 = 0;
 
 /// A value, and the known facts about its version.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct State {
     value: u32,
     /// The version, or a lower bound on it.

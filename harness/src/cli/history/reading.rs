@@ -94,7 +94,11 @@ fn add(reading: &mut Reading, name: &str, place: Place, node: &Node) -> Result<(
     let items = if let Value::List(items) = &node.value { items } else { std::slice::from_ref(node) };
     let words = items.iter().map(word).collect::<Result<Vec<_>, _>>()?;
     let meanings: Vec<&str> = words.iter().map(String::as_str).collect();
-    reading.assume(name, &meanings).map_err(|error| Mistake::new(place, error.to_string()))
+    reading.assume(name, &meanings).map_err(|error| match error {
+        ReadingError::Name(name) => Mistake::new(place, format!("a reading has no entry `{name}`"))
+            .allowed("format, time_unit, keyed, fields, functions, errors, conditions, versions, totals, initial"),
+        other => Mistake::new(place, other.to_string()),
+    })
 }
 
 /// Writes a reading to a new file. An existing file may have the user's edits, so it is refused.

@@ -54,7 +54,7 @@ pub struct Reading {
 pub enum ReadingError {
     /// A reading has no entry with this name.
     #[error(
-        "a reading has no entry `{0}`; its entries are format, time_unit, keyed, fields.ROLE, functions.NAME, \
+        "a reading has no entry `{0}`\nhelp: its entries are format, time_unit, keyed, fields.ROLE, functions.NAME, \
          errors.TEXT, conditions, versions, totals and initial"
     )]
     Name(String),
@@ -154,6 +154,7 @@ impl Initial {
         match (word, word.strip_prefix("value:")) {
             ("empty", _) => Ok(Initial::Empty),
             ("preloaded", _) => Ok(Initial::Preloaded),
+            _ if word.parse::<i64>().is_ok() => Ok(Initial::Value(word.to_owned())),
             (_, Some(value)) if !value.is_empty() => Ok(Initial::Value(value.to_owned())),
             _ => Err("empty, preloaded, or the value of all keys, as in value:0".to_owned()),
         }
@@ -196,6 +197,7 @@ impl Reading {
             ("totals", "") => self.totals = each(meanings, Totals::parse).map_err(invalid)?,
             ("initial", "") => self.initial = each(meanings, Initial::parse).map_err(invalid)?,
             (_, "") => return Err(ReadingError::Name(name.to_owned())),
+            ("initial", "value") => return self.assume("initial", &[&format!("value:{found}")]),
             ("fields", role) => self.fields.assign(role, meanings)?,
             ("errors", text) => {
                 self.errors.insert(text.to_owned(), each(meanings, ErrorMeaning::parse).map_err(invalid)?);

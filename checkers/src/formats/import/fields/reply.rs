@@ -2,6 +2,7 @@
 
 use super::marks::Mark;
 use super::outcome::{self, Signal};
+use super::row::NAMESPACES;
 use crate::history::event::EventType;
 use crate::history::recording::conditions::{Condition, Refusal};
 use crate::history::recording::datum::Datum;
@@ -111,6 +112,14 @@ pub(crate) fn to_datum(parts: &[Part]) -> Datum {
     Datum::Map(parts.iter().map(part).collect())
 }
 
+/// Whether the message next to a status such as 404 is about something other than the key.
+pub(crate) fn blames_other_object<'t>(parts: impl Iterator<Item = &'t String>) -> bool {
+    parts.filter(|text| text.contains(char::is_alphabetic)).any(|text| match Cause::of_text(text) {
+        Cause::SomethingMissing => NAMESPACES.iter().any(|name| outcome::letters(text).contains(name)),
+        cause => cause == Cause::Unrelated,
+    })
+}
+
 /// Returns the text of a cell as users write it in a reading.
 pub(crate) fn text_of(value: &Datum) -> String {
     value.as_name().map_or_else(|| value.to_string(), str::to_owned)
@@ -138,6 +147,11 @@ impl Reply {
         };
         // Only a read that found no key has both a reply and a result.
         let cause = if operation.is_ok() { Cause::Absent } else { marked.iter().zip(&patterns).map(cause).max()? };
+        let cause = if cause == Cause::Absent && blames_other_object(patterns.iter()) {
+            Cause::SomethingMissing
+        } else {
+            cause
+        };
         Some(Reply { parts, summary: patterns.join(": "), cause })
     }
 

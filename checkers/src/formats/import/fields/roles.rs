@@ -79,8 +79,8 @@ const ROLES: [(Role, &str, &[&str]); Role::COUNT] = [
         "applied", "was-applied", "swapped", "acquired", "deleted", "removed", "rows-affected", "affected-rows", "affected",
         "rowcount", "row-count", "rows", "deleted-count", "matched-count", "matched",
     ]),
-    (Role::ExpectedVersion, "expected-version", &[]),
-    (Role::IfAbsent, "if-absent", &["if-absent"]),
+    (Role::ExpectedVersion, "expected-version", &["if-match"]),
+    (Role::IfAbsent, "if-absent", &["if-absent", "if-none-match", "if-not-exists", "nx"]),
 ];
 
 impl Role {

@@ -11,6 +11,9 @@ use crate::history::recording::names::Names;
 /// The maximum number of different field names in one history.
 pub(crate) const FIELDS_MAX: usize = 1024;
 
+/// The names of containers of keys.
+pub(crate) const NAMESPACES: [&str; 6] = ["bucket", "namespace", "table", "collection", "keyspace", "tenant"];
+
 /// A field of the file.
 #[derive(Debug)]
 pub(crate) struct Field {
@@ -53,7 +56,7 @@ impl Field {
 
     /// Whether equal keys with different values in this field are different objects.
     pub(crate) fn is_namespace(&self) -> bool {
-        matches!(self.stem(), "bucket" | "namespace" | "table" | "collection" | "keyspace" | "tenant")
+        NAMESPACES.contains(&self.stem())
     }
 
     /// Whether the field could be a part of the key.

@@ -32,6 +32,8 @@ pub(super) struct Changes {
     notes: Vec<String>,
     /// The reason why a violation would not be certain.
     pub(super) caveat: Option<String>,
+    /// Whether the caveat also applies to a pass.
+    pub(super) is_undecided: bool,
     /// Whether a key without an initial write is known to start without a value.
     pub(super) starts_empty: bool,
     /// Whether the result of an increment is known to be the new total.
@@ -90,11 +92,22 @@ pub(super) fn plan(recording: &Recording, step: Step, source: &Source, choices: 
 
 impl Changes {
     pub(super) fn apply(self, recording: &mut Recording) {
-        let Changes { replaced, mut inserted, prepended, renamed, notes, caveat, starts_empty, has_new_totals } = self;
+        let Changes {
+            replaced,
+            mut inserted,
+            prepended,
+            renamed,
+            notes,
+            caveat,
+            is_undecided,
+            starts_empty,
+            has_new_totals,
+        } = self;
         if replaced.len() + inserted.len() + renamed.len() > 0 {
             recording.notes.extend(notes);
         }
         recording.reading.caveat = recording.reading.caveat.take().or(caveat);
+        recording.reading.is_undecided |= is_undecided;
         recording.reading.starts_empty |= starts_empty;
         recording.reading.has_new_totals |= has_new_totals;
 

@@ -72,10 +72,10 @@ pub(super) fn classify(operations: &[RecordedOperation<'_>]) -> Values {
 pub(super) fn apply_totals<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
     let steps =
         || operations.iter().filter_map(|it| Some((it, change(it.f(), it.argument())?, it.result()?.as_int()?)));
-    let Some((first, ..)) = steps().find(|(step, ..)| step.value() != step.argument()) else { return };
+    let Some((first, ..)) = steps().next() else { return };
     let meaning = edits.choices.settle("totals", |all| &mut all.totals, &[Totals::New], first.invocation.line);
 
-    edits.changes.has_new_totals = true;
+    edits.changes.has_new_totals = meaning != Totals::Ignored;
     for (step, amount, result) in steps() {
         let value = match meaning {
             Totals::New => return,

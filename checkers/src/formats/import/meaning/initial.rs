@@ -1,6 +1,8 @@
 //! Decides the state of registers and counters at the start of a history. An initial value becomes
 //! a write that precedes every operation, so that all models take it into account.
 
+use std::collections::BTreeMap;
+
 use super::absence::{observed, register_name, stored};
 use super::edits::{Edits, by_key};
 use crate::checker::read_results::collects_writes;
@@ -20,6 +22,14 @@ const INITIAL: &str = "the initial state";
 struct Sign {
     value: Datum,
     line: u32,
+    /// Whether a client writes the value again after it was overwritten.
+    is_restored: bool,
+}
+
+impl Sign {
+    fn new(value: Datum, seen_by: &RecordedOperation<'_>) -> Sign {
+        Sign { value, line: seen_by.invocation.line, is_restored: false }
+    }
 }
 
 pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
@@ -43,11 +53,17 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
         && (operations.iter().filter_map(observed).any(is_zero) || signs().any(|sign| is_zero(&sign.value)))
         && !operations.iter().filter_map(observed).any(Datum::is_nil);
 
-    // A value that the history writes exactly once identifies that write, wherever it is read.
+    // If one key shows a value that exactly one write has, that write is its likely source.
+    let mut seen: Vec<&Datum> = signs().map(|sign| &sign.value).collect();
+    seen.sort_unstable();
     let mut written: Vec<&Datum> = signs().take(1).flat_map(|_| operations.iter().filter_map(stored)).collect();
     written.sort_unstable();
-    let writes = |value: &Datum| written.partition_point(|it| *it <= value) - written.partition_point(|it| *it < value);
-    let sign = signs().find(|sign| writes(&sign.value) != 1 && !(starts_at_zero && is_zero(&sign.value)));
+    let is_unique =
+        |all: &[&Datum], value| all.partition_point(|it| *it <= value) - all.partition_point(|it| *it < value) == 1;
+    let sign = signs().find(|sign| {
+        (sign.is_restored || !is_unique(&written, &sign.value) || !is_unique(&seen, &sign.value))
+            && !(starts_at_zero && is_zero(&sign.value))
+    });
 
     let usual = if starts_at_zero { Initial::Value("0".to_owned()) } else { Initial::Empty };
     let plausible = [usual.clone(), Initial::Preloaded];
@@ -83,7 +99,7 @@ fn register_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
     let early = || operations.iter().take_while(|operation| operation.began < first_change);
     let horizon = early().filter_map(|operation| operation.ended).max()?;
     let writes = || operations.iter().take_while(|it| it.began < horizon).filter(|it| stored(it).is_some());
-    let mut first_writes = std::collections::BTreeMap::new();
+    let mut first_writes = BTreeMap::new();
     for write in writes() {
         first_writes.entry(stored(write)).or_insert(write.began);
     }
@@ -92,7 +108,8 @@ fn register_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
         let expected = if let Some(Condition::Value(value)) = Condition::of(operation) { Some(value) } else { None };
         let value = observed(operation).or(expected).filter(|value| !value.is_nil())?;
         let is_written = first_writes.get(&Some(value)).is_some_and(|began| Some(*began) < operation.ended);
-        (!is_written).then(|| Sign { value: value.clone(), line: operation.invocation.line })
+        let is_restored = || operations.iter().any(|it| it.began > first_change && stored(it) == Some(value));
+        (!is_written).then(|| Sign { is_restored: is_restored(), ..Sign::new(value.clone(), operation) })
     });
 
     let needs_key = |it: &RecordedOperation<'_>| match Condition::of(it) {
@@ -102,7 +119,7 @@ fn register_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
     };
     let created = writes().find(|it| it.outcome != Outcome::Fail && !needs_key(it)).map_or(u32::MAX, |it| it.began);
     let by_presence = early().find(|it| needs_key(it) && it.ended.is_some_and(|ended| ended < created));
-    by_value.or(by_presence.map(|it| Sign { value: Datum::text(INITIAL), line: it.invocation.line }))
+    by_value.or(by_presence.map(|it| Sign::new(Datum::text(INITIAL), it)))
 }
 
 /// Finds a read before the first change of a counter, or else a lowest total that the earlier
@@ -110,9 +127,7 @@ fn register_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
 fn counter_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
     let changes = || operations.iter().filter(|it| !functions::is_read(it.f()) && it.outcome != Outcome::Fail);
     let first_change = changes().next().map_or(u32::MAX, |change| change.began);
-    let sign = |value: i64, seen: &RecordedOperation<'_>| {
-        (value != 0).then_some(Sign { value: Datum::Int(value), line: seen.invocation.line })
-    };
+    let sign = |value: i64, seen: &RecordedOperation<'_>| (value != 0).then_some(Sign::new(Datum::Int(value), seen));
     if let Some(read) = operations.iter().find(|it| observed(it).is_some() && it.ended < Some(first_change)) {
         return sign(counter::total(read.value())?, read);
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::choices::{Choices, Source};
 use super::edits::{Step, plan};
-use super::{absence, conditions, errors, expiry, increments, initial, leases, names, offsets, versions};
+use super::{absence, batches, conditions, errors, expiry, increments, initial, leases, names, offsets, versions};
 use crate::datatypes::locks;
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::marks::Mark;
@@ -85,13 +85,17 @@ fn steps(recording: &Recording, log: Option<&Decoder>, source: &Source) -> Vec<S
     let has_marks = log.is_some_and(|log| log.needs_all_records);
     let has_errors = any(|record| Mark::Reply.on(record).is_some())
         || (source.synonyms.is_enabled && any(|record| record.error.is_some() && functions::is_cas(&record.f)));
+    let has_lists = log.is_some_and(|log| {
+        any(|record| &*record.f == "add" && record.value.items().is_some())
+            || (log.mapping.key_parts.is_empty() && any(|record| record.key.iter().any(|key| key.items().is_some())))
+    });
 
     let expire: Step = match log {
         Some(log) if log.mapping.is_lease_guessed => leases::doubt_after_timeout,
         Some(_) if has_marks && any(|record| locks::acquires(&record.f) == Some(true)) => leases::release_expired,
         _ => expiry::delete_expired,
     };
-    let steps: [(bool, Step); 10] = [
+    let steps: [(bool, Step); 11] = [
         (has_marks, absence::spelled_out),
         (has(Role::Offset), offsets::attach),
         (log.is_some() || !stated.functions.is_empty() || names::table(recording, source).is_some(), names::translate),
@@ -104,6 +108,7 @@ fn steps(recording: &Recording, log: Option<&Decoder>, source: &Source) -> Vec<S
         ),
         (!stated.totals.is_empty(), increments::apply_totals),
         (log.is_some() || !stated.initial.is_empty(), initial::resolve),
+        (has_lists, batches::doubt),
         (has_marks && has(Role::Ttl), expire),
     ];
     steps.into_iter().filter_map(|(is_needed, step)| is_needed.then_some(step)).collect()

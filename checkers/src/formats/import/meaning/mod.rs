@@ -2,6 +2,7 @@
 //! entire history.
 
 mod absence;
+mod batches;
 mod choices;
 mod conditions;
 mod edits;

@@ -41,7 +41,7 @@ pub(super) fn translate<'r>(operations: &[RecordedOperation<'r>], edits: &mut Ed
         edits.choices.used.extend(stated.iter().map(|(name, _)| format!("functions.{name}")));
         let meanings = match stated.first() {
             Some((_, meanings)) => meanings.iter().map(String::as_str).collect(),
-            None if source.synonyms.applies_to(f) => plausible(f, table, values, &mut calls()),
+            None if source.synonyms.applies_to(f) => plausible(f, table, values, operations),
             None => continue,
         };
         for name in spellings.iter().filter(|name| source.synonyms.stated.function(name).is_none()) {
@@ -81,12 +81,12 @@ pub(super) fn translate<'r>(operations: &[RecordedOperation<'r>], edits: &mut Ed
     }
 }
 
-/// Returns the plausible meanings of the function `f`, whose operations are `calls`.
-fn plausible<'f, 'r: 'f>(
+/// Returns the plausible meanings of the function `f`.
+fn plausible<'f>(
     f: &'f str,
     table: Option<Translations>,
     values: Values,
-    calls: &mut dyn Iterator<Item = &'f RecordedOperation<'r>>,
+    operations: &[RecordedOperation<'_>],
 ) -> Vec<&'f str> {
     if f != UPDATE && functions::base(f) != f {
         return vec![f];
@@ -101,14 +101,22 @@ fn plausible<'f, 'r: 'f>(
     }
     let Some(standard) = table.and_then(|table| translation(table, f)) else { return vec![f] };
 
-    // In some systems, inserts and updates overwrite. A refusal shows that they do not.
-    let causes: BTreeSet<Cause> = calls.filter_map(Reply::of).map(|reply| reply.cause).collect();
+    // In some systems, inserts and updates overwrite. A refusal shows that they do not, and a row
+    // count suggests it.
+    let calls = || operations.iter().filter(|operation| operation.f() == f);
+    let is_counted =
+        calls().any(|it| Mark::Applied.of(it).is_some()) && operations.iter().any(|it| functions::is_insert(it.f()));
+    let causes: BTreeSet<Cause> = calls().filter_map(Reply::of).map(|reply| reply.cause).collect();
     let has = |all: &[Cause]| all.iter().any(|cause| causes.contains(cause));
     match (standard, functions::is_insert(f)) {
         ("put", true) if has(&[Cause::Mismatch, Cause::Unchanged]) => vec![PUT_IF_ABSENT],
-        ("put", true) if has(&[Cause::Conflict, Cause::Unrecognized]) || f != "insert" => vec!["put", PUT_IF_ABSENT],
+        ("put", true) if has(&[Cause::Conflict, Cause::Unrecognized]) || is_counted || f != "insert" => {
+            vec!["put", PUT_IF_ABSENT]
+        }
         ("put", false) if has(&[Cause::Absent, Cause::Unchanged]) => vec![PUT_IF_PRESENT],
-        ("put", false) if has(&[Cause::SomethingMissing]) => vec![UPDATE, PUT_IF_PRESENT],
+        ("put", false) if has(&[Cause::SomethingMissing]) || (is_counted && f == UPDATE) => {
+            vec![UPDATE, PUT_IF_PRESENT]
+        }
         ("put", false) => vec![UPDATE],
         _ => vec![standard],
     }

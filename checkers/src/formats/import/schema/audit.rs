@@ -465,7 +465,9 @@ pub(crate) fn check_map(fields: &Fields, mapping: &Mapping, map: &FieldMap) -> R
                 || format!("the fields are {}", quoted(&names)),
                 |meant| format!("did you mean `{meant}`?"),
             );
-            return Err(format!("--map names the field `{name}`, which the history does not have\nhelp: {help}"));
+            return Err(format!(
+                "--map or the reading names the field `{name}`, which the history does not have\nhelp: {help}"
+            ));
         };
 
         if mapping.uses[field].role() != Some(*role) {

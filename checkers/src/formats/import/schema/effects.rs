@@ -74,7 +74,10 @@ pub(super) fn apply_effect(slots: &mut Slots<'_>, f: &str, fields: &Fields, conv
         && if is_reply { !conventions.is_true_in_writes(field) } else { fields.all[field].word != "applied" };
 
     if has_effect
-        && (functions::is_update(f) || (slots.is_conditional && !functions::is_cas(f)) || (is_delete && is_count))
+        && (functions::is_update(f)
+            || functions::is_insert(f)
+            || (slots.is_conditional && !functions::is_cas(f))
+            || (is_delete && is_count))
     {
         slots.details.push(Mark::Applied.with(Datum::Nil));
     } else if !has_effect && conventions.reports_effect(field, f) {

@@ -42,7 +42,10 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
     let is_only_in_writes = |field: &usize| rows.others.iter().all(|row| filled(row, *field).is_none());
     let (mut candidates, in_reads): (Vec<usize>, Vec<usize>) = free.into_iter().partition(is_only_in_writes);
     candidates.truncate(CANDIDATES_MAX);
-    let versions: Vec<usize> = mapping.fields(Role::Version).chain(in_reads).take(CANDIDATES_MAX).collect();
+    let has_conditions = mapping.has(Role::ExpectedVersion);
+    let of_writes = candidates.iter().copied().filter(|_| has_conditions);
+    let versions: Vec<usize> =
+        mapping.fields(Role::Version).chain(in_reads).chain(of_writes).take(CANDIDATES_MAX).collect();
     let source = |field: usize, fits: fn(Overlap) -> bool| {
         Some((field, *versions.iter().find(|it| **it != field && fits(rows.overlap(field, &[**it])))?))
     };
@@ -59,6 +62,10 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
     if let Some((field, version)) = named.or_else(guessed).filter(|_| is_open(Role::ExpectedVersion)) {
         roles.push((field, Role::ExpectedVersion));
         roles.extend(is_open(Role::Version).then_some((version, Role::Version)));
+    } else if let Some(field) = mapping.fields(Role::ExpectedVersion).next().filter(|_| is_open(Role::Version)) {
+        roles.extend(
+            source(field, |overlap| overlap.found * 2 > overlap.all).map(|(_, version)| (version, Role::Version)),
+        );
     } else if is_open(Role::Expected) && is_open(Role::ExpectedVersion) {
         let is_flag = |field: usize| sample.profile(field).all(sample.profile(field).flags);
         let field =
@@ -70,7 +77,7 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
         .extend(candidates.into_iter().find(|field| rows.marks_creations(*field)).map(|field| (field, Role::IfAbsent)));
 
     for (field, role) in roles {
-        mapping.is_condition_guessed |= mapping.uses[field] == Use::Leftover;
+        mapping.is_condition_guessed |= role != Role::Version && mapping.uses[field] == Use::Leftover;
         mapping.bind(field, role);
     }
 }

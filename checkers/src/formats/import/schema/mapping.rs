@@ -190,7 +190,8 @@ impl Mapping {
                 None if is_enabled
                     && matches!(field.word.as_str(), "amount" | "delta")
                     && !map.has(Role::Input)
-                    && is_set_in(|f| functions::counter_step(f).is_some()) =>
+                    && (is_set_in(|f| functions::counter_step(f).is_some())
+                        || (!self.has(Role::Value) && is_set_in(|f| f == "add"))) =>
                 {
                     self.bind(number, Role::Input);
                 }

@@ -75,7 +75,7 @@ async fn write_register(node: Node<'_>, key: &str, value: &Value) -> Reply {
 
 async fn compare_and_set(node: Node<'_>, key: &str, expected: &Value, new: &Value) -> Reply {
     let matches = |current: &Value| current == expected || (current.is_null() && node.has(Flaw::CasMatchesAbsent));
-    node.update(key, |current| if matches(current) { Ok(new.clone()) } else { Err("the value differs") }).await?;
+    node.update(key, |current| if matches(current) { Ok(new.clone()) } else { Err("precondition-failed") }).await?;
     Ok(Value::Null)
 }
 

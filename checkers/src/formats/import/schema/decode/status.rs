@@ -218,7 +218,21 @@ impl Decoder {
                 _ => outcome::of_status(&result).filter(|_| result.as_name().is_some()),
             };
 
+            // A conditional write may return the value that it found.
+            let is_data = result.as_name().is_some() || (f == functions::PUT_IF_ABSENT && !result.is_nil());
+            let returns_previous = reported.is_none()
+                && slots.signal.is_none()
+                && is_data
+                && result != argument
+                && !argument.is_nil()
+                && (f == functions::PUT_IF_ABSENT || functions::is_cas(f));
+            if returns_previous && argument.items().and_then(<[Datum]>::first) != Some(&result) {
+                signal = Signal::Error;
+                slots.reply.push(("result=another value".to_owned(), Some(Cause::Conflict)));
+            }
+
             if reported.is_none()
+                && !returns_previous
                 && only_acknowledges
                 && !argument.is_nil()
                 && result != argument
@@ -282,8 +296,11 @@ impl Decoder {
             Cause::Unrecognized => !functions::is_write(&record.f),
             _ => false,
         };
-        self.needs_all_records =
-            self.needs_all_records || (record.kind != EventType::Ok && slots.reply.iter().any(may_observe));
+        self.needs_all_records = self.needs_all_records
+            || (record.kind != EventType::Ok && slots.reply.iter().any(may_observe))
+            || (slots.reply.len() > 1
+                && is_absent
+                && reply::blames_other_object(slots.reply.iter().map(|(text, _)| text)));
         if !functions::returns_value(&record.f) && effects::is_retried(slots, fields) {
             slots.reply.push((reply::RETRIED.to_owned(), Some(Cause::Unstated)));
         }
