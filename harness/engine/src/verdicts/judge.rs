@@ -275,6 +275,10 @@ pub fn build_report(
             .then(|| judge_limits(&plan.limits, &run_outcome.counted)),
     );
 
+    if plan.subject.is_some() && plan.expect.keys().eq([RESTARTS]) {
+        run_outcome.notes.push("no model was checked, because `expect` replaces the subject's promises".to_owned());
+    }
+
     let mut circumstances = Circumstances::new(Some(plan), case.and_then(Result::ok), &records.delays);
     circumstances.interrupted = run_outcome.interrupted;
     circumstances.facts = records.facts.as_ref();

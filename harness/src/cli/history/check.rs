@@ -168,10 +168,18 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
         let (stored_problems, judged) = stored_results(path)?;
         problems = stored_problems;
         verdicts.extend(judged);
-    } else if plan.is_some() {
+    } else if plan.is_some() && records.facts.is_none() {
         // Data that the harness lost must not count against any model.
         let stored = stored_results(path).map(|(problems, _)| problems).unwrap_or_default();
         problems.extend(stored.into_iter().find(reports_data_loss));
+    }
+    let mut notes = case.history.notes.clone();
+    if args.model.iter().any(|model| model == RESTARTS) {
+        let (stored, judged) = stored_results(path)?;
+        problems.extend(stored.into_iter().filter(|problem| problem.kind == ProblemKind::NodeDied));
+        verdicts.extend(judged.into_iter().filter(|judged| judged.verdict.checker == RESTARTS));
+    } else if !args.model.is_empty() && records.facts.as_ref().is_some_and(|facts| !facts.exits.is_empty()) {
+        notes.push("A node exited unexpectedly in this run. Omit --model to include that in the verdict.".to_owned());
     }
     let checks_logs = args.model.is_empty() && plan.as_ref().is_some_and(Plan::checks_logs);
     if let Some(expectation) = expect.get(FORBIDDEN_LOGS).copied().or(checks_logs.then_some(Expectation::Holds)) {
@@ -189,7 +197,7 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
         path: path.display().to_string(),
         outcome,
         exit_code: outcome.exit_code(),
-        notes: case.history.notes.into_iter().chain(overload).collect(),
+        notes: notes.into_iter().chain(overload).collect(),
         verdicts,
         problems,
     })
