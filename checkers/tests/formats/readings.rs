@@ -97,7 +97,7 @@ fn an_increment_may_log_an_amount_or_a_total() {
     assert_ambiguous("op,amount,result; incrby,5,1; incrby,2,1; get,,7", "counter", [Holds, Violated]);
 
     assert_both("op,amount,result; add,5,5; add,3,8; get,,?", "counter", "8", "5");
-    assert_assuming("op,amount,result; incrby,5,5; incrby,5,5; get,,10", "counter", &["totals=new"], Violated);
+    assert_ambiguous("op,amount,result; incrby,5,5; incrby,5,5; get,,10", "counter", [Holds, Violated]);
 
     let table = "op,amount,result; incrby,5,0; incrby,2,5; get,,7";
     assert_assuming(table, "counter", &["totals=previous"], Holds);

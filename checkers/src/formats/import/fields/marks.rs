@@ -23,6 +23,8 @@ pub(crate) enum Mark {
     MayMiss,
     /// The row says that the operation changed something.
     Applied,
+    /// An increment has a result field, and it equals the amount.
+    Echo,
     /// The offset of a message, or a list of offsets.
     Offset,
     /// A [`Lifetime`].

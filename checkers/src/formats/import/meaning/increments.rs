@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::edits::{Edits, by_key};
 use crate::datatypes::counters::counter::change;
 use crate::formats::import::fields::functions::{counter_step, is_read};
+use crate::formats::import::fields::marks::Mark;
 use crate::formats::import::fields::reading::Totals;
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
@@ -68,12 +69,18 @@ pub(super) fn classify(operations: &[RecordedOperation<'_>]) -> Values {
     }
 }
 
-/// Converts the result of each increment from its stated meaning to the new total.
+/// Converts the result of each increment from its meaning to the new total.
 pub(super) fn apply_totals<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
     let steps =
         || operations.iter().filter_map(|it| Some((it, change(it.f(), it.argument())?, it.result()?.as_int()?)));
     let Some((first, ..)) = steps().next() else { return };
-    let meaning = edits.choices.settle("totals", |all| &mut all.totals, &[Totals::New], first.invocation.line);
+    // A few results that equal their amounts may be an echo, or the totals of lost updates.
+    let is_open = (2..=COUNTED_MIN).contains(&steps().count()) && steps().all(|(it, ..)| Mark::Echo.of(it).is_some());
+    if !is_open && edits.source.synonyms.stated.totals.is_empty() {
+        return;
+    }
+    let plausible = [Totals::Ignored, Totals::New];
+    let meaning = edits.choices.settle("totals", |all| &mut all.totals, &plausible, first.invocation.line);
 
     edits.changes.has_new_totals = meaning != Totals::Ignored;
     for (step, amount, result) in steps() {

@@ -61,8 +61,8 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
     let is_unique =
         |all: &[&Datum], value| all.partition_point(|it| *it <= value) - all.partition_point(|it| *it < value) == 1;
     let sign = signs().find(|sign| {
-        (sign.is_restored || !is_unique(&written, &sign.value) || !is_unique(&seen, &sign.value))
-            && !(starts_at_zero && is_zero(&sign.value))
+        let is_read_too_early = !sign.is_restored && is_unique(&written, &sign.value) && is_unique(&seen, &sign.value);
+        !(is_read_too_early || (starts_at_zero && is_zero(&sign.value)))
     });
 
     let usual = if starts_at_zero { Initial::Value("0".to_owned()) } else { Initial::Empty };

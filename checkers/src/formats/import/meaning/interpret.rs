@@ -106,7 +106,7 @@ fn steps(recording: &Recording, log: Option<&Decoder>, source: &Source) -> Vec<S
             !stated.functions.is_empty() || source.functions.values().any(|f| functions::is_update(f)),
             absence::missed_updates,
         ),
-        (!stated.totals.is_empty(), increments::apply_totals),
+        (has_marks || !stated.totals.is_empty(), increments::apply_totals),
         (log.is_some() || !stated.initial.is_empty(), initial::resolve),
         (has_lists, batches::doubt),
         (has_marks && has(Role::Ttl), expire),

@@ -47,6 +47,13 @@ pub(super) fn apply_effect(slots: &mut Slots<'_>, f: &str, fields: &Fields, conv
     if !slots.signal.is_none_or(Signal::is_success) || functions::returns_value(f) {
         return;
     }
+    let number = |role: Role| slots.cell(role)?.value.as_int();
+    if functions::counter_step(f).is_some()
+        && number(Role::Result).is_some_and(|result| number(Role::Input).or(number(Role::Value)) == Some(result))
+    {
+        slots.details.push(Mark::Echo.with(Datum::Nil));
+    }
+
     let is_delete = functions::is_delete(f);
     let replies_with_count = is_delete
         || functions::is_insert(f)
