@@ -40,8 +40,8 @@ pub fn shared_verdict<E>(
 /// Makes a verdict unknown if it depends on a plausible reading that cannot be built.
 fn apply_caveat(verdict: Verdict, recording: &Recording) -> Verdict {
     let is_violated = verdict.judgement == Judgement::Violated;
-    let Some(caveat) = recording.reading.caveat.as_ref().filter(|_| is_violated || recording.reading.is_undecided)
-    else {
+    let caveat = recording.reading.caveat.as_ref().filter(|_| is_violated || recording.reading.is_undecided);
+    let Some(caveat) = caveat.or(recording.reading.unchecked.as_ref().filter(|_| !is_violated)) else {
         return verdict;
     };
 

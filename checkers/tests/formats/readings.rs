@@ -117,6 +117,62 @@ fn keys_may_have_been_loaded_before_the_log_began() {
 }
 
 #[test]
+fn a_preloaded_counter_may_be_changed_before_its_first_read() {
+    assert_ambiguous("op,value; add,1; get,101; add,-3; get,98", "counter", [Violated, Holds]);
+    assert_table("op,value; add,1; get,101; add,2; get,102", "counter", Violated);
+    assert_table("op,value; add,1; get,2; add,1; get,3", "counter", Violated);
+    assert_assuming("op,value; add,1; get,2; add,1; get,3", "counter", &["initial=preloaded"], Holds);
+}
+
+#[test]
+fn totals_and_signed_amounts_are_recognized_by_their_form() {
+    assert_both("op,delta,new_value,value; increment,5,5,; increment,3,?,; get,,,8", "counter", "8", "7");
+    assert_table("op,value,after; incr,,1; incr,,2; incr,,3; get,3,", "counter", Holds);
+    assert_ambiguous("op,value,after; incr,,1; incr,,2; incr,,2; get,3,", "counter", [Holds, Violated]);
+    assert_ambiguous("op,delta,result; incr,5,5; decr,-2,3; get,,3", "counter", [Holds, Violated]);
+}
+
+#[test]
+fn an_ignored_field_that_may_hold_amounts_or_refusals_needs_a_role() {
+    for (table, option) in [
+        ("op,by,value; incrby,5,; incrby,3,; get,,8", "--map input=by"),
+        ("op,value,answer; set,a,OK; setnx,b,0; get,a,", "--map result=answer"),
+    ] {
+        for log in forms(table) {
+            let mut settings = Settings::default();
+            settings.interpret_for_built_in_models(&[]);
+            let error = settings.read(&mut [("", &mut log.as_bytes())]).recording.expect_err(&log).to_string();
+            assert!(error.contains(option), "{log}{error}");
+        }
+    }
+}
+
+#[test]
+fn a_condition_that_cannot_be_read_prevents_only_a_pass() {
+    let table = "op,value,where,status; put,a,,200; put,b,v is a,200; put,c,v is z,412; get,b,,200";
+    assert_table(table, REGISTER, Unknown);
+    assert_assuming(table, REGISTER, &["conditions=ignored"], Holds);
+    assert_table(&format!("{table}; get,a,,200"), REGISTER, Violated);
+}
+
+#[test]
+fn a_condition_may_be_an_option_of_the_request() {
+    assert_ambiguous("op,value,flags; set,a,NX; set,b,NX; get,b,", REGISTER, [Holds, Violated]);
+
+    let log = r#"{"client":1,"start":1,"end":2,"op":"put","value":"a","headers":{}}
+        {"client":1,"start":3,"end":4,"op":"put","value":"b","headers":{"If-None-Match":"*"}}
+        {"client":1,"start":5,"end":6,"op":"get","value":"b","headers":{}}"#;
+    assert_eq!(check(log, REGISTER, Reading::default()).0.judgement, Violated);
+    assert_eq!(check(&log.replace("If-None-Match", "Accept"), REGISTER, Reading::default()).0.judgement, Holds);
+}
+
+#[test]
+fn an_update_may_log_the_version_of_its_where_clause() {
+    let start = "op,key,value,version,rows; insert,k,a,1,1; select,k,a,1,; update,k,b,1,1; select,k,b,2,";
+    assert_both(&format!("{start}; update,k,c,1,?"), REGISTER, "0", "1");
+}
+
+#[test]
 fn conditions_and_refusals_are_checked() {
     for (table, correct, broken) in [
         ("op,value,result; setnx,a,1; get,,a; setnx,b,?", "0", "1"),

@@ -11,12 +11,12 @@ use super::schema::audit::{self, Audit, Context};
 use super::schema::clock::Clock;
 use super::schema::conventions::Conventions;
 use super::schema::decode::{Decoded, Decoder};
-use super::schema::expectations;
 use super::schema::flatten::Nesting;
 use super::schema::mapping::{Layout, Mapping, Use};
 use super::schema::profile::Sample;
 use super::schema::spelling::Spelling;
 use super::schema::unrelated::{Skipped, Unrelated};
+use super::schema::{expectations, totals};
 use super::source::{Next, Source, Stop};
 use super::syntax::csv::Table;
 use super::syntax::jepsen_edn::{self, Piece};
@@ -265,6 +265,7 @@ impl Rows {
         let synonyms = if is_textual { settings.synonyms.clone() } else { Synonyms::default() };
         let mut mapping = Mapping::infer(&fields, &sample, &settings.map, &synonyms);
         expectations::bind(&mut mapping, &fields, &sample, &settings.map);
+        totals::bind(&mut mapping, &fields, &sample, &settings.map);
         let decoder = Decoder {
             clock: Clock {
                 scale: mapping.scale(&fields, &sample, settings.time_unit),

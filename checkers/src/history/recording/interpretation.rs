@@ -52,6 +52,8 @@ pub struct Reading {
     pub(crate) bound: Bound,
     /// Whether the file is an application's log, to which Jepsen's conventions do not apply.
     pub(crate) is_textual: bool,
+    /// Set if a part of the file that cannot be read could contradict a pass. The text names that part.
+    pub(crate) unchecked: Option<String>,
     /// Set if the file has other plausible readings.
     pub(crate) alternatives: Option<Alternatives>,
     /// Set if a plausible reading that cannot be built could explain a violation. The text says how

@@ -408,8 +408,9 @@ pub(crate) fn no_model(case: &Case) -> String {
         _ => String::new(),
     };
     format!(
-        "no model fits this history{why}\nhelp: `hearsay inspect` shows how the operations were read; --ignore skips a \
-         function, --model names a model, and --model-program runs your own"
+        "no model fits this history{why}\nhelp: `hearsay inspect` shows how the operations were read\nhelp: `--assume \
+         functions.NAME=put` states the meaning of a function, `--map outcome=FIELD` names a field of statuses, \
+         --ignore skips a function, --model names a model, and --model-program runs your own"
     )
 }
 

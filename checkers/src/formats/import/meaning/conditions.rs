@@ -32,7 +32,7 @@ pub(super) fn attach<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits
             && (users.contains(function_in_file(it)) || (!has_users && Mark::ExpectedVersion.of(it).is_some()))
     };
     let writes: Vec<_> = operations.iter().filter(is_conditional).collect();
-    let Some(first) = writes.first() else { return };
+    let Some(first) = writes.first() else { return doubt_unread_conditions(operations, edits) };
 
     // Without a sign that the system tested it, an expected value may be only the client's belief.
     let is_tested = |it: &&RecordedOperation<'r>| {
@@ -62,6 +62,21 @@ pub(super) fn attach<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits
         if let Some(condition) = condition {
             condition.attach(edits.record(write.invocation));
         }
+    }
+}
+
+/// Withholds a pass if the writes seem to have conditions that cannot be checked.
+fn doubt_unread_conditions<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    let Some(field) = &edits.source.unread_conditions else { return };
+    let Some(write) = operations.iter().find(|it| stored(it).is_some()) else { return };
+    let plausible = [Conditions::Ignored, Conditions::Checked];
+    let meaning = edits.choices.settle("conditions", |all| &mut all.conditions, &plausible, write.invocation.line);
+    if meaning == Conditions::Checked {
+        edits.changes.unchecked = Some(format!(
+            "The field `{}` may hold conditions. Give it the role `expected`, `expected-version` or `if-absent` with \
+             --map, or log the conditions in fields with these names.",
+            field.escape_debug()
+        ));
     }
 }
 

@@ -34,6 +34,8 @@ pub(super) struct Changes {
     pub(super) caveat: Option<String>,
     /// Whether the caveat also applies to a pass.
     pub(super) is_undecided: bool,
+    /// The reason to withhold a pass, but not a violation.
+    pub(super) unchecked: Option<String>,
     /// Whether a key without an initial write is known to start without a value.
     pub(super) starts_empty: bool,
     /// Whether the result of an increment is known to be the new total.
@@ -100,6 +102,7 @@ impl Changes {
             notes,
             caveat,
             is_undecided,
+            unchecked,
             starts_empty,
             has_new_totals,
         } = self;
@@ -108,6 +111,7 @@ impl Changes {
         }
         recording.reading.caveat = recording.reading.caveat.take().or(caveat);
         recording.reading.is_undecided |= is_undecided;
+        recording.reading.unchecked = recording.reading.unchecked.take().or(unchecked);
         recording.reading.starts_empty |= starts_empty;
         recording.reading.has_new_totals |= has_new_totals;
 

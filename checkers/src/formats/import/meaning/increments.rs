@@ -76,7 +76,7 @@ pub(super) fn apply_totals<'r>(operations: &[RecordedOperation<'r>], edits: &mut
     let Some((first, ..)) = steps().next() else { return };
     // A few results that equal their amounts may be an echo, or the totals of lost updates.
     let is_open = (2..=COUNTED_MIN).contains(&steps().count()) && steps().all(|(it, ..)| Mark::Echo.of(it).is_some());
-    if !is_open && edits.source.synonyms.stated.totals.is_empty() {
+    if !is_open && !edits.source.is_total_guessed && edits.source.synonyms.stated.totals.is_empty() {
         return;
     }
     let plausible = [Totals::Ignored, Totals::New];

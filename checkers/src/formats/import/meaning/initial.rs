@@ -24,11 +24,13 @@ struct Sign {
     line: u32,
     /// Whether a client writes the value again after it was overwritten.
     is_restored: bool,
+    /// Whether a bug is the likely cause, so that the value counts only if keys were preloaded.
+    is_weak: bool,
 }
 
 impl Sign {
     fn new(value: Datum, seen_by: &RecordedOperation<'_>) -> Sign {
-        Sign { value, line: seen_by.invocation.line, is_restored: false }
+        Sign { value, line: seen_by.invocation.line, is_restored: false, is_weak: false }
     }
 }
 
@@ -62,7 +64,7 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
         |all: &[&Datum], value| all.partition_point(|it| *it <= value) - all.partition_point(|it| *it < value) == 1;
     let sign = signs().find(|sign| {
         let is_read_too_early = !sign.is_restored && is_unique(&written, &sign.value) && is_unique(&seen, &sign.value);
-        !(is_read_too_early || (starts_at_zero && is_zero(&sign.value)))
+        !(sign.is_weak || is_read_too_early || (starts_at_zero && is_zero(&sign.value)))
     });
 
     let usual = if starts_at_zero { Initial::Value("0".to_owned()) } else { Initial::Empty };
@@ -140,6 +142,36 @@ fn counter_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
         it.result().filter(|total| *total != it.argument())?.as_int()?.checked_sub(amount(it)?)
     };
     let totals = early().filter_map(|change| Some((before(change)?, change)));
-    let (value, first) = totals.min_by_key(|(value, it)| if amount(it) > Some(0) { *value } else { !*value })?;
-    sign(value, first).filter(|_| value.unsigned_abs() > reach)
+    match totals.min_by_key(|(value, it)| if amount(it) > Some(0) { *value } else { !*value }) {
+        Some((value, first)) => sign(value, first).map(|it| Sign { is_weak: value.unsigned_abs() <= reach, ..it }),
+        None => excess_of_reads(operations),
+    }
+}
+
+/// Finds the lowest initial value with which no read exceeds the changes of a counter.
+fn excess_of_reads(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
+    // An increment may count from its start, and a decrement must count from its acknowledgment.
+    let (mut increments, mut decrements) = (Vec::new(), Vec::new());
+    for change in operations.iter().filter(|it| !functions::is_read(it.f()) && it.outcome != Outcome::Fail) {
+        match i128::from(counter::change(change.f(), change.argument())?) {
+            amount @ 0.. => increments.push((change.began, amount)),
+            amount => decrements.extend(change.ended.filter(|_| change.is_ok()).map(|ended| (ended, amount))),
+        }
+    }
+    for sums in [&mut increments, &mut decrements] {
+        sums.sort_unstable();
+        (1..sums.len()).for_each(|at| sums[at].1 += sums[at - 1].1);
+    }
+    let before =
+        |sums: &[(u32, i128)], at: u32| sums[..sums.partition_point(|it| it.0 < at)].last().map_or(0, |it| it.1);
+
+    let mut excesses = operations.iter().filter_map(|read| {
+        let (added, removed) = (before(&increments, read.ended?), before(&decrements, read.began));
+        Some((i128::from(counter::total(observed(read)?)?) - added - removed, added - removed, read))
+    });
+    let value = excesses.clone().map(|(excess, ..)| excess).max().filter(|excess| *excess > 0)?;
+    // Duplicated changes explain a small excess, and a single total may be corrupt.
+    let (excess, reach, first) = excesses.next()?;
+    let is_weak = excess <= reach || excesses.all(|(.., read)| read.value() == first.value());
+    Some(Sign { is_weak, ..Sign::new(Datum::Int(value.try_into().ok()?), first) })
 }

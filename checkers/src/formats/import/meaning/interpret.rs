@@ -24,6 +24,8 @@ pub(crate) fn interpret(recording: &mut Recording, decoder: Option<&Decoder>, sy
         functions: decoder.map(|decoder| decoder.functions.clone()).unwrap_or_default(),
         has_one_value: !has(Role::Input) && !has(Role::Result),
         is_condition_guessed: decoder.is_some_and(|decoder| decoder.mapping.is_condition_guessed),
+        unread_conditions: decoder.and_then(|decoder| decoder.mapping.unread_conditions.clone()),
+        is_total_guessed: decoder.is_some_and(|decoder| decoder.mapping.is_total_guessed),
     };
     let log = decoder.filter(|decoder| decoder.is_textual && synonyms.is_enabled);
     if log.is_some_and(|log| log.mapping.has_consumer_groups) {

@@ -93,7 +93,12 @@ fn plausible<'f>(
     }
     if let Some(step) = functions::counter_step(f) {
         let total = TO_TOTAL[usize::from(step < 0)];
+        let mut amounts = operations.iter().filter(|it| it.f() == f).map(|it| it.argument().as_int());
         return match values {
+            // The log may have the signed change in place of the argument.
+            Values::Amounts if step < 0 && amounts.all(|amount| matches!(amount, Some(..0))) => {
+                vec!["increment", "decrement"]
+            }
             Values::Amounts => vec![f],
             Values::Totals => vec![total],
             Values::Either | Values::EitherWithSteps => vec![functions::base(total), total],

@@ -6,6 +6,7 @@ use super::absence::{observed, register_name, stored};
 use super::edits::{Edits, by_key};
 use crate::formats::import::fields::marks::Mark;
 use crate::formats::import::fields::reading::Versions;
+use crate::history::recording::conditions::Condition;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 
@@ -21,7 +22,12 @@ fn forget(operation: &RecordedOperation<'_>, edits: &mut Edits<'_>) {
 
 pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
     let Some(first) = operations.iter().find(|operation| version(operation).is_some()) else { return };
-    let plausible = plausible(operations);
+    // Next to updates, an insert has no version to expect.
+    let is_update =
+        |it: &RecordedOperation<'_>| Mark::MayMiss.of(it).is_some() || Condition::of(it) == Some(Condition::Present);
+    let has_updates = operations.iter().any(|it| stored(it).is_some() && is_update(it));
+    let may_expect = |it: &RecordedOperation<'_>| !has_updates || is_update(it) || stored(it).is_none();
+    let plausible = plausible(operations, may_expect);
     let meaning = edits.choices.settle("versions", |all| &mut all.versions, plausible, first.invocation.line);
 
     // Programs log 0 in a field that a function does not use.
@@ -47,7 +53,7 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
                 _ if meaning == Versions::Ignored => true,
                 None => false,
                 Some("get") => number == Some(0) && (operation.value().is_nil() || highest[operation.f()] == number),
-                Some(_) if meaning == Versions::Expected => {
+                Some(_) if meaning == Versions::Expected && (may_expect(operation) || number == Some(0)) => {
                     if let Some(number) = operation.invocation.version.or(number) {
                         Mark::ExpectedVersion.set(edits.record(operation.invocation), Datum::Int(number.cast_signed()));
                     }
@@ -69,7 +75,10 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
 
 /// Writes report the version that they expect if they repeat versions that reads had returned, while
 /// their own values are read with other versions.
-fn plausible(operations: &[RecordedOperation<'_>]) -> &'static [Versions] {
+fn plausible(
+    operations: &[RecordedOperation<'_>],
+    may_expect: impl Fn(&RecordedOperation<'_>) -> bool,
+) -> &'static [Versions] {
     if operations.iter().any(|operation| Mark::ExpectedVersion.of(operation).is_some()) {
         return &[Versions::Created];
     }
@@ -78,7 +87,7 @@ fn plausible(operations: &[RecordedOperation<'_>]) -> &'static [Versions] {
     let values: BTreeMap<_, _> = reads.collect();
 
     let (mut own, mut other, mut next) = (0, 0, 0);
-    for write in operations.iter().filter(|it| it.is_ok() && stored(it).is_some()) {
+    for write in operations.iter().filter(|it| it.is_ok() && stored(it).is_some() && may_expect(it)) {
         let Some(number) = version(write) else { continue };
         let value_at = |number: u64| values.get(&(write.key(), number)).map(|(value, _)| *value);
         let was_read = values.get(&(write.key(), number)).is_some_and(|(_, began)| *began < write.began);

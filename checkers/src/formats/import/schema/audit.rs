@@ -69,6 +69,10 @@ fn is_log_level(field: &Field, profile: &Profile, rows: u64) -> bool {
     field.is_log_level() || (profile.levels == rows && !profile.varies)
 }
 
+fn is_conditional(record: &Record) -> bool {
+    functions::is_cas(&record.f) || &*record.f == functions::PUT_IF_ABSENT
+}
+
 /// Counts of the values that client records had in one leftover field.
 #[derive(Debug, Default)]
 struct Usage {
@@ -85,8 +89,10 @@ struct Usage {
     in_writes: u64,
     /// Messages about a missing answer in operations that count as certainly failed.
     in_failures: u64,
-    /// `false` in compare-and-set operations that count as successful.
+    /// `false` in conditional writes that count as successful.
     in_swaps: u64,
+    /// 0 in such writes.
+    zeros_in_swaps: u64,
     /// Values in completions, until one repeats.
     seen: BTreeSet<Datum>,
     repeats: bool,
@@ -107,6 +113,7 @@ pub(crate) struct Audit {
     writes_with_value: u64,
     register_writes: u64,
     transactions: u64,
+    failed_swaps: u64,
 }
 
 /// The facts that [`Audit::finish`] needs besides the records.
@@ -130,6 +137,7 @@ impl Audit {
         self.rows += 1;
         self.completions += u64::from(record.kind != EventType::Invoke);
         self.unsuccessful += u64::from(matches!(record.kind, EventType::Fail | EventType::Info));
+        self.failed_swaps += u64::from(record.kind == EventType::Fail && is_conditional(record));
         if functions::needs_value(&record.f) {
             self.writes += 1;
             self.writes_with_value += has_value;
@@ -165,8 +173,9 @@ impl Audit {
             u64::from(record.kind == EventType::Ok && !has_result && usage.profile.failures > failures);
         let is_unanswered = || value.as_name().and_then(outcome::of_message) == Some(Signal::NoAnswer);
         usage.in_failures += u64::from(record.kind == EventType::Fail && is_unanswered());
-        let is_swap = record.kind == EventType::Ok && functions::is_cas(&record.f);
+        let is_swap = record.kind == EventType::Ok && is_conditional(record);
         usage.in_swaps += u64::from(is_swap && *value == Datum::Bool(false));
+        usage.zeros_in_swaps += u64::from(is_swap && *value == Datum::Int(0));
         usage.in_writes += u64::from(functions::needs_value(&record.f));
 
         if record.kind != EventType::Invoke && !usage.repeats && usage.profile.collections == 0 {
@@ -198,6 +207,8 @@ impl Audit {
             gaps.push((Role::Result, candidates(&fits)));
         }
 
+        gaps.extend(mapping.unread_amounts.map(|field| (Role::Input, vec![&*fields.all[field].name])));
+
         // If the outcome field only has values such as "returned" or "ok", another field may report
         // the errors.
         let reports_errors = mapping.has(Role::Outcome) && (self.unsuccessful > 0 || is_edn);
@@ -213,7 +224,9 @@ impl Audit {
             gaps.push((Role::Error, candidates(&|_, usage| usage.in_failures > 0)));
         }
         if is_unassigned(Role::Result) && !is_edn && gaps.iter().all(|(_, found)| found.is_empty()) {
-            gaps.push((Role::Result, candidates(&|field, usage| usage.in_swaps > 0 && !is_metadata(field))));
+            let may_count = self.failed_swaps == 0 && !mapping.has(Role::Applied);
+            let refuses = |it: &Usage| it.in_swaps > 0 || (may_count && it.zeros_in_swaps > 0 && it.in_reads == 0);
+            gaps.push((Role::Result, candidates(&|field, usage| refuses(usage) && !is_metadata(field))));
         }
 
         if mapping.layout == Layout::Events {
@@ -271,6 +284,7 @@ impl Audit {
         all.filter(|((field, usage), used)| {
             **used == Use::Leftover
                 && usage.profile.values > 0
+                && mapping.unread_conditions.as_deref() != Some(&field.name)
                 && !is_log_level(field, &usage.profile, self.rows)
                 && fits(field, usage)
         })

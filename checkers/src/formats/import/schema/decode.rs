@@ -199,7 +199,8 @@ impl Decoder {
         if let Some(lifetime) = self.clock.lifetime(slots, fields) {
             slots.details.push(Mark::Lifetime.with(lifetime.to_datum()));
         }
-        self.needs_all_records |= !slots.details.is_empty();
+        self.needs_all_records |=
+            !slots.details.is_empty() || self.mapping.is_total_guessed || self.mapping.unread_conditions.is_some();
     }
 
     /// Takes the key. A key of several fields is the list of their values.

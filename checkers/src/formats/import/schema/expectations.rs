@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::audit::{is_metadata, names_status};
+use super::flatten;
 use super::mapping::{Mapping, Use, names_failure};
 use super::profile::Sample;
 use crate::formats::import::fields::reply::{Cause, text_of};
@@ -72,9 +73,14 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
             candidates.iter().find(|field| !is_flag(**field) && rows.overlap(**field, &rows.values).is_condition());
         roles.extend(field.map(|field| (*field, Role::Expected)));
     }
-    candidates.retain(|field| is_open(Role::IfAbsent) && roles.iter().all(|(bound, _)| bound != field));
-    roles
-        .extend(candidates.into_iter().find(|field| rows.marks_creations(*field)).map(|field| (field, Role::IfAbsent)));
+    candidates.retain(|field| roles.iter().all(|(bound, _)| bound != field));
+    let flag = candidates.iter().find(|field| is_open(Role::IfAbsent) && rows.marks_creations(**field));
+    roles.extend(flag.map(|field| (*field, Role::IfAbsent)));
+
+    if roles.is_empty() && [Role::Expected, Role::ExpectedVersion, Role::IfAbsent].into_iter().all(is_open) {
+        let unread = candidates.into_iter().find(|field| rows.may_hold_conditions(*field, &fields.all[*field].word));
+        mapping.unread_conditions = unread.map(|field| fields.all[field].name.to_string());
+    }
 
     for (field, role) in roles {
         mapping.is_condition_guessed |= role != Role::Version && mapping.uses[field] == Use::Leftover;
@@ -156,13 +162,33 @@ impl<'s> Rows<'s> {
             replies.any(|field| filled(row, field).is_some())
         };
         let expects_reply = flagged.iter().any(|row| has_reply(row));
-        let is_refused = |row: &Row| {
-            let statuses = self.mapping.fields(Role::Outcome).chain(self.mapping.fields(Role::Error));
-            let mut texts = statuses.filter_map(|field| filled(row, field)).filter(|it| outcome::flag(it).is_none());
-            texts.any(|status| Cause::of_text(&text_of(status)).may_observe()) || (expects_reply && !has_reply(row))
-        };
+        let is_refused = |row: &Row| self.states(row, Cause::may_observe) || (expects_reply && !has_reply(row));
         let refused = flagged.iter().filter(|row| is_constant && is_refused(row)).count();
         let may_expire = self.mapping.has(Role::Ttl) && refused * 4 > flagged.len();
-        refused > 0 && (may_expire || flagged.len() - refused <= 2 * (keys.len() + deletes))
+        let names_role = flagged.first().and_then(|row| flatten::role(row.get(field)?)) == Some(Role::IfAbsent);
+        (is_constant && names_role)
+            || (refused > 0 && (may_expire || flagged.len() - refused <= 2 * (keys.len() + deletes)))
+    }
+
+    /// Whether a field of plain writes is called a condition, or accompanies all their refusals.
+    fn may_hold_conditions(&self, field: usize, name: &str) -> bool {
+        let has = |row: &&Row| row.get(field).is_some_and(|cell| !cell.is_nil() && cell.as_name() != Some(""));
+        let plain = self.writes.iter().copied().filter(|row| functions::is_write(self.mapping.function(row)));
+        let (with, without): (Vec<&Row>, Vec<&Row>) = plain.partition(has);
+        let any = |rows: &[&Row], fits: fn(Cause) -> bool| rows.iter().any(|row| self.states(row, fits));
+
+        let is_named = functions::is_cas(name) || name.split('-').any(|word| word == "condition");
+        let is_refused = any(&with, Cause::is_refusal) || (!without.is_empty() && any(&with, Cause::may_observe));
+        // A field that only failed writes fill describes the error.
+        with.iter().any(|row| !self.states(row, Cause::may_observe))
+            && !self.others.iter().any(has)
+            && (is_named || (is_refused && !any(&without, Cause::may_observe)))
+    }
+
+    /// Whether a status or an error of the row states such a cause.
+    fn states(&self, row: &Row, fits: fn(Cause) -> bool) -> bool {
+        let statuses = self.mapping.fields(Role::Outcome).chain(self.mapping.fields(Role::Error));
+        let mut texts = statuses.filter_map(|field| filled(row, field)).filter(|it| outcome::flag(it).is_none());
+        texts.any(|status| fits(Cause::of_text(&text_of(status))))
     }
 }

@@ -1,10 +1,15 @@
 //! Expands objects that wrap the fields of an operation, such as Porcupine's `Input` and `Output`,
 //! into dotted fields.
 
+use std::collections::BTreeMap;
+
 use crate::formats::import::fields::roles::{FieldMap, Role, normalize, suggested_role};
 use crate::formats::import::fields::row::{Cell, Field, Fields, Row};
 use crate::formats::import::source::Parsed;
 use crate::history::recording::datum::Datum;
+
+/// The number of entry names whose role is cached.
+const ENTRY_NAMES_MAX: usize = 1024;
 
 /// Decides which fields are wrappers and which hold an object as data.
 #[derive(Debug)]
@@ -16,6 +21,20 @@ pub(crate) struct Nesting {
     candidates: Vec<bool>,
     /// For each field, whether an earlier row used it as a wrapper.
     wrappers: Vec<bool>,
+    /// For the entries of other objects, whether the name is that of a condition.
+    entry_names: BTreeMap<Datum, bool>,
+}
+
+/// Returns the role that the name of an entry suggests.
+pub(super) fn role(name: &Datum) -> Option<Role> {
+    Some(suggested_role(&normalize(name.as_name()?))?.0)
+}
+
+fn names_condition(name: &Datum, known: &mut BTreeMap<Datum, bool>) -> bool {
+    if known.len() > ENTRY_NAMES_MAX {
+        known.clear();
+    }
+    *known.entry(name.clone()).or_insert_with(|| matches!(role(name), Some(Role::ExpectedVersion | Role::IfAbsent)))
 }
 
 impl Nesting {
@@ -26,7 +45,13 @@ impl Nesting {
             role == Some(Role::Value) && cell.value.entries().is_some()
         };
         let values_are_objects = sample.flat_map(|row| &row.cells).any(is_object);
-        Nesting { map: map.clone(), values_are_objects, candidates: Vec::new(), wrappers: Vec::new() }
+        Nesting {
+            map: map.clone(),
+            values_are_objects,
+            candidates: Vec::new(),
+            wrappers: Vec::new(),
+            entry_names: BTreeMap::new(),
+        }
     }
 
     /// Whether `--map` names a field inside this field.
@@ -60,8 +85,7 @@ impl Nesting {
             }
 
             let names_role = |(name, _): &(Datum, Datum)| {
-                let role = name.as_name().and_then(|name| suggested_role(&normalize(name)));
-                matches!(role, Some((Role::Function | Role::Key | Role::Value | Role::Outcome | Role::Error, _)))
+                matches!(role(name), Some(Role::Function | Role::Key | Role::Value | Role::Outcome | Role::Error))
             };
             // A known wrapper stays a wrapper when it is empty, as Go writes a structure without
             // set fields.
@@ -69,6 +93,15 @@ impl Nesting {
                 || !(self.wrappers[parent] || entries.iter().any(names_role))
                 || entries.iter().any(|(name, _)| name.as_name().is_none())
             {
+                // An object that is not data, such as the headers, may still hold a condition.
+                let field = &fields.all[parent];
+                if field.suggested.is_none() && self.map.role_of(&field.name).is_none() {
+                    let conditions = entries.extract_if(.., |(name, _)| names_condition(name, &mut self.entry_names));
+                    for (name, value) in conditions.collect::<Vec<_>>() {
+                        let field = fields.nested(parent, name.as_name().unwrap_or_default(), at)?;
+                        row.cells.insert(position, Cell { field, at, value });
+                    }
+                }
                 continue;
             }
 

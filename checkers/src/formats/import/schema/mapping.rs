@@ -95,6 +95,12 @@ pub(crate) struct Mapping {
     pub(crate) is_lease_guessed: bool,
     /// Whether only its values suggest that a field has the conditions of writes.
     pub(crate) is_condition_guessed: bool,
+    /// A field that seems to hold conditions in a form that has no role, such as an expression.
+    pub(crate) unread_conditions: Option<String>,
+    /// A field without a role that may hold the amounts of increments.
+    pub(crate) unread_amounts: Option<usize>,
+    /// Whether only its values suggest that a field has the results of increments.
+    pub(crate) is_total_guessed: bool,
     /// Whether several groups consume messages that have no offsets.
     pub(crate) has_consumer_groups: bool,
 }
@@ -109,6 +115,9 @@ impl Mapping {
             synonyms: synonyms.clone(),
             is_lease_guessed: false,
             is_condition_guessed: false,
+            unread_conditions: None,
+            unread_amounts: None,
+            is_total_guessed: false,
             has_consumer_groups: false,
         };
         mapping.resolve_type_fields(fields, sample, map);
@@ -193,7 +202,9 @@ impl Mapping {
                     && (is_set_in(|f| functions::counter_step(f).is_some())
                         || (!self.has(Role::Value) && is_set_in(|f| f == "add"))) =>
                 {
-                    self.bind(number, Role::Input);
+                    // The amount outranks a field such as `new_value`.
+                    let binding = Binding { role: Role::Input, rank: 0, style: Style::Status, unit: None };
+                    self.uses[number] = Use::Bound(binding);
                 }
                 None if is_enabled
                     && matches!(field.word.as_str(), "member" | "element")

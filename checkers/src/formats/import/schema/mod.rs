@@ -11,4 +11,5 @@ pub(crate) mod mapping;
 pub(crate) mod profile;
 mod slots;
 pub(crate) mod spelling;
+pub(crate) mod totals;
 pub(crate) mod unrelated;
