@@ -158,6 +158,9 @@ fn a_condition_that_cannot_be_read_prevents_only_a_pass() {
 #[test]
 fn a_condition_may_be_an_option_of_the_request() {
     assert_ambiguous("op,value,flags; set,a,NX; set,b,NX; get,b,", REGISTER, [Holds, Violated]);
+    let table = "op,value,overwrite,status; put,a,false,200; put,b,true,200; get,b,,200";
+    assert_table(table, REGISTER, Holds);
+    assert_ambiguous(&table.replace("true", "false"), REGISTER, [Holds, Violated]);
 
     let log = r#"{"client":1,"start":1,"end":2,"op":"put","value":"a","headers":{}}
         {"client":1,"start":3,"end":4,"op":"put","value":"b","headers":{"If-None-Match":"*"}}

@@ -64,6 +64,7 @@ impl Decoder {
         let mut slots = self.sort_cells(row, fields)?;
         let process = process(slots.take(Role::Process), fields)?;
         let (name, f) = self.function(&mut slots, fields)?;
+        slots.is_if_absent = slots.has_if_absent_flag(fields);
         let has_expectation = slots.has_expectation(&f);
         slots.is_conditional = has_expectation || functions::is_cas(&f) || &*f == functions::PUT_IF_ABSENT;
 
@@ -171,7 +172,7 @@ impl Decoder {
     fn add_expectation(&self, slots: &mut Slots<'_>, name: &Text, fields: &mut Fields) -> Parsed<()> {
         let value = self.data(slots, Role::Expected, true, fields)?;
         let version = numbers::version(&self.data(slots, Role::ExpectedVersion, true, fields)?);
-        if !value.is_nil() || slots.is_if_absent() {
+        if !value.is_nil() || slots.is_if_absent {
             slots.details.push(Mark::Expected.with(value));
         }
         slots.details.extend((!version.is_nil()).then(|| Mark::ExpectedVersion.with(version)));

@@ -23,6 +23,11 @@ pub(super) fn is_filled(value: &Datum) -> bool {
     !matches!(value, Datum::Nil | Datum::Bool(false) | Datum::Int(..=0)) && !value.as_name().is_some_and(is_false)
 }
 
+/// Whether a flag requires an absent key when it is false.
+pub(super) fn allows_overwrite(field: &Field) -> bool {
+    matches!(field.word.as_str(), "overwrite" | "prev-exist")
+}
+
 fn filled(row: &Row, field: usize) -> Option<&Datum> {
     row.get(field).filter(|value| is_filled(value))
 }
@@ -74,7 +79,11 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
         roles.extend(field.map(|field| (*field, Role::Expected)));
     }
     candidates.retain(|field| roles.iter().all(|(bound, _)| bound != field));
-    let flag = candidates.iter().find(|field| is_open(Role::IfAbsent) && rows.marks_creations(**field));
+    let marks_creations = |field: usize| match allows_overwrite(&fields.all[field]) {
+        true => rows.writes.iter().any(|row| row.get(field).and_then(outcome::flag) == Some(false)),
+        false => rows.marks_creations(field),
+    };
+    let flag = candidates.iter().find(|field| is_open(Role::IfAbsent) && marks_creations(**field));
     roles.extend(flag.map(|field| (*field, Role::IfAbsent)));
 
     if roles.is_empty() && [Role::Expected, Role::ExpectedVersion, Role::IfAbsent].into_iter().all(is_open) {

@@ -1,6 +1,6 @@
 //! A row whose cells have been sorted into roles.
 
-use super::expectations::is_filled;
+use super::expectations::{allows_overwrite, is_filled};
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::outcome::{self, Signal};
 use crate::formats::import::fields::reply::{Cause, Part, text_of};
@@ -34,6 +34,8 @@ pub(crate) struct Slots<'r> {
     pub(crate) is_stated: bool,
     /// Whether the row is a write with a condition.
     pub(crate) is_conditional: bool,
+    /// Whether a flag makes the write require an absent key.
+    pub(crate) is_if_absent: bool,
     /// The cell of a false flag that answers the request, such as `Output.Ok`.
     pub(crate) declined: Option<u16>,
     pub(crate) details: Vec<(Datum, Datum)>,
@@ -55,15 +57,17 @@ impl Slots<'_> {
     }
 
     /// Whether the row has the flag of a write that requires an absent key.
-    pub(crate) fn is_if_absent(&self) -> bool {
-        self.cell(Role::IfAbsent)
-            .is_some_and(|cell| is_filled(&cell.value) && outcome::flag(&cell.value) != Some(false))
+    pub(crate) fn has_if_absent_flag(&self, fields: &Fields) -> bool {
+        self.cell(Role::IfAbsent).is_some_and(|cell| {
+            let is_false = outcome::flag(&cell.value) == Some(false);
+            if allows_overwrite(&fields.all[cell.field]) { is_false } else { is_filled(&cell.value) && !is_false }
+        })
     }
 
     /// Whether the row of the function `f` has a condition that is not a part of its argument.
     pub(crate) fn has_expectation(&self, f: &str) -> bool {
         let has = |role| self.cell(role).is_some_and(|cell| !cell.value.is_nil() && cell.value.as_name() != Some(""));
-        (has(Role::ExpectedVersion) || ((has(Role::Expected) || self.is_if_absent()) && !functions::is_cas(f)))
+        (has(Role::ExpectedVersion) || ((has(Role::Expected) || self.is_if_absent) && !functions::is_cas(f)))
             && !functions::returns_value(f)
     }
 

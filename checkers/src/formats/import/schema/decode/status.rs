@@ -126,6 +126,7 @@ impl Decoder {
             reply,
             is_stated,
             is_conditional,
+            is_if_absent: false,
             declined,
             details,
             has_leftovers,
@@ -196,7 +197,7 @@ impl Decoder {
                     Some(stated)
                 }
                 Datum::Nil
-                    if (f == functions::PUT_IF_ABSENT || slots.is_if_absent())
+                    if (f == functions::PUT_IF_ABSENT || slots.is_if_absent)
                         && self.conventions.acknowledges_inserts
                         && signal.is_success() =>
                 {
