@@ -22,7 +22,8 @@
 //!
 //! A read of `null` does not identify the delete that it observed
 //! ([`crate::registers::versions::graph`]). If the version graph of such a key shows no violation,
-//! the checker looks for a version order that matches each such read to a delete. That order proves
+//! the checker tries to build a linearization ([`crate::registers::versions::linearization`]). If that
+//! fails, it looks for a version order that matches each such read to a delete. That order proves
 //! linearizability: sorting the operations by version, with each write before its reads, respects
 //! real time. If no such order is found, the search decides.
 
@@ -46,6 +47,7 @@ use crate::registers::fast_path;
 use crate::registers::versions::check::{check_guarantee, initial_verdict};
 use crate::registers::versions::deletes::explains_reads_by_time_order;
 use crate::registers::versions::graph::VersionGraph;
+use crate::registers::versions::linearization::has_linearization;
 use crate::search::check::{check_duplicate_writes, check_recording, confirm_by_search};
 use crate::search::conditional::{self, Order};
 use crate::verdict::options::CheckOptions;
@@ -258,6 +260,7 @@ fn confirm_null_reads(history: &History, options: &CheckOptions, verdict: Verdic
         };
         first.is_some()
             && key.reads.iter().any(may_follow_delete)
+            && !has_linearization(key)
             && !explains_reads_by_time_order(
                 &VersionGraph::new(key, GUARANTEE, &Semantics::of_history(true)),
                 GUARANTEE,

@@ -17,6 +17,7 @@ use super::deletes::{
 };
 use super::explanation::{Explanation, explain_cycle, explain_finding};
 use super::graph::{Node, Version, VersionGraph};
+use super::linearization::has_linearization;
 use super::null_reads::{self, Decision};
 use crate::checker::case::{Case, FaultWindow};
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
@@ -226,6 +227,7 @@ fn check_key(
         || (has_versions && graph.inferred.iter().all(|(read, ..)| is_identified(*read)))
         || explains_reads_by_time_order(&graph, guarantee)
         || (has_versions && explains_reads_by_reported_versions(&graph, guarantee))
+        || has_linearization(key)
         || is_linearizable(&key_history(key), &options.budget)
         || explains_reads_by_moving_deletes(&graph, guarantee);
     if !is_decided {

@@ -5,6 +5,7 @@ pub(crate) mod deletes;
 mod explanation;
 pub(crate) mod graph;
 mod indexes;
+pub(crate) mod linearization;
 mod null_reads;
 mod observed;
 pub(crate) mod witness;
