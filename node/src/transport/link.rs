@@ -18,6 +18,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
 use hearsay_core::links::limits::{LANES, OFFERS_MAX, lane_index};
 use hearsay_core::{Lane, Link, NodeId, codec, message::PeerMessage};
 use quinn::{Connection, ConnectionError, SendStream, VarInt, WriteError};
@@ -354,15 +356,17 @@ impl Established {
         tracing::debug!("link to {peer} ({}) is {:?}", connection.remote_address(), Link::Up);
 
         let forward = |reader| forward(context, peer, link, reader);
-        let end: LinkEnd = tokio::select! {
-            error = connection.closed() => error.into(),
-            end = forward(reader) => end,
-            end = read_other_lanes(&connection, forward) => end,
-            end = read_datagrams(context, peer, link, &connection) => end,
-            end = write_queue(&mut writer, &queues[0]) => end,
-            end = write_lane(&connection, &queues, 1) => end,
-            end = write_lane(&connection, &queues, 2) => end,
-        };
+        // Unlike `select!`, this set polls only the part that was woken.
+        let parts = FuturesUnordered::from_iter([
+            connection.closed().map(LinkEnd::from).boxed(),
+            forward(reader).boxed(),
+            read_other_lanes(&connection, forward).boxed(),
+            read_datagrams(context, peer, link, &connection).boxed(),
+            write_queue(&mut writer, &queues[0]).boxed(),
+            write_lane(&connection, &queues, 1).boxed(),
+            write_lane(&connection, &queues, 2).boxed(),
+        ]);
+        let end = parts.into_future().await.0.expect("a link has parts");
 
         match &end {
             LinkEnd::Frame(error) if error.is_violation() => {

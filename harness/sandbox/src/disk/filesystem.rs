@@ -9,28 +9,26 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use fuser::{
     BsdFileFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags, KernelConfig,
-    LockOwner, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
-    ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
+    LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
+    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
 };
 use hearsay_faults::Operation;
 use nix::errno::Errno;
 use nix::libc;
 
-use super::connection::{TMPFILE_NAME, TRANSFER_MAX};
+use super::connection::TRANSFER_MAX;
 use super::interception::{Entry, Names, Operand};
 use super::mapped_pages::WRITEBACK_FLAGS;
 use super::pages::{PAGE, PAGE_BYTES, Pages};
+use super::replies::{CACHE_TIME, fuse_error, reply_attributes, reply_data, reply_empty, reply_entry, reply_xattr};
 use super::state::{Shared, State};
 use super::tree::{Attributes, Directory, Ino, Kind, Tree};
 use super::volume::{Allocation, RenameMode, Result, SyncScope, Volume};
 
-/// How long the kernel may cache names and attributes. All changes go through the kernel while a
-/// mount exists, so the cache is never stale.
-const CACHE_TIME: Duration = Duration::from_secs(3_600);
 const OPEN_FLAGS: FopenFlags = FopenFlags::FOPEN_NOFLUSH.union(FopenFlags::FOPEN_KEEP_CACHE);
 /// The unit of `st_blocks`, in bytes.
 const STAT_BLOCK: u64 = 512;
@@ -54,10 +52,6 @@ pub(super) struct DiskFilesystem {
     /// The bytes of each synchronous write whose sync is still to come, by file handle and thread.
     /// A FUSE sync request has no range, but the writing thread sends it as its next request.
     synchronous_writes: Mutex<BTreeMap<(u64, u32), Range<u64>>>,
-}
-
-fn fuse_error(errno: Errno) -> fuser::Errno {
-    fuser::Errno::from_i32(errno as i32)
 }
 
 fn file_type(kind: &Kind) -> FileType {
@@ -111,52 +105,14 @@ fn permissions(mode: u32) -> u16 {
 }
 
 /// Returns the attributes of a new inode. The kernel has already applied the umask to `mode`.
-fn new_attributes(request: &Request, mode: u32) -> Attributes {
-    Attributes::new(permissions(mode), (request.uid(), request.gid()))
+fn new_attributes(owner: Owner, mode: u32) -> Attributes {
+    Attributes::new(permissions(mode), (owner.uid, owner.gid))
 }
 
 fn resolve_time(time: TimeOrNow) -> SystemTime {
     match time {
         TimeOrNow::SpecificTime(time) => time,
         TimeOrNow::Now => SystemTime::now(),
-    }
-}
-
-fn reply_empty(reply: ReplyEmpty, result: Result<()>) {
-    match result {
-        Ok(()) => reply.ok(),
-        Err(errno) => reply.error(fuse_error(errno)),
-    }
-}
-
-fn reply_entry(reply: ReplyEntry, result: Result<FileAttr>) {
-    match result {
-        Ok(attributes) => reply.entry(&CACHE_TIME, &attributes, Generation(0)),
-        Err(errno) => reply.error(fuse_error(errno)),
-    }
-}
-
-fn reply_attributes(reply: ReplyAttr, result: Result<FileAttr>) {
-    match result {
-        Ok(attributes) => reply.attr(&CACHE_TIME, &attributes),
-        Err(errno) => reply.error(fuse_error(errno)),
-    }
-}
-
-fn reply_data(reply: ReplyData, result: Result<Vec<u8>>) {
-    match result {
-        Ok(bytes) => reply.data(&bytes),
-        Err(errno) => reply.error(fuse_error(errno)),
-    }
-}
-
-/// Replies to `getxattr` or `listxattr`. A buffer size of 0 asks for the required size.
-fn reply_xattr(reply: ReplyXattr, buffer_size: u32, result: Result<Vec<u8>>) {
-    match result {
-        Ok(bytes) if buffer_size == 0 => reply.size(bytes.len() as u32),
-        Ok(bytes) if bytes.len() <= buffer_size as usize => reply.data(&bytes),
-        Ok(_) => reply.error(fuser::Errno::ERANGE),
-        Err(errno) => reply.error(fuse_error(errno)),
     }
 }
 
@@ -269,6 +225,13 @@ impl DiskFilesystem {
         self.add_entry(entry, |volume| volume.create(entry, attributes, kind))
     }
 
+    fn open_created(&self, created: Result<FileAttr>, flags: i32, reply: ReplyCreate) {
+        match created.and_then(|file| self.with_volume(|volume| Ok((file, volume.open_with(file.ino.0, flags))))) {
+            Ok((file, handle)) => reply.created(&CACHE_TIME, &file, Generation(0), FileHandle(handle), OPEN_FLAGS),
+            Err(errno) => reply.error(fuse_error(errno)),
+        }
+    }
+
     fn sync(&self, ino: Ino, scope: SyncScope, reply: ReplyEmpty) {
         let (mut reply, mut has_started) = (Some(reply), false);
         let result = self.intercepted(Operation::Sync, Operand::Inode(ino), || {
@@ -338,6 +301,7 @@ impl Filesystem for DiskFilesystem {
         _: Option<SystemTime>,
         _: Option<SystemTime>,
         _: Option<BsdFileFlags>,
+        _: bool,
         reply: ReplyAttr,
     ) {
         // A truncation updates the modification time by itself.
@@ -370,24 +334,34 @@ impl Filesystem for DiskFilesystem {
         reply_data(reply, target);
     }
 
-    fn mknod(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: u32, reply: ReplyEntry) {
+    fn mknod(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _: u32,
+        _: u32,
+        owner: Owner,
+        reply: ReplyEntry,
+    ) {
         let kind = match mode & libc::S_IFMT {
             libc::S_IFREG => Kind::File(Pages::default()),
             libc::S_IFIFO => Kind::Fifo,
             libc::S_IFSOCK => Kind::Socket,
             _ => return reply.error(fuser::Errno::EPERM),
         };
-        reply_entry(reply, self.create_entry((parent.0, name), new_attributes(request, mode), kind));
+        reply_entry(reply, self.create_entry((parent.0, name), new_attributes(owner, mode), kind));
     }
 
-    fn mkdir(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, reply: ReplyEntry) {
+    fn mkdir(&self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, owner: Owner, reply: ReplyEntry) {
         let kind = Kind::Directory(Directory::default());
-        reply_entry(reply, self.create_entry((parent.0, name), new_attributes(request, mode), kind));
+        reply_entry(reply, self.create_entry((parent.0, name), new_attributes(owner, mode), kind));
     }
 
-    fn symlink(&self, request: &Request, parent: INodeNo, name: &OsStr, target: &Path, reply: ReplyEntry) {
+    fn symlink(&self, _: &Request, parent: INodeNo, name: &OsStr, target: &Path, owner: Owner, reply: ReplyEntry) {
         let kind = Kind::Symlink(target.to_owned());
-        reply_entry(reply, self.create_entry((parent.0, name), new_attributes(request, 0o777), kind));
+        reply_entry(reply, self.create_entry((parent.0, name), new_attributes(owner, 0o777), kind));
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -411,6 +385,7 @@ impl Filesystem for DiskFilesystem {
         new_parent: INodeNo,
         new_name: &OsStr,
         flags: RenameFlags,
+        _: Option<Owner>,
         reply: ReplyEmpty,
     ) {
         let mode = match flags.bits() {
@@ -431,7 +406,7 @@ impl Filesystem for DiskFilesystem {
         reply_entry(reply, self.add_entry(entry, |volume| volume.link(ino.0, entry).map(|()| ino.0)));
     }
 
-    fn open(&self, _: &Request, ino: INodeNo, flags: OpenFlags, reply: ReplyOpen) {
+    fn open(&self, _: &Request, ino: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
         let (mut reply_flags, is_harness) = (OPEN_FLAGS, flags.0 & WRITEBACK_FLAGS == WRITEBACK_FLAGS);
         reply_flags.set(FopenFlags::FOPEN_NOFLUSH, !is_harness);
 
@@ -445,31 +420,35 @@ impl Filesystem for DiskFilesystem {
 
     fn create(
         &self,
-        request: &Request,
+        _: &Request,
         parent: INodeNo,
         name: &OsStr,
         mode: u32,
         _: u32,
         flags: i32,
+        _: bool,
+        owner: Owner,
         reply: ReplyCreate,
     ) {
-        let (attributes, kind) = (new_attributes(request, mode), Kind::File(Pages::default()));
-        let created = if name == TMPFILE_NAME {
-            self.add_entry((parent.0, "O_TMPFILE".as_ref()), |volume| {
-                volume.create_unlinked(parent.0, attributes, kind)
-            })
-        } else {
-            self.create_entry((parent.0, name), attributes, kind)
-        };
+        let created = self.create_entry((parent.0, name), new_attributes(owner, mode), Kind::File(Pages::default()));
+        self.open_created(created, flags, reply);
+    }
 
-        let result = created
-            .and_then(|created| self.with_volume(|volume| Ok((created, volume.open_with(created.ino.0, flags)))));
-        match result {
-            Ok((attributes, handle)) => {
-                reply.created(&CACHE_TIME, &attributes, Generation(0), FileHandle(handle), OPEN_FLAGS);
-            }
-            Err(errno) => reply.error(fuse_error(errno)),
-        }
+    fn tmpfile(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        mode: u32,
+        _: u32,
+        flags: i32,
+        _: bool,
+        owner: Owner,
+        reply: ReplyCreate,
+    ) {
+        let created = self.add_entry((parent.0, "O_TMPFILE".as_ref()), |volume| {
+            volume.create_unlinked(parent.0, new_attributes(owner, mode), Kind::File(Pages::default()))
+        });
+        self.open_created(created, flags, reply);
     }
 
     fn release(

@@ -33,6 +33,7 @@ mod journal;
 mod mapped_pages;
 mod options;
 mod pages;
+mod replies;
 mod state;
 mod tree;
 mod volume;
