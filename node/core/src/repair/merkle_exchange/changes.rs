@@ -40,7 +40,8 @@ impl ChangedPeers {
         self.queue.pop_front()
     }
 
-    pub(super) fn on_session_started(&mut self, peer: NodeId, ranges: &[RangeId], table: &mut Table<impl Record>) {
+    /// Records that this node starts a session, or that the peer's session has found all ranges equal.
+    pub(super) fn on_compared(&mut self, peer: NodeId, ranges: &[RangeId], table: &mut Table<impl Record>) {
         self.compared.insert(peer, digest(ranges, table));
         self.queue.retain(|queued| *queued != peer);
     }

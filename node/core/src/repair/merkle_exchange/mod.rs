@@ -278,8 +278,17 @@ impl AntiEntropy {
     /// Handles a message from a peer.
     pub fn on_sync<H: SyncHost>(&mut self, now: Time, from: NodeId, message: SyncMessage<H::Stored>, host: &mut H) {
         let Some(ranges) = self.shared.get(&from) else { return self.count_ignored(CoverageProbe::SyncInvalid) };
+        let tracks_changes = self.tracks_changes();
+        if tracks_changes && responder::has_equal_roots(&message, ranges, host.table()) {
+            self.changed.on_compared(from, ranges, host.table());
+        }
+
         let rateless = &mut self.rateless.counters;
         if let Some(answer) = rateless::responder::answer_opening(&message, ranges, host.table_ref(), rateless) {
+            // This answer means that the fingerprints are equal.
+            if tracks_changes && matches!(answer, SyncMessage::NodesDiffer { .. }) {
+                self.changed.on_compared(from, ranges, host.table());
+            }
             return host.send(from, answer);
         }
 
@@ -467,7 +476,7 @@ impl AntiEntropy {
     fn start_session(&mut self, now: Time, peer: NodeId, host: &mut impl SyncHost) {
         self.counters.sessions_started += 1;
         if self.tracks_changes() {
-            self.changed.on_session_started(peer, &self.shared[&peer], host.table());
+            self.changed.on_compared(peer, &self.shared[&peer], host.table());
         }
 
         let is_rateless = host.table_ref().symbol_capacity() > 0;

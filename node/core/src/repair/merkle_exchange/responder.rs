@@ -53,6 +53,13 @@ pub(super) fn answer<H: SyncHost>(
     }
 }
 
+/// Returns whether a question lists the roots of all shared `ranges`, and each equals this node's root.
+pub(super) fn has_equal_roots<V: Record>(message: &SyncMessage<V>, ranges: &[RangeId], table: &mut Table<V>) -> bool {
+    let SyncMessage::Nodes { nodes, .. } = message else { return false };
+    nodes.iter().map(|(node, _)| (node.range, node.level)).eq(ranges.iter().map(|range| (range.0, 0)))
+        && find_differing_nodes(nodes, ranges, table).is_some_and(|differ| differ.is_empty())
+}
+
 fn is_shared_range(ranges: &[RangeId], range: RangeId) -> bool {
     ranges.binary_search(&range).is_ok()
 }

@@ -183,3 +183,22 @@ fn ring_change_ends_sessions_and_late_answers_are_ignored() {
     cluster.settle();
     assert_eq!(cluster.finished(N1).len(), 0);
 }
+
+#[test]
+fn a_peer_that_found_equal_ranges_is_visited_only_after_a_change() {
+    for changes_later in [false, true] {
+        let mut cluster = TestCluster::with_schedule(12, 9, 2, 1_000);
+        for peer in (2..=12).map(NodeId) {
+            cluster.request(peer, N1);
+        }
+        cluster.settle();
+        if changes_later {
+            (0..50).for_each(|number| cluster.put(N1, &Key(vec![number]), version(1, None)));
+        }
+
+        cluster.pass_deadline(N1);
+        cluster.settle();
+        // The round robin always visits one peer.
+        assert_eq!(cluster.counters(N1).sessions_started, if changes_later { 11 } else { 1 });
+    }
+}
