@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hearsay_core::links::limits::link_idle_timeout_ms;
+use hearsay_core::links::limits::{link_idle_timeout_ms, link_keep_alive_ms};
 use hearsay_core::{Cluster, ConfigError, NodeId, Planted, Replica};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
@@ -139,7 +139,7 @@ pub(crate) async fn run_with(
     dialling.transport_config(settings::transport(
         settings::PEER_STREAMS_MAX,
         idle_timeout,
-        Some(settings::LINK_KEEP_ALIVE),
+        Some(Duration::from_millis(link_keep_alive_ms(&config.settings))),
     ));
     let mut accepting = quinn::ServerConfig::with_crypto(tls::accepting(&identity, &authority_pem)?);
     accepting.transport_config(settings::transport(0, idle_timeout, None)).max_incoming(2 * settings::HANDSHAKES_MAX);

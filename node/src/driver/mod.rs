@@ -324,7 +324,7 @@ impl Driver {
             }
         }
         events.into_iter().for_each(log_event);
-        // These links have long been idle, so no output that waits for the disk needs them.
+        // These links are idle or dead, so no output that waits for the disk needs them.
         hang_up.into_iter().for_each(|peer| self.links.hang_up(peer));
         if !durable.is_empty() {
             self.committer.append(&durable);

@@ -82,7 +82,7 @@ async fn connected(to: Arc<quinn::TransportConfig>) -> (Connection, Connection, 
     config.transport_config(settings::transport(
         PEER_STREAMS_MAX,
         settings::IDLE_TIMEOUT,
-        Some(settings::LINK_KEEP_ALIVE),
+        Some(settings::CLIENT_KEEP_ALIVE),
     ));
     let address = server.local_addr().unwrap();
     let connecting = client.connect_with(config, address, &names::node_name("demo", NodeId(2))).unwrap();

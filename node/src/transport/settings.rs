@@ -21,8 +21,6 @@ use crate::certificates::Identity;
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_millis(limits::IDLE_TIMEOUT_MS);
 /// The keep-alive interval of a client.
 pub(crate) const CLIENT_KEEP_ALIVE: Duration = Duration::from_millis(limits::CLIENT_KEEP_ALIVE_MS);
-/// The keep-alive interval of the dialing side of a link.
-pub(crate) const LINK_KEEP_ALIVE: Duration = Duration::from_millis(limits::KEEP_ALIVE_MS);
 /// The timeout of a handshake.
 pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(limits::HANDSHAKE_TIMEOUT_MS);
 /// The timeout for receiving a hello, receiving a request on an open stream, or sending a response.

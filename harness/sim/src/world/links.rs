@@ -12,7 +12,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-use hearsay_core::links::limits::{CLIENT_KEEP_ALIVE_MS, HANDSHAKE_TIMEOUT_MS, HELLO_TIMEOUT_MS, KEEP_ALIVE_MS};
+use hearsay_core::links::limits::{CLIENT_KEEP_ALIVE_MS, HANDSHAKE_TIMEOUT_MS, HELLO_TIMEOUT_MS};
 use hearsay_core::links::{Offer, Verdict, Wanted};
 use hearsay_core::{Input, Lane, Link, NodeId, Time};
 
@@ -220,8 +220,10 @@ impl World {
         }
         connection.answered = true;
         connection.end(Side::Dialler).heard = now;
-        self.queue
-            .push(now + keep_alive_interval(connection), Event::At(ConnectionEvent::KeepAlive { connection: id }));
+        self.queue.push(
+            now + keep_alive_interval(connection, self.link_keep_alive_ms),
+            Event::At(ConnectionEvent::KeepAlive { connection: id }),
+        );
         match connection.party(Side::Dialler) {
             Party::Client(slot) => {
                 connection.end(Side::Dialler).up = true;
@@ -432,7 +434,7 @@ impl World {
         if !end.open {
             return;
         }
-        let quiet_at = end.heard + keep_alive_interval(connection);
+        let quiet_at = end.heard + keep_alive_interval(connection, self.link_keep_alive_ms);
         let next_at = if quiet_at > now {
             connection.pings = 0;
             quiet_at
@@ -454,7 +456,7 @@ fn idle_timeout(connection: &Connection, link_ms: u64) -> u64 {
 }
 
 /// Returns how long the dialer lets a connection stay quiet before it pings.
-fn keep_alive_interval(connection: &Connection) -> u64 {
-    let interval_ms = if connection.between_nodes() { KEEP_ALIVE_MS } else { CLIENT_KEEP_ALIVE_MS };
+fn keep_alive_interval(connection: &Connection, link_ms: u64) -> u64 {
+    let interval_ms = if connection.between_nodes() { link_ms } else { CLIENT_KEEP_ALIVE_MS };
     interval_ms * MILLISECOND
 }

@@ -66,6 +66,7 @@ pub(crate) struct World {
     pub(crate) cluster: Cluster,
     request_timeout_ms: u64,
     link_idle_timeout_ms: u64,
+    link_keep_alive_ms: u64,
     pub(crate) planted: Planted,
     /// The join configuration of each node that is not an initial member.
     pub(crate) joining: BTreeMap<NodeId, Joining>,
@@ -142,6 +143,7 @@ impl World {
             settings,
             request_timeout_ms: config.request_timeout_ms,
             link_idle_timeout_ms: hearsay_core::links::limits::link_idle_timeout_ms(config),
+            link_keep_alive_ms: hearsay_core::links::limits::link_keep_alive_ms(config),
             cluster,
             planted: Planted::default(),
             joining: BTreeMap::new(),
@@ -411,7 +413,7 @@ impl World {
             }
         }
 
-        // The replica closes only links that have long been idle. No output that waits for the disk
+        // The replica closes only links that are idle or dead. No output that waits for the disk
         // needs them, so they can be closed immediately.
         for peer in hang_up.drain(..) {
             self.hash.hang_up(peer);

@@ -226,6 +226,8 @@ impl ClusterConfig {
 
     /// The largest cluster in which every node watches every other node and keeps all links open.
     const FULL_MESH_MAX: usize = 50;
+    /// The largest cluster in which probes do not rotate even with `hyparview`.
+    const REGULAR_HEARTBEATS_MAX: usize = 25;
     /// With `hyparview`, the number of peers that can each receive a heartbeat every
     /// `heartbeat_interval_ms`.
     const PEERS_AT_FULL_RATE: u64 = 8;
@@ -248,6 +250,12 @@ impl ClusterConfig {
     /// broadcasting routine events.
     pub(crate) fn is_large(&self) -> bool {
         self.members.len() > Self::FULL_MESH_MAX
+    }
+
+    /// Returns whether a node probes its quiet peers in turn, instead of all of them in every interval.
+    pub(crate) fn rotates_probes(&self) -> bool {
+        let members = self.members.len();
+        members > Self::REGULAR_HEARTBEATS_MAX && !self.is_full_mesh(members) && self.detection == Detection::Timeout
     }
 
     /// Returns the effective heartbeat interval and timeout in milliseconds, which are equal on

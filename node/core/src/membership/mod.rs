@@ -102,6 +102,9 @@ impl Membership {
         if config.detection == Detection::Phi {
             detector = detector.with_phi(config.phi_threshold);
         }
+        if config.rotates_probes() {
+            detector = detector.with_rotation();
+        }
         if is_initial_view && disk_was_empty && !is_full_mesh {
             detector.await_higher_ids(identity);
         }
@@ -277,9 +280,9 @@ impl Membership {
     }
 
     /// Sends the heartbeats that are due. Also closes the idle links, except those to peers for
-    /// which `is_needed` returns `true`.
-    pub(crate) fn send_heartbeats(&mut self, cx: &mut NodeContext, is_needed: impl Fn(NodeId) -> bool) {
-        let HeartbeatActions { heartbeats, hang_up } =
+    /// which `is_needed` returns `true`. Returns the peers whose links were closed because they timed out.
+    pub(crate) fn send_heartbeats(&mut self, cx: &mut NodeContext, is_needed: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
+        let HeartbeatActions { heartbeats, hang_up, timed_out } =
             self.detector.tick(cx.now.time, is_needed, &mut cx.counters, &mut cx.output.events);
         for peer in hang_up {
             cx.counters.links_given_up += 1;
@@ -289,6 +292,8 @@ impl Membership {
             cx.counters.heartbeats_sent += 1;
             self.send(cx, peer, Lane::Control, PeerMessage::Heartbeat);
         }
+        cx.output.hang_up.extend(&timed_out);
+        timed_out
     }
 
     /// Records durably that this node has caught up, and logs the event.

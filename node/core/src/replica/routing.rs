@@ -233,6 +233,9 @@ impl Replica {
             Timer::Heartbeat => {
                 if let Some(plane) = self.gossip.metadata_plane() {
                     self.membership.adopt_successors(|node| plane.is_marked_down(node));
+                } else if self.node.config.replication == 1 {
+                    // No nodes share a range, so ring changes need other links to reach every member.
+                    self.membership.adopt_successors(|_| false);
                 }
                 self.send_heartbeats();
                 self.membership.on_ring_tick(&mut self.node);
@@ -275,6 +278,10 @@ impl Replica {
     pub(super) fn send_heartbeats(&mut self) {
         // The links of the overlay stay open, even if broadcasts are rare.
         let overlay = self.gossip.dissemination().map(Dissemination::peers);
-        self.membership.send_heartbeats(&mut self.node, |peer| overlay.is_some_and(|peers| peers.contains(peer)));
+        let is_needed = |peer| overlay.is_some_and(|peers| peers.contains(peer));
+        for peer in self.membership.send_heartbeats(&mut self.node, is_needed) {
+            // The driver does not report the end of a link that the replica has closed.
+            self.on_link(peer, Link::Down);
+        }
     }
 }

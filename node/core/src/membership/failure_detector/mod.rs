@@ -33,18 +33,28 @@
 //! scheduled one. The answer travels with the transport's acknowledgment, so a node with dozens of
 //! idle peers wakes half as often.
 //!
+//! *Rotating probes.* If [`crate::config::ClusterConfig::rotates_probes`], a node expects messages only
+//! from its overlay peers, its adopted peers, and peers that have not answered it. As in SWIM (Das et
+//! al., 2002), it probes the other peers in turn, a fixed number in each interval. Their silence counts
+//! from the first unanswered message. If several probes go unanswered, the node probes all peers.
+//! The transport cannot distinguish such a quiet link from a broken
+//! link for many seconds, so the detector closes the link to a peer that it has marked down.
+//!
 //! The tolerated silence is either fixed (`detection: timeout`) or derived from earlier heartbeats
-//! (`detection: phi`, see [`phi`]). The two modes are otherwise identical.
+//! (`detection: phi`, see [`phi`]). Phi accrual needs regular heartbeats, so it never rotates.
 //!
 //! This module does not publish its conclusions. Each node uses its own.
 
 mod phi;
+#[cfg(test)]
+mod tests;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use self::phi::Arrivals;
+use super::links::limits::IDLE_TIMEOUT_MS;
 use crate::api::io::{Event, Link};
 use crate::api::peer::PeerMessage;
 use crate::api::status::PeerStatus;
@@ -61,6 +71,11 @@ const DEAD_AFTER_LINK_DOWN_MS: u64 = 2_000;
 
 /// In a large cluster, the idle time after which a link to a non-neighbor is closed.
 const IDLE_LINK_TIMEOUT_MS: u64 = 10_000;
+
+/// With rotating probes, the number of quiet peers that a node probes in each interval.
+const PROBES_PER_INTERVAL: usize = 2;
+/// A node with at most this many neighbors probes all of its peers, because few other nodes monitor them.
+const ALWAYS_PROBED_MAX: usize = 8;
 
 /// Classifies a message by whether it shows that its link is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,8 +100,10 @@ impl Traffic {
 pub(crate) struct HeartbeatActions {
     /// The peers to send a heartbeat to.
     pub(crate) heartbeats: Vec<NodeId>,
-    /// The peers whose links should be closed.
+    /// The peers whose links should be closed because they are idle.
     pub(crate) hang_up: Vec<NodeId>,
+    /// The silent peers whose links should be closed and reported as down.
+    pub(crate) timed_out: Vec<NodeId>,
 }
 
 /// The state of a peer, as a coordinator sees it.
@@ -112,6 +129,8 @@ struct Peer {
     alive: bool,
     /// The time of the peer's last message. Meaningful only while the peer is linked.
     last_heard_at: Time,
+    /// With rotating probes, the time since which this node has expected a message from the peer.
+    awaited_since: Option<Time>,
     /// The time of the first send without a link. Cleared when a link goes up or down.
     dialing_since: Option<Time>,
     /// The time at which the link went down or a connection attempt timed out.
@@ -141,6 +160,7 @@ pub(crate) struct FailureDetector {
     peers: BTreeMap<NodeId, Peer>,
     /// Whether non-neighbors are watched only while they are in use.
     forgets_idle_peers: bool,
+    rotates_probes: bool,
     interval_ms: u64,
     timeout_ms: u64,
     /// The suspicion level at which a peer is marked down. `None` selects the fixed timeout.
@@ -161,7 +181,16 @@ impl FailureDetector {
     ) -> FailureDetector {
         let peers = peers.map(|id| (id, Peer { is_neighbor: neighbors.contains(&id), ..Peer::default() })).collect();
         let (phi_threshold, last_tick, planted) = (None, now, Planted::NONE);
-        FailureDetector { peers, forgets_idle_peers: false, interval_ms, timeout_ms, phi_threshold, last_tick, planted }
+        FailureDetector {
+            peers,
+            forgets_idle_peers: false,
+            rotates_probes: false,
+            interval_ms,
+            timeout_ms,
+            phi_threshold,
+            last_tick,
+            planted,
+        }
     }
 
     /// Creates a detector that watches neighbors permanently and other peers while they are in use.
@@ -187,6 +216,11 @@ impl FailureDetector {
     /// Switches the detector to phi accrual.
     pub(crate) fn with_phi(self, threshold: u8) -> FailureDetector {
         FailureDetector { phi_threshold: Some(threshold), ..self }
+    }
+
+    /// Switches a detector that watches its neighbors to rotating probes.
+    pub(crate) fn with_rotation(self) -> FailureDetector {
+        FailureDetector { rotates_probes: true, ..self }
     }
 
     /// Applies a membership change. `peers` are all other members. Peers that remain keep their
@@ -261,6 +295,7 @@ impl FailureDetector {
         // An unwatched peer has no link that could be marked alive.
         let Some(state) = self.peers.get_mut(&peer) else { return };
         state.last_heard_at = now;
+        state.awaited_since = None;
         if traffic == Traffic::Heartbeat && self.phi_threshold.is_some() {
             state.arrivals.get_or_insert_default().on_heartbeat(now, self.interval_ms);
         }
@@ -301,6 +336,10 @@ impl FailureDetector {
         if traffic == Traffic::Use {
             state.last_used_at = now;
         }
+        // A message that is sent at the instant of the peer's message is a reply, which needs no answer.
+        if state.last_heard_at != now {
+            state.awaited_since.get_or_insert(now);
+        }
         if !state.linked && state.dialing_since.is_none() {
             state.dialing_since = Some(now);
         }
@@ -327,6 +366,7 @@ impl FailureDetector {
         }
 
         state.dialing_since = None;
+        state.awaited_since = None;
         match link {
             Link::Up if planted!(planted, DeadForEver) && state.reported_up == Some(false) => {
                 state.linked = true;
@@ -353,9 +393,9 @@ impl FailureDetector {
     }
 
     /// Handles the heartbeat timer: marks silent peers down and forgets unneeded peers. The result
-    /// schedules a heartbeat for every linked peer, including silent ones, and one per second for
-    /// each unlinked peer that it watches permanently. `is_needed` selects the non-neighbors whose
-    /// links stay open.
+    /// schedules a heartbeat for every linked peer that is due, including silent ones, and one per
+    /// second for each unlinked peer that it watches permanently. `is_needed` selects the peers whose
+    /// links stay open and are probed in every interval.
     pub(crate) fn tick(
         &mut self,
         now: Time,
@@ -370,12 +410,14 @@ impl FailureDetector {
             counters.own_pauses += 1;
             counters.hit(CoverageProbe::OwnPause);
         }
+        let probed = if self.rotates_probes { self.choose_probes(now, &is_needed) } else { Vec::new() };
         self.last_tick = now;
 
         let mut round = HeartbeatActions::default();
         for (id, peer) in &mut self.peers {
             if own_pause && peer.alive {
                 peer.last_heard_at = now;
+                peer.awaited_since = peer.awaited_since.map(|_| now);
                 if self.phi_threshold.is_some() {
                     peer.arrivals.get_or_insert_default().restart_interval(now);
                 }
@@ -402,10 +444,20 @@ impl FailureDetector {
                     }
                     None => self.timeout_ms,
                 };
-                if peer.alive && now.since_ms(peer.last_heard_at) > tolerated_silence_ms {
+                let silent_since = if self.rotates_probes { peer.awaited_since } else { Some(peer.last_heard_at) };
+                let silence_ms = silent_since.map_or(0, |since| now.since_ms(since));
+                if peer.alive && silence_ms > tolerated_silence_ms {
                     peer.alive = false;
                     counters.hit(CoverageProbe::SilentPeer);
                     report_change(*id, peer, false, counters, events);
+                }
+
+                if self.rotates_probes && !peer.alive && silence_ms > IDLE_TIMEOUT_MS {
+                    round.timed_out.push(*id);
+                    continue;
+                }
+                if self.rotates_probes && silence_ms < self.interval_ms / 2 && !probed.contains(id) {
+                    continue;
                 }
 
                 // This node recently answered the peer's heartbeat.
@@ -447,6 +499,27 @@ impl FailureDetector {
         round
     }
 
+    /// Begins to await the peers that cannot wait for their turn. Of the other peers, returns those that
+    /// have been quiet for the longest time.
+    fn choose_probes(&mut self, now: Time, is_needed: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
+        let has_few_peers = self.peers.values().filter(|peer| peer.is_neighbor).count() <= ALWAYS_PROBED_MAX;
+        // Failures come together, and this node may be the one that is cut off.
+        let has_missed_probe =
+            |peer: &&Peer| peer.alive && peer.awaited_since.is_some() && peer.heartbeat_sent >= peer.awaited_since;
+        let suspects_outage = self.peers.values().filter(has_missed_probe).count() >= PROBES_PER_INTERVAL;
+
+        let mut quiet = Vec::new();
+        for (id, peer) in self.peers.iter_mut().filter(|(_, peer)| peer.linked && peer.awaited_since.is_none()) {
+            if has_few_peers || suspects_outage || peer.is_adopted || is_needed(*id) {
+                peer.awaited_since = Some(peer.last_heard_at.max(self.last_tick));
+            } else if now.since_ms(peer.last_heard_at) >= self.interval_ms {
+                quiet.push((peer.last_heard_at, *id));
+            }
+        }
+        quiet.sort_unstable();
+        quiet.into_iter().take(PROBES_PER_INTERVAL).map(|(_, id)| id).collect()
+    }
+
     /// Returns the status of every watched peer, ordered by ID.
     pub(crate) fn statuses(&self) -> Vec<PeerStatus> {
         self.peers
@@ -468,331 +541,5 @@ fn report_change(id: NodeId, peer: &mut Peer, up: bool, counters: &mut Counters,
     } else {
         counters.peers_down += 1;
         events.push(Event::PeerDown(id));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use alloc::vec;
-
-    use super::*;
-
-    const NEIGHBOR: NodeId = NodeId(2);
-    const NON_NEIGHBOR: NodeId = NodeId(3);
-
-    enum Step {
-        Up(NodeId),
-        Down(NodeId),
-        Heard(NodeId),
-        Used(NodeId),
-        Sent(NodeId),
-        Tick,
-    }
-    use Liveness::*;
-    use Step::*;
-
-    /// Runs rows of (milliseconds, step, peer, expected state) and returns the events.
-    fn run(rows: &[(u64, Step, NodeId, Liveness)]) -> Vec<Event> {
-        run_on(&mut all(), rows)
-    }
-
-    fn all() -> FailureDetector {
-        FailureDetector::watching_all([NEIGHBOR, NON_NEIGHBOR].into_iter(), &[NEIGHBOR], 1_000, 1_500, Time(0))
-    }
-
-    fn watching_neighbors() -> FailureDetector {
-        FailureDetector::watching_neighbors(&[NEIGHBOR], 1_000, 1_500, Time(0))
-    }
-
-    fn run_on(detector: &mut FailureDetector, rows: &[(u64, Step, NodeId, Liveness)]) -> Vec<Event> {
-        let (mut counters, mut events) = (Counters::default(), Vec::new());
-        for (line, (ms, step, peer, expected)) in rows.iter().enumerate() {
-            let now = Time::default().plus_ms(*ms);
-            match step {
-                Up(id) => detector.on_link(*id, Link::Up, now, &mut counters, &mut events),
-                Down(id) => detector.on_link(*id, Link::Down, now, &mut counters, &mut events),
-                Heard(id) => detector.on_heard(*id, Traffic::Heartbeat, now, &mut counters, &mut events),
-                Used(id) => detector.on_heard(*id, Traffic::Use, now, &mut counters, &mut events),
-                Sent(id) => detector.on_sent(*id, Traffic::Use, now),
-                Tick => drop(detector.tick(now, |_| false, &mut counters, &mut events)),
-            }
-            assert_eq!(detector.liveness(*peer, now), *expected, "row {line}");
-        }
-        events
-    }
-
-    #[test]
-    fn a_silent_linked_peer_dies_and_any_message_revives_it() {
-        let events = run(&[
-            (0, Tick, NEIGHBOR, Assumed),
-            (1, Up(NEIGHBOR), NEIGHBOR, Alive),
-            (1_000, Tick, NEIGHBOR, Alive),
-            (1_100, Heard(NEIGHBOR), NEIGHBOR, Alive),
-            (2_000, Tick, NEIGHBOR, Alive),
-            (2_600, Tick, NEIGHBOR, Alive),
-            (2_601, Tick, NEIGHBOR, Dead),
-            (3_000, Tick, NEIGHBOR, Dead),
-            (3_001, Heard(NEIGHBOR), NEIGHBOR, Alive),
-        ]);
-        assert_eq!(events, vec![Event::PeerUp(NEIGHBOR), Event::PeerDown(NEIGHBOR), Event::PeerUp(NEIGHBOR)]);
-    }
-
-    #[test]
-    fn higher_ids_get_one_timeout_to_dial_at_first_start() {
-        let mut detector = FailureDetector::watching_neighbors(&[1, 3].map(NodeId), 1_000, 1_500, Time(0));
-        detector.await_higher_ids(NodeId(2));
-        let mut tick = |ms| detector.tick(Time(0).plus_ms(ms), |_| false, &mut Counters::default(), &mut Vec::new());
-        assert_eq!([0, 1_000, 2_000, 3_000].map(|ms| tick(ms).heartbeats.len()), [1, 1, 1, 2]);
-    }
-
-    #[test]
-    fn a_neighbour_whose_link_went_down_is_dead_until_it_is_up() {
-        let events = run(&[
-            (0, Up(NEIGHBOR), NEIGHBOR, Alive),
-            (10, Down(NEIGHBOR), NEIGHBOR, Dead),
-            (20, Down(NEIGHBOR), NEIGHBOR, Dead),
-            (60_000, Tick, NEIGHBOR, Dead),
-            (60_001, Up(NEIGHBOR), NEIGHBOR, Alive),
-        ]);
-        assert_eq!(events, vec![Event::PeerUp(NEIGHBOR), Event::PeerDown(NEIGHBOR), Event::PeerUp(NEIGHBOR)]);
-    }
-
-    #[test]
-    fn a_non_neighbor_is_assumed_alive_two_seconds_after_a_failure() {
-        run(&[
-            (0, Down(NON_NEIGHBOR), NON_NEIGHBOR, Dead),
-            (1_999, Sent(NEIGHBOR), NON_NEIGHBOR, Dead),
-            (2_000, Sent(NEIGHBOR), NON_NEIGHBOR, Assumed),
-        ]);
-    }
-
-    #[test]
-    fn unanswered_connection_attempt_marks_the_peer_dead() {
-        run(&[
-            (0, Sent(NON_NEIGHBOR), NON_NEIGHBOR, Assumed),
-            (800, Tick, NON_NEIGHBOR, Assumed),
-            (1_500, Tick, NON_NEIGHBOR, Assumed),
-            (1_501, Tick, NON_NEIGHBOR, Dead),
-        ]);
-    }
-
-    #[test]
-    fn own_pause_does_not_count_as_peer_silence() {
-        run(&[
-            (0, Up(NEIGHBOR), NEIGHBOR, Alive),
-            (10_000, Tick, NEIGHBOR, Alive),
-            (11_000, Tick, NEIGHBOR, Alive),
-            (11_501, Tick, NEIGHBOR, Dead),
-        ]);
-    }
-
-    #[test]
-    fn heartbeats_go_to_the_linked_each_time_and_to_unlinked_neighbours_once_a_second() {
-        let mut detector = all();
-        let (mut counters, mut events) = (Counters::default(), Vec::new());
-        detector.on_link(NON_NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
-        let mut sent = Vec::new();
-        for ms in [0, 250, 500, 750, 1_000] {
-            sent.push(detector.tick(Time::default().plus_ms(ms), |_| false, &mut counters, &mut events).heartbeats);
-        }
-        let both = vec![NEIGHBOR, NON_NEIGHBOR];
-        let one = vec![NON_NEIGHBOR];
-        assert_eq!(sent, vec![both.clone(), one.clone(), one.clone(), one, both]);
-    }
-
-    #[test]
-    fn in_a_large_cluster_heartbeats_of_both_ends_fall_together() {
-        let (mut counters, mut events) = (Counters::default(), Vec::new());
-        let mut ends = [watching_neighbors(), watching_neighbors()];
-        let (mut sent, mut answered) = (0, 0);
-        for end in &mut ends {
-            end.on_link(NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
-        }
-
-        for ms in (0..20_000).step_by(100) {
-            let now = Time::default().plus_ms(ms);
-            for (sender, phase_ms) in [(0, 0), (1, 600)] {
-                let [one, other] = &mut ends;
-                let (from, to) = if sender == 0 { (one, other) } else { (other, one) };
-                if ms % 1_000 != phase_ms || from.tick(now, |_| false, &mut counters, &mut events).heartbeats.is_empty()
-                {
-                    continue;
-                }
-
-                sent += 1;
-                to.on_heard(NEIGHBOR, Traffic::Heartbeat, now, &mut counters, &mut events);
-                if to.answers_heartbeat(NEIGHBOR, now) {
-                    answered += 1;
-                    from.on_heard(NEIGHBOR, Traffic::Heartbeat, now, &mut counters, &mut events);
-                    assert!(!from.answers_heartbeat(NEIGHBOR, now), "an answer is not answered");
-                }
-            }
-        }
-
-        assert_eq!((sent, answered), (20, 20), "as many as without, in pairs");
-        assert_eq!(events, [Event::PeerUp(NEIGHBOR), Event::PeerUp(NEIGHBOR)], "no peer was marked down");
-
-        let mut small = all();
-        small.on_link(NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
-        assert!(!small.answers_heartbeat(NEIGHBOR, Time::default().plus_ms(5_000)), "not in a small cluster");
-    }
-
-    #[test]
-    fn a_small_cluster_keeps_every_link_however_little_it_is_used() {
-        let mut detector = all();
-        run_on(&mut detector, &[(0, Up(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
-        for second in 1..=60 {
-            run_on(&mut detector, &[(second * 1_000, Heard(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
-            let now = Time::default().plus_ms(second * 1_000);
-            let round = detector.tick(now, |_| false, &mut Counters::default(), &mut Vec::new());
-            assert_eq!(round.hang_up, []);
-            assert!(round.heartbeats.contains(&NON_NEIGHBOR));
-        }
-    }
-
-    #[test]
-    fn a_large_cluster_gives_up_a_link_that_carries_only_heartbeats_but_never_a_neighbours() {
-        let mut detector = watching_neighbors();
-        run_on(&mut detector, &[(0, Up(NEIGHBOR), NEIGHBOR, Alive), (0, Up(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
-
-        let mut given_up = Vec::new();
-        for second in 1..=40 {
-            let now_ms = second * 1_000;
-            run_on(&mut detector, &[(now_ms, Heard(NEIGHBOR), NEIGHBOR, Alive)]);
-            if given_up.is_empty() {
-                run_on(&mut detector, &[(now_ms, Heard(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
-            }
-            if second == 5 {
-                run_on(&mut detector, &[(now_ms, Used(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
-            }
-            let round =
-                detector.tick(Time::default().plus_ms(now_ms), |_| false, &mut Counters::default(), &mut Vec::new());
-            given_up.extend(round.hang_up.into_iter().map(|id| (second, id)));
-        }
-
-        assert_eq!(given_up, vec![(16, NON_NEIGHBOR)], "ten seconds after its last use");
-        let watched: Vec<NodeId> = detector.statuses().iter().map(|status| status.peer).collect();
-        assert_eq!(watched, vec![NEIGHBOR]);
-        run_on(&mut detector, &[(41_000, Sent(NON_NEIGHBOR), NON_NEIGHBOR, Assumed)]);
-    }
-
-    #[test]
-    fn idle_overlay_link_stays_open_and_watched() {
-        let mut detector = watching_neighbors();
-        run_on(&mut detector, &[(0, Up(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
-        let (mut counters, mut events) = (Counters::default(), Vec::new());
-        for second in 1..=60 {
-            let now = Time::default().plus_ms(second * 1_000);
-            detector.on_heard(NON_NEIGHBOR, Traffic::Heartbeat, now, &mut counters, &mut events);
-            let round = detector.tick(now, |peer| peer == NON_NEIGHBOR, &mut counters, &mut events);
-            assert_eq!((round.hang_up, round.heartbeats.contains(&NON_NEIGHBOR)), (vec![], true), "second {second}");
-            if second % 12 == 0 {
-                detector.on_sent(NON_NEIGHBOR, Traffic::Use, now);
-            }
-        }
-        assert_eq!(events, [], "an update over a link that is up is not a connection attempt");
-        run_on(&mut detector, &[(61_000, Tick, NON_NEIGHBOR, Alive), (62_000, Tick, NON_NEIGHBOR, Dead)]);
-    }
-
-    #[test]
-    fn losing_a_link_is_a_failure_only_if_it_was_in_use() {
-        let mut detector = watching_neighbors();
-        let events = run_on(
-            &mut detector,
-            &[
-                (0, Up(NON_NEIGHBOR), NON_NEIGHBOR, Alive),
-                (9_900, Down(NON_NEIGHBOR), NON_NEIGHBOR, Assumed),
-                (20_000, Up(NON_NEIGHBOR), NON_NEIGHBOR, Alive),
-                (20_100, Used(NON_NEIGHBOR), NON_NEIGHBOR, Alive),
-                (21_000, Down(NON_NEIGHBOR), NON_NEIGHBOR, Dead),
-                (30_000, Up(NEIGHBOR), NEIGHBOR, Alive),
-                (40_000, Down(NEIGHBOR), NEIGHBOR, Dead),
-            ],
-        );
-        let expected = [Event::PeerUp(NON_NEIGHBOR), Event::PeerUp(NON_NEIGHBOR), Event::PeerDown(NON_NEIGHBOR)];
-        assert_eq!(events[..3], expected);
-    }
-
-    #[test]
-    fn unreachable_non_neighbor_is_marked_dead_and_later_forgotten() {
-        let mut detector = watching_neighbors();
-        run_on(
-            &mut detector,
-            &[
-                (0, Sent(NON_NEIGHBOR), NON_NEIGHBOR, Assumed),
-                (800, Tick, NON_NEIGHBOR, Assumed),
-                (1_501, Tick, NON_NEIGHBOR, Dead),
-                (2_500, Tick, NON_NEIGHBOR, Dead),
-                (3_400, Tick, NON_NEIGHBOR, Dead),
-            ],
-        );
-        assert_eq!(detector.statuses().len(), 2);
-        run_on(&mut detector, &[(3_501, Tick, NON_NEIGHBOR, Assumed)]);
-        assert_eq!(detector.statuses().len(), 1, "the peer may be retried");
-    }
-
-    #[test]
-    fn number_of_watched_peers_stays_bounded() {
-        let mut detector = watching_neighbors();
-        let (mut counters, mut events) = (Counters::default(), Vec::new());
-        for number in 0..10_000_u64 {
-            let (now, id) = (Time::default().plus_ms(10 * number), NodeId(3 + number as u16));
-            detector.on_link(id, Link::Up, now, &mut counters, &mut events);
-            if number % 100 == 0 {
-                detector.tick(now, |_| false, &mut counters, &mut events);
-            }
-            assert!(detector.statuses().len() <= 1 + 1_101, "one peer every 10 ms, each watched for ten seconds");
-        }
-    }
-
-    /// Counts how often the detector marks down a peer that, for ten minutes, alternates between
-    /// `silent_ms` of silence and one second of heartbeats.
-    fn flaps(detector: &mut FailureDetector, silent_ms: u64) -> usize {
-        let (mut counters, mut events) = (Counters::default(), Vec::new());
-        detector.on_link(NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
-        let interval_ms = 250;
-        for step in 0..(600_000 / interval_ms) {
-            let now = Time::default().plus_ms(step * interval_ms);
-            if (step * interval_ms) % (silent_ms + 1_000) >= silent_ms {
-                detector.on_heard(NEIGHBOR, Traffic::Heartbeat, now, &mut counters, &mut events);
-            }
-            detector.tick(now, |_| false, &mut counters, &mut events);
-        }
-        events.iter().filter(|event| **event == Event::PeerDown(NEIGHBOR)).count()
-    }
-
-    #[test]
-    fn suspicion_does_not_flap_without_bound_where_a_fixed_time_out_does() {
-        let quick = || FailureDetector::watching_all([NEIGHBOR].into_iter(), &[NEIGHBOR], 250, 1_500, Time(0));
-        for silent_ms in [2_000, 5_000, 10_000, 17_000] {
-            let fixed = flaps(&mut quick(), silent_ms);
-            let phi = flaps(&mut quick().with_phi(8), silent_ms);
-            assert!(fixed as u64 > 600_000 / (silent_ms + 1_000) - 3, "{fixed} with {silent_ms} ms");
-            // The bound allows one flap per 30 seconds, plus those needed to adapt.
-            assert!(phi <= 22, "{phi} with {silent_ms} ms, the fixed time-out {fixed}");
-        }
-        // A peer that never returns is still marked down.
-        let mut detector = quick().with_phi(8);
-        assert_eq!(flaps(&mut detector, 600_000), 1);
-        assert_eq!(detector.liveness(NEIGHBOR, Time::default().plus_ms(600_000)), Dead);
-    }
-
-    #[test]
-    fn own_pause_does_not_raise_phi() {
-        let mut detector = watching_neighbors().with_phi(2);
-        run_on(
-            &mut detector,
-            &[
-                (0, Up(NEIGHBOR), NEIGHBOR, Alive),
-                (1_000, Heard(NEIGHBOR), NEIGHBOR, Alive),
-                (1_000, Tick, NEIGHBOR, Alive),
-                (31_000, Tick, NEIGHBOR, Alive),
-                (32_000, Tick, NEIGHBOR, Alive),
-                (33_000, Tick, NEIGHBOR, Alive),
-                (34_000, Tick, NEIGHBOR, Alive),
-                (35_000, Tick, NEIGHBOR, Alive),
-                (36_000, Tick, NEIGHBOR, Dead),
-            ],
-        );
     }
 }

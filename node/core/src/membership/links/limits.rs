@@ -54,12 +54,21 @@ pub const LANE_BYTES_MAX: [usize; 3] = [1 << 20, 8 << 20, 4 << 20];
 /// Returns the silence after which a link between two nodes is considered dead.
 ///
 /// Heartbeats are rare in a large cluster, so its links last for the heartbeat timeout. Otherwise a short
-/// stall would end thousands of links, and their handshakes would cause the next stall.
+/// stall would end thousands of links, and their handshakes would cause the next stall. With rotating probes,
+/// a link can be quiet for longer, and the failure detector closes it instead.
 pub fn link_idle_timeout_ms(config: &ClusterConfig) -> u64 {
+    if config.rotates_probes() {
+        return IDLE_TIMEOUT_MAX_MS;
+    }
     if config.is_full_mesh(config.members.len()) {
         return IDLE_TIMEOUT_MS;
     }
     config.heartbeats_ms().1.clamp(IDLE_TIMEOUT_MS, IDLE_TIMEOUT_MAX_MS)
+}
+
+/// Returns the silence after which the dialing side of a link sends a keep-alive.
+pub fn link_keep_alive_ms(config: &ClusterConfig) -> u64 {
+    if config.rotates_probes() { IDLE_TIMEOUT_MAX_MS - IDLE_TIMEOUT_MS } else { KEEP_ALIVE_MS }
 }
 
 /// Returns the index of `lane` in [`LANES`], which is also the first byte of its stream.
