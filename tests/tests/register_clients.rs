@@ -84,3 +84,34 @@ fn a_malformed_version_matters_only_if_versions_order_the_writes() {
     assert!(output.stdout.contains("`version` is 1.5"), "{}", output.stdout);
     assert!(hearsay_tests::unwrapped(&run("erase, '7'", "").stdout).contains("To use the client's versions"));
 }
+
+#[test]
+fn the_programs_of_several_sessions_start_before_the_workload_and_pass_a_stalled_operation() {
+    require!(python);
+
+    // The write of 1 returns only after the same client has written again.
+    let client = r#"
+import json, os, sys, time
+for number, line in enumerate(sys.stdin):
+    request = json.loads(line)
+    assert number > 0 or request["op"] == "read", "the program was started by the workload"
+    if request["op"] == "write" and request["value"] > 1:
+        open("passed", "w").close()
+    while request["op"] == "write" and not os.path.exists("passed"):
+        time.sleep(0.01)  # // poll
+    print(json.dumps({"ok": None}), flush=True)
+"#;
+    let place = TestDirectory::new();
+    place.file("client.py", client);
+    place.file(
+        "subject.yaml",
+        "subject: stalls\nnodes: 1\nstart: [sleep, '600']\nclient: {program: [python3, client.py]}\n",
+    );
+    place.file(
+        "campaign.yaml",
+        "campaign: sessions\nsubject: subject.yaml\nphases: {warmup: 3s, converge_within: 1s}\n\
+         workload: {register: {keys: 1, clients: 1, sessions: 3, rate: 10, mix: {write: 1}, client_timeout: 10s}}\n\
+         expect: {availability: holds, linearizable: violated}\n",
+    );
+    place.run(&["run", "campaign.yaml", "--seed", "1"]).expect_code(0);
+}

@@ -22,7 +22,7 @@ pub const KEYS: KeySpec = key!(
     "The number of keys (registers, sets, counters, lists, accounts, queues or locks) in use at a time."
 );
 pub const CLIENTS: KeySpec = key!("clients", CLIENT_COUNT, default "6",
-    "The number of clients. Each client performs one operation at a time.");
+    "The number of clients. Each session of a client performs one operation at a time.");
 pub const RATE: KeySpec =
     key!("rate", RATE_RANGE, default "100", "The total number of operations per second, over all clients.");
 pub const READ_LEVEL: KeySpec = key!("read_level", Shape::Either(&[READ_LEVELS, NAMED_LEVEL]), default "quorum",

@@ -52,15 +52,29 @@ impl Settings {
 
     /// Returns the isolation level that transactions ask for.
     pub fn isolation(&self) -> Option<&str> {
-        match self.0.get("isolation")? {
-            Setting::Word(word) => Some(word),
-            Setting::Number(_) => None,
-        }
+        self.word("isolation")
+    }
+
+    /// Returns the rule by which clients choose a node.
+    pub fn routing(&self) -> Option<&str> {
+        self.word("routing")
+    }
+
+    /// Returns the maximum number of sessions of each client.
+    pub fn sessions(&self) -> u64 {
+        self.number("sessions").unwrap_or(1)
     }
 
     /// Returns whether reads replace the deletes of a subject that cannot delete.
     pub fn has_optional_deletes(&self) -> bool {
-        matches!(self.0.get("deletes"), Some(Setting::Word(word)) if word == "if-supported")
+        self.word("deletes") == Some("if-supported")
+    }
+
+    fn word(&self, name: &str) -> Option<&str> {
+        match self.0.get(name)? {
+            Setting::Word(word) => Some(word),
+            Setting::Number(_) => None,
+        }
     }
 
     /// Returns one message for each setting that `keys` does not allow.

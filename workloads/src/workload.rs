@@ -310,6 +310,11 @@ impl WorkloadSpec {
         self.load().clients
     }
 
+    /// Returns the maximum number of sessions of all clients together.
+    pub fn sessions(&self) -> u64 {
+        u64::from(self.clients()) * self.load().settings.sessions()
+    }
+
     /// Returns the consistency level of reads, including the final reads.
     pub fn read_level(&self) -> Level {
         self.load().read_level

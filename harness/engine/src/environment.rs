@@ -61,8 +61,7 @@ pub trait Environment {
     /// Ends the workload, so that clients start no more operations.
     fn end_load(&self);
 
-    /// Reads every key through every node, or through a subset of a very large cluster. In the `command`
-    /// workload, stops the drivers and runs the checks instead.
+    /// Runs the final readers. In the `command` workload, stops the drivers and runs the checks instead.
     async fn final_reads(&self) -> HarnessResult<()>;
 
     /// Asks a node of a subject for its local state. `keys` are the registers to read for

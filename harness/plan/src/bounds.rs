@@ -8,6 +8,10 @@ pub const NODES_MAX: u16 = 10_000;
 /// The maximum number of nodes that run as processes. Larger clusters can only be simulated.
 pub const PROCESSES_MAX: u16 = 250;
 
+/// The largest cluster of Hearsay nodes in which every client uses every node by default. A larger cluster has
+/// other defaults for `routing` and `sessions`, and its clients share their connections.
+pub const SMALL_CLUSTER_MAX: usize = 12;
+
 /// The maximum number of faults in a plan.
 pub const FAULTS_MAX: usize = 2_000;
 

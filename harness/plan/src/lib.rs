@@ -44,6 +44,7 @@ mod node_logs;
 pub mod promise_trials;
 pub mod promises;
 mod ring;
+mod routing;
 mod schedule;
 pub mod subject;
 mod subject_faults;
@@ -57,6 +58,7 @@ mod validate;
 use hearsay_soak as soak;
 
 pub use crate::campaign::{FAULTS_MAX, Phases};
+pub use bounds::SMALL_CLUSTER_MAX;
 pub use compat::{ManualFault, Plan, PlannedFault, make_plan, make_swarm_plan, members_at_end, topology_at_end};
 pub use file::{FORMAT, PlanError};
 // The fault types are re-exported because they are part of a plan.

@@ -7,6 +7,7 @@ use hearsay_core::NodeId;
 use super::PlannedOperation;
 use super::file::FORMAT;
 use super::ring::redirect_operations_to_members;
+use super::routing::{route_to_replicas, set_large_cluster_defaults};
 use super::schedule::{Generated, generate_faults};
 use crate::campaign::v2::Campaign;
 use crate::v2::Plan;
@@ -66,6 +67,8 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
     if has_free_targets {
         crate::loaded_targets::aim_at_loaded_nodes(&mut plan);
     }
+    set_large_cluster_defaults(&mut plan);
+    route_to_replicas(&mut plan);
     redirect_operations_to_members(&mut plan);
 
     let problems = plan.validate();

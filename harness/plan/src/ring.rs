@@ -281,22 +281,23 @@ pub(super) fn redirect_operations_to_members(plan: &mut Plan) {
     }
     events.sort_unstable();
 
-    let founders: Vec<NodeId> = plan.cluster.members.clone();
-    for operation in &mut plan.operations {
-        let mut available: BTreeSet<NodeId> = founders.iter().copied().collect();
-        for &(_, node, becomes_available) in events.iter().take_while(|event| event.0 <= operation.at_ms) {
-            if becomes_available {
-                available.insert(node)
-            } else {
-                available.remove(&node)
-            };
+    let mut current: BTreeSet<NodeId> = plan.cluster.members.iter().copied().collect();
+    let mut available_from = BTreeMap::from([(0, Vec::from_iter(current.clone()))]);
+    for (at_ms, node, becomes_available) in events {
+        if becomes_available {
+            current.insert(node);
+        } else {
+            current.remove(&node);
         }
+        available_from.insert(at_ms, Vec::from_iter(current.clone()));
+    }
 
+    for operation in &mut plan.operations {
+        let (_, available) = available_from.range(..=operation.at_ms).next_back().expect("time 0 has members");
         // Redirect an operation whose node is unavailable. While the only node is being replaced,
         // there is no member, so the operation keeps its node and fails.
-        if !available.is_empty() && !available.contains(&operation.node) {
-            let position = usize::from(operation.node.0) % available.len();
-            operation.node = *available.iter().nth(position).expect("the position is in range");
+        if !available.is_empty() && available.binary_search(&operation.node).is_err() {
+            operation.node = available[usize::from(operation.node.0) % available.len()];
         }
     }
 }
@@ -317,10 +318,19 @@ pub fn members_at_end(plan: &Plan) -> Vec<NodeId> {
 /// Returns the ring after all changes of a plan. A replacement node takes over the tokens of the
 /// node that it replaces.
 pub fn topology_at_end(plan: &Plan) -> Topology {
+    topology_at(plan, u64::MAX)
+}
+
+/// Returns the ring after the changes that are planned to have ended by `at_ms`. It stops at the first change
+/// that has not ended, because later changes may depend on it.
+pub(crate) fn topology_at(plan: &Plan, at_ms: u64) -> Topology {
     let founder = |node: &NodeId| (*node, RingMember::founder());
     let mut members: MemberMap = plan.cluster.members.iter().map(founder).collect();
     for planned in &plan.faults {
         let Some(change) = planned.fault.ring_change() else { continue };
+        if planned.until_ms() > at_ms {
+            break;
+        }
         let (gone, new) = (change.leaving_node(), change.joining_node().map(|node| (node, change.leaving_node())));
         if let Some(member) = gone.and_then(|node| members.get_mut(&node)) {
             member.phase = Phase::Left;

@@ -23,7 +23,7 @@ use hearsay_engine::ClusterProbe;
 use hearsay_engine::client::{ClientProcess, ClientSettings};
 use hearsay_engine::store::RunDirectory;
 use hearsay_engine::v2::non_members::all_nodes;
-use hearsay_faults::RingChange;
+use hearsay_faults::{Endpoint, RingChange};
 use hearsay_plan::PlannedOperation;
 use hearsay_plan::v2::Plan;
 
@@ -52,6 +52,8 @@ pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const FULL_PRIORITY_NODES_MAX: usize = 50;
 /// The amount by which the nice value of a node in a larger cluster exceeds that of the harness.
 const NICE_INCREMENT: i32 = 12;
+/// The time by which the kernel may delay the timers of such a node, so that several share one wake-up.
+const TIMER_SLACK_NS: nix::libc::c_ulong = 5_000_000;
 
 /// The FUSE disks of the nodes.
 pub type Disks = BTreeMap<NodeId, Arc<Disk>>;
@@ -262,8 +264,12 @@ impl System for Cluster {
 struct LowPriority(Arc<Network>);
 
 impl Place for LowPriority {
-    fn spawn(&self, node: NodeId, command: Command) -> std::io::Result<Child> {
-        let child = self.0.spawn_in_node(node, command)?;
+    fn spawn(&self, node: NodeId, mut command: Command) -> std::io::Result<Child> {
+        let child = self.0.in_namespace(Endpoint::Node(node), move || {
+            // The node inherits the slack from this temporary thread.
+            let _ = nix::sys::prctl::set_timerslack(TIMER_SLACK_NS);
+            command.spawn()
+        })?;
         // The node leads a process group. If the call fails, the run is only slower.
         let _ = getpriority_process(None)
             .and_then(|own| setpriority_pgrp(Some(Pid::from_child(&child)), own + NICE_INCREMENT));

@@ -10,12 +10,11 @@ use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_node::client::{ClientEndpoint, ConnectionPool, RequestError};
 
 use hearsay_engine::client::CallError;
+use hearsay_plan::SMALL_CLUSTER_MAX;
 
 /// The timeout for connecting. It is shorter than the request timeout, so that a partitioned client
 /// usually knows that its request was not sent.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_000);
-/// The largest cluster in which each client has connections of its own.
-const UNSHARED_NODES_MAX: usize = 25;
 
 /// The connections of one client.
 #[derive(Debug)]
@@ -29,7 +28,7 @@ impl Connections {
     /// Creates an empty set. In a large cluster, the clients of one `endpoint` share their connections,
     /// because thousands of handshakes and keep-alives would cost more than the workload.
     pub fn new(endpoint: Arc<ClientEndpoint>, addresses: Arc<BTreeMap<NodeId, SocketAddr>>) -> Connections {
-        let open = if addresses.len() > UNSHARED_NODES_MAX { endpoint.pool() } else { ConnectionPool::default() };
+        let open = if addresses.len() > SMALL_CLUSTER_MAX { endpoint.pool() } else { ConnectionPool::default() };
         Connections { endpoint, addresses, open }
     }
 
@@ -45,24 +44,18 @@ impl Connections {
         timeout: Duration,
     ) -> Result<ClientResponse, CallError> {
         let deadline = Instant::now() + timeout;
-        let connection = match self.open.get(node) {
-            Some(connection) => connection,
-            None => {
-                let address = self.addresses.get(&node).expect("a plan names members only");
-                let connected = self.endpoint.connect(node, *address, timeout.min(CONNECT_TIMEOUT)).await;
-                // Without a connection, the request was definitely not sent.
-                let connection = connected.map_err(|error| CallError::NotSent(error.to_string()))?;
-                self.open.insert(connection.clone());
-                connection
-            }
-        };
+        let address = self.addresses.get(&node).expect("a plan names members only");
+        let dial = || Box::pin(self.endpoint.connect(node, *address, timeout.min(CONNECT_TIMEOUT)));
+        // Without a connection, the request was definitely not sent.
+        let connection =
+            self.open.get_or_dial(node, dial).await.map_err(|error| CallError::NotSent(error.to_string()))?;
 
         let remaining = deadline.saturating_duration_since(Instant::now());
         let response = connection.request(request, remaining).await;
         if response.is_err() {
             // The node may be dead or partitioned. Let the next request start a new handshake
             // rather than inherit this connection's backed-off timers.
-            self.open.remove(node);
+            self.open.discard(&connection);
         }
         response.map_err(|error| match error {
             RequestError::NotSent(_) => CallError::NotSent(error.to_string()),

@@ -1,45 +1,81 @@
 //! The loop that runs one client: wait, record the invocation, send the request, record the
 //! completion.
 
-use std::time::{Duration, Instant};
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use hearsay_engine::UnstartedOperations;
+use hearsay_engine::client::{Next, Sessions};
+use hearsay_plan::PlannedOperation;
 use tokio::sync::watch;
-
-use crate::recorder::{Recorder, RecorderError};
-use hearsay_engine::client::Next;
 
 use super::stop::Stop;
 use super::system::Client;
+use crate::recorder::{Recorder, RecorderError};
 
-/// Runs a client until it has no operations left or is stopped, and then returns it. An open
-/// operation always completes first.
+/// Runs a client until it has no operations left or is stopped. Open operations always complete first.
+/// `clients` has one element for each session, and the first element holds the planned operations.
 ///
 /// # Errors
 /// Returns an error if the recorder has stopped. A request is never sent without being recorded.
 pub(super) async fn drive<C: Client>(
-    mut client: C,
+    mut clients: Vec<C>,
     recorder: Recorder,
-    start: Instant,
     timeout: Duration,
     mut stop: watch::Receiver<Option<Stop>>,
-) -> Result<C, RecorderError> {
+) -> Result<UnstartedOperations, RecorderError> {
+    let mut operations = VecDeque::new();
+    swap_operations(&mut clients[0], &mut operations);
+    let mut sessions = Sessions::new(clients.len());
+    let mut free: BTreeMap<usize, C> = clients.into_iter().enumerate().collect();
+    let mut calls = FuturesUnordered::new();
+
     loop {
-        if stop.borrow_and_update().is_some() {
-            return Ok(client);
-        }
-        match client.next(recorder.now()) {
-            Next::Done => return Ok(client),
-            Next::Wait { until } => {
-                let due = start + Duration::from_nanos(until);
-                tokio::select! {
-                    () = tokio::time::sleep_until(due.into()) => {}
-                    _ = stop.changed() => {}
+        let (now, is_stopped) = (recorder.now(), stop.borrow_and_update().is_some());
+        let wake_at = match sessions.first_free().filter(|_| !is_stopped) {
+            None => None,
+            Some((_, from)) if from > now => Some(from),
+            Some((session, _)) => {
+                let client = free.get_mut(&session).expect("the session is free");
+                swap_operations(client, &mut operations);
+                let next = client.next(now);
+                swap_operations(client, &mut operations);
+                match next {
+                    Next::Done => None,
+                    Next::Wait { until } => Some(until),
+                    Next::Start((invocation, call)) => {
+                        recorder.record(invocation)?;
+                        sessions.begin(session, now);
+                        let mut client = free.remove(&session).expect("the session is free");
+                        calls.push(async move { (client.call(call, timeout).await, session, client) });
+                        continue;
+                    }
                 }
             }
-            Next::Start((invocation, call)) => {
-                recorder.record(invocation)?;
-                recorder.record(client.call(call, timeout).await)?;
+        };
+
+        let due = recorder.start() + Duration::from_nanos(wake_at.unwrap_or(now));
+        tokio::select! {
+            biased;
+            Some((completion, session, client)) = calls.next() => {
+                recorder.record(completion)?;
+                sessions.end(session);
+                free.insert(session, client);
             }
+            () = tokio::time::sleep_until(due.into()), if wake_at.is_some() => {}
+            Ok(()) = stop.changed(), if wake_at.is_some() => {}
+            else => break,
         }
+    }
+
+    let remaining = operations.len() + free.values().map(C::remaining).sum::<usize>();
+    Ok(UnstartedOperations { skipped: free.values().map(C::skipped).sum(), remaining: remaining as u64 })
+}
+
+fn swap_operations(client: &mut impl Client, operations: &mut VecDeque<PlannedOperation>) {
+    if let Some(schedule) = client.schedule() {
+        schedule.swap_operations(operations);
     }
 }

@@ -14,8 +14,10 @@ use futures::future::try_join_all;
 use hearsay_checkers::{Case, EventType, Phase};
 use hearsay_engine::client::{ClientSettings, Next};
 use hearsay_engine::store::{RunDirectory, load_case};
-use hearsay_engine::v2::final_reads::{PHASE, checks_final_state, is_data_missing, reads};
-use hearsay_engine::v2::load::{Load, keys_of};
+use hearsay_engine::v2::final_reads::{
+    PHASE, checks_final_state, final_readers, is_data_missing, needs_final_read, reads,
+};
+use hearsay_engine::v2::load::Load;
 use hearsay_plan::PlannedOperation;
 use hearsay_plan::v2::Plan;
 use tokio::time::Instant;
@@ -123,8 +125,7 @@ pub(crate) async fn run<S: System>(
     read_in_rounds(plan, &deadline, &StoredHistory { recorder, directory }, client).await
 }
 
-/// Reads every key of the plan through every node, or through a sample of a large cluster. `client`
-/// creates a reader, as [`System::client`] does.
+/// Runs the final readers of a plan. `client` creates a reader, as [`System::client`] does.
 ///
 /// # Errors
 /// Returns an error if the history cannot be written or read back.
@@ -143,7 +144,7 @@ async fn read_in_rounds<C: Client>(
     client: impl Fn((u64, u64), ClientSettings, VecDeque<PlannedOperation>) -> C,
 ) -> anyhow::Result<()> {
     let from = history.now();
-    let (load, keys) = (Load::for_plan(plan), keys_of(plan));
+    let (load, readers) = (Load::for_plan(plan), final_readers(plan, &needed_keys(plan, history).await?));
     let rounds = if plan.subject.is_some() { ROUNDS_MAX } else { 1 };
     let final_read = |read: PlannedOperation| {
         Some(PlannedOperation { action: plan.workload.final_read(read.action.key())?, ..read })
@@ -153,10 +154,10 @@ async fn read_in_rounds<C: Client>(
     for round in 0..rounds {
         // The last round starts at or after the deadline, so a write that is on time is never missed.
         let is_last = round + 1 == rounds || deadline.used() >= deadline.limit;
-        let readers = load.readers().map(|(node, slot)| {
-            let (settings, operations) = reads(slot, load.final_settings(), node, &keys);
+        let readers = readers.iter().map(|reader| {
+            let (settings, operations) = reads(reader.slot, load.final_settings(), reader.node, &reader.keys);
             // Each round has its own process numbers, because a process ends with an indeterminate read.
-            let slot = (slot + round * load.slots(), rounds * load.slots());
+            let slot = (reader.slot + round * load.slots(), rounds * load.slots());
             let operations = operations.into_iter().filter_map(final_read).collect();
             read_keys(client(slot, settings, operations), history, load.timeout(), deadline)
         });
@@ -173,6 +174,18 @@ async fn read_in_rounds<C: Client>(
         pause = (2 * pause).min(deadline.limit / 8).max(FIRST_PAUSE);
     }
     Ok(())
+}
+
+/// Returns the keys of Hearsay's own nodes that need final reads.
+async fn needed_keys(plan: &Plan, history: &impl LiveHistory) -> anyhow::Result<BTreeSet<String>> {
+    if plan.subject.is_some() || plan.workload.kind().is_fully_replicated() {
+        return Ok(BTreeSet::new());
+    }
+    let operations = history.case().await?.history.operations.into_iter();
+    Ok(operations
+        .filter(|operation| needs_final_read(operation.f, operation.acknowledged().is_some()))
+        .map(|operation| operation.key)
+        .collect())
 }
 
 /// Returns whether no acknowledged data is missing from the final reads, which began at `from`.

@@ -6,7 +6,7 @@ use tokio::task::JoinSet;
 
 use super::drive::drive;
 use super::stop::Stop;
-use super::system::{Client, System};
+use super::system::System;
 use crate::recorder::{Recorder, RecorderError};
 use hearsay_engine::UnstartedOperations;
 use hearsay_engine::v2::load::{Load, operations_by_client};
@@ -24,16 +24,17 @@ pub(super) async fn run<S: System>(
     stop: &watch::Receiver<Option<Stop>>,
 ) -> anyhow::Result<UnstartedOperations> {
     let mut clients = JoinSet::new();
-    for (client, operations) in operations_by_client(plan) {
-        let client = system.client((u64::from(client), load.slots()), load.settings(), operations);
-        clients.spawn(drive(client, recorder.clone(), recorder.start(), load.timeout(), stop.clone()));
+    for (client, mut operations) in operations_by_client(plan) {
+        let session = |slot| system.client((slot, load.slots()), load.settings(), std::mem::take(&mut operations));
+        let sessions = load.session_slots(client).map(session).collect();
+        clients.spawn(drive(sessions, recorder.clone(), load.timeout(), stop.clone()));
     }
     let mut undone = UnstartedOperations::default();
     while let Some(ended) = clients.join_next().await {
         match ended.context("a client task stopped unexpectedly")? {
             Ok(client) => {
-                undone.skipped += client.skipped();
-                undone.remaining += client.remaining() as u64;
+                undone.skipped += client.skipped;
+                undone.remaining += client.remaining;
             }
             // The recorder reports its own failure to the run.
             Err(RecorderError::Write { .. } | RecorderError::Overflow { .. }) => {}

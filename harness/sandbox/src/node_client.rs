@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hearsay_core::{ClientRequest, NodeId};
-use hearsay_engine::client::{ClientProcess, Next};
+use hearsay_engine::client::{ClientProcess, Next, Schedule};
 
 use super::connections::Connections;
 use super::system::Client;
@@ -41,6 +41,10 @@ impl Client for NodeClient {
         let result = self.connections.call(node, &request, timeout).await;
         let event = self.process.complete(result);
         Line::with_version(event, self.process.version())
+    }
+
+    fn schedule(&mut self) -> Option<&mut Schedule> {
+        Some(self.process.schedule())
     }
 
     fn skipped(&self) -> u64 {

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hearsay_core::{ClientRequest, ClientResponse, NodeId, OverlayReport, StatusReport};
-use hearsay_node::client::{ClientConnection, ClientEndpoint};
+use hearsay_node::client::ClientEndpoint;
 use tokio::sync::{Mutex, Semaphore};
 
 use hearsay_faults::Reading;
@@ -22,7 +22,7 @@ const CLOCK_SAMPLES: u32 = 3;
 /// The maximum number of requests in flight. All responses arrive at one socket.
 const REQUESTS_MAX: usize = 64;
 
-/// Queries nodes over one cached connection each.
+/// Queries nodes over the connections in the pool of its endpoint.
 #[derive(Debug)]
 pub struct Observer {
     endpoint: Arc<ClientEndpoint>,
@@ -33,7 +33,7 @@ pub struct Observer {
 #[derive(Debug)]
 struct Observed {
     address: SocketAddr,
-    connection: Mutex<Option<ClientConnection>>,
+    connecting: Mutex<()>,
     /// Whether the latest request failed.
     has_failed: AtomicBool,
 }
@@ -41,7 +41,7 @@ struct Observed {
 impl Observer {
     /// Creates an observer without connecting. The endpoint's socket determines the network path.
     pub fn new(endpoint: Arc<ClientEndpoint>, addresses: &BTreeMap<NodeId, SocketAddr>) -> Observer {
-        let observed = |&address| Observed { address, connection: Mutex::new(None), has_failed: false.into() };
+        let observed = |&address| Observed { address, connecting: Mutex::new(()), has_failed: false.into() };
         let nodes = addresses.iter().map(|(&node, address)| (node, observed(address))).collect();
         Observer { endpoint, nodes, requests: Semaphore::new(REQUESTS_MAX) }
     }
@@ -115,22 +115,22 @@ impl Observer {
     ) -> Result<ClientResponse, String> {
         let observed = self.nodes.get(&node).expect("only members are queried");
         // Hold the lock while connecting, so that concurrent requests share one connection.
-        let mut cached = observed.connection.lock().await;
+        let (pool, connecting) = (self.endpoint.pool(), observed.connecting.lock().await);
         let permit = self.requests.acquire().await;
-        let connection = match cached.as_ref().filter(|connection| !connection.is_closed()) {
-            Some(connection) => connection.clone(),
+        let connection = match pool.get(node) {
+            Some(connection) => connection,
             None => {
                 let connected = self.endpoint.connect(node, observed.address, self.timeout()).await;
-                cached.insert(connected.map_err(|error| error.to_string())?).clone()
+                connected.inspect(|connection| pool.insert(connection.clone())).map_err(|error| error.to_string())?
             }
         };
-        drop(cached);
+        drop(connecting);
         let response = connection.request(request, timeout).await;
         drop(permit);
 
         // One timeout usually means that the machine is busy, and a handshake would add to its load.
         if observed.has_failed.swap(response.is_err(), Ordering::Relaxed) && response.is_err() {
-            *observed.connection.lock().await = None;
+            pool.discard(&connection);
         }
         response.map_err(|error| error.to_string())
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
-use hearsay_engine::client::{ClientSettings, Next};
+use hearsay_engine::client::{ClientSettings, Next, Schedule};
 use hearsay_engine::facts::Facts;
 use hearsay_engine::gossip::{Reply, Topic};
 use hearsay_plan::PlannedOperation;
@@ -115,6 +115,11 @@ pub trait Client: Send + 'static {
 
     /// Returns the number of operations that have not started yet.
     fn remaining(&self) -> usize;
+
+    /// Returns the schedule that holds the remaining operations. Without it, a client uses only one session.
+    fn schedule(&mut self) -> Option<&mut Schedule> {
+        None
+    }
 
     /// Returns whether this client, as a final reader, decides for itself which operations to
     /// execute. Otherwise the final reads end for each key with the first successful read.

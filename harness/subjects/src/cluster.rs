@@ -357,6 +357,7 @@ impl System for Cluster {
         if self.factory.needs_delete_probe {
             self.probe_deletes(&nodes).await;
         }
+        self.factory.start_programs(|| (self.operator.clients)(), &nodes).await;
     }
 
     fn start_programs(&self, load_began: Instant) {
@@ -408,6 +409,7 @@ impl System for Cluster {
         settings: ClientSettings,
         operations: VecDeque<PlannedOperation>,
     ) -> SubjectClient {
-        self.factory.client(slot, settings, operations, (self.operator.clients)())
+        let session = self.factory.take_started_program().unwrap_or_else(|| (self.operator.clients)());
+        self.factory.client(slot, settings, operations, session)
     }
 }

@@ -19,6 +19,7 @@ pub(crate) const BODIES: &[(&str, Body)] = &[
     ("acknowledged_writes_survive_a_crash_of_all_nodes", crash),
     ("timeouts_fire_on_time_and_are_indeterminate", request_timeouts),
     ("a_paused_node_responds_after_resuming", pause),
+    ("a_stalled_client_continues_in_its_other_sessions", sessions),
     ("a_later_write_with_a_slow_clock_loses", clock),
     (LEAVE, leave),
     (LANE_ORDER, crate::traffic::lane_order),
@@ -240,4 +241,21 @@ fn clock(environment: &dyn Environment) {
     assert_eq!(history[2].ended.value, Some(1), "the later write was stamped by a clock that is behind");
     assert_eq!(history[4].ended.value, Some(3), "the clock is right again");
     assert_eq!(observed.held("a"), everywhere(3));
+}
+
+/// A client with two sessions passes one stalled operation, but not two.
+fn sessions(environment: &dyn Environment) {
+    let options = PlanOptions { client_timeout_ms: 10_000, faults_ms: 4_000, clients: 1, ..PlanOptions::default() };
+    let during = [(1, "stalled"), (2, "passes"), (1, "stalled-too"), (2, "waits")];
+    let operations = [read(0, 0, 1, "first")].into_iter().chain(during.map(|(node, key)| read(2_000, 0, node, key)));
+    let pause = fault(1_000, 3_500, Fault::Pause { nodes: vec![n(1)] });
+    let mut plan = plan(&options, vec![pause], operations.collect());
+    plan.workload.load_mut().settings.set_number("sessions", 2);
+
+    let observed = observe(environment, &plan);
+    let [stalled, passes, stalled_too, waits] = during.map(|(_, key)| observed.on(key, plan.phases.load_ms())[0]);
+    assert_eq!([stalled, passes, stalled_too].map(|operation| operation.invocation.process.0), [0, 1, 1]);
+    assert_eq!(passes.kind(), EventType::Ok);
+    assert!(passes.ended.time < stalled.ended.time, "{passes:?}\n{stalled:?}");
+    assert!(waits.invocation.time >= stalled.ended.time.min(stalled_too.ended.time), "{waits:?}");
 }

@@ -118,17 +118,14 @@ pub(super) fn witness_from_report(plan: &Plan, report: &RunReport, anomaly: &Ano
 fn witness_from_verdict(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness {
     let mut witness = Witness::default();
     let load_ms = plan.phases.load_ms();
-    let slots = Load::for_plan(plan).slots();
+    let load = Load::for_plan(plan);
     let executed = executed(plan, case);
     witness.started = executed.iter().map(|(&position, operation)| (position, operation.invoked / 1_000_000)).collect();
 
     let named = case.history.operations.iter().filter(|operation| verdict.operations.contains(&operation.index));
     for operation in named {
         witness.keys.insert(operation.key.clone());
-        let client = u32::try_from(operation.process.0 % slots).unwrap_or(u32::MAX);
-        if client < plan.workload.clients() {
-            witness.clients.insert(client);
-        }
+        witness.clients.extend(load.client_of(operation.process));
         witness.until_ms = witness.until_ms.max(operation.invoked / 1_000_000 + 1);
     }
 
@@ -186,14 +183,14 @@ fn focus_of<'a>(operations: impl Iterator<Item = (&'a usize, &'a &'a Operation)>
 /// Returns the planned operations that started, by index in the plan. Overdue operations were
 /// skipped and are not in the history.
 fn executed<'a>(plan: &Plan, case: &'a Case) -> BTreeMap<usize, &'a Operation> {
-    let slots = Load::for_plan(plan).slots();
-    let mut by_client: BTreeMap<u64, VecDeque<&Operation>> = BTreeMap::new();
+    let load = Load::for_plan(plan);
+    let mut by_client: BTreeMap<Option<u32>, VecDeque<&Operation>> = BTreeMap::new();
     for operation in &case.history.operations {
-        by_client.entry(operation.process.0 % slots).or_default().push_back(operation);
+        by_client.entry(load.client_of(operation.process)).or_default().push_back(operation);
     }
     let mut executed = BTreeMap::new();
     for (position, planned) in plan.operations.iter().enumerate() {
-        let Some(done) = by_client.get_mut(&u64::from(planned.client)) else { continue };
+        let Some(done) = by_client.get_mut(&Some(planned.client)) else { continue };
         if done.front().is_some_and(|operation| matches_planned(planned, operation)) {
             executed.extend(done.pop_front().map(|operation| (position, operation)));
         }

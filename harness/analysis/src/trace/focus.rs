@@ -191,10 +191,19 @@ pub fn find_focus(
 /// Finds the operation that corresponds to `of` in another run of the same plan. It is the nearest
 /// in time with the same client, function, key and written value. `slots` is the number of clients.
 pub fn counterpart<'a>(of: &Operation, history: &'a History, slots: u64) -> Option<&'a Operation> {
+    counterpart_by(of, history, |operation| operation.process.0 % slots)
+}
+
+/// Like [`counterpart`], with a function that identifies the client of an operation.
+pub(super) fn counterpart_by<'a>(
+    of: &Operation,
+    history: &'a History,
+    client: impl Fn(&Operation) -> u64,
+) -> Option<&'a Operation> {
     let same = |other: &&Operation| {
         other.f == of.f
             && other.key == of.key
-            && other.process.0 % slots == of.process.0 % slots
+            && client(other) == client(of)
             && (of.f == Function::Read || other.value == of.value)
     };
     history.operations.iter().filter(same).min_by_key(|other| other.invoked.abs_diff(of.invoked))

@@ -12,7 +12,8 @@ use hearsay_plan::v2::Plan;
 use hearsay_sim::v2::{simulate, simulate_with};
 use hearsay_sim::{Settings, Simulated, Trace, Watch};
 
-use super::{Around, Chart, counterpart, find_focus, render_svg, tell};
+use super::focus::counterpart_by;
+use super::{Around, Chart, find_focus, render_svg, tell};
 
 /// Writes the SVG diagram of the first violation of a stored run.
 pub fn draw(run: &Path, diagram: &Path) -> Result<(), ReplayError> {
@@ -71,8 +72,7 @@ pub fn chart_of(
         lines.push(
             "runs on real processes do not record messages, so this trace shows a simulation of the same plan".into(),
         );
-        let slots = Load::for_plan(plan).slots();
-        if let Some(found) = counterpart_of(&around, real, case, slots)? {
+        if let Some(found) = counterpart_of(&around, real, case, &Load::for_plan(plan))? {
             let Counterpart { of, operation } = found;
             lines.push(format!("{of} of the real run corresponds to {} in the simulation", operation.index));
             around = Around::Operation(operation.index.0);
@@ -178,14 +178,17 @@ fn counterpart_of<'a>(
     around: &Around,
     real: &Case,
     case: &'a Case,
-    slots: u64,
+    load: &Load,
 ) -> Result<Option<Counterpart<'a>>, ReplayError> {
     let Around::Operation(index) = around else {
         return Ok(None);
     };
     let original = real.history.operations.iter().find(|operation| operation.index.0 == *index);
     let original = original.ok_or_else(|| input_error(format!("the run has no operation {index}")))?;
-    match counterpart(original, &case.history, slots) {
+    // The simulated client may have used another session.
+    let client =
+        |operation: &Operation| load.client_of(operation.process).map_or(operation.process.0 % load.slots(), u64::from);
+    match counterpart_by(original, &case.history, client) {
         Some(operation) => Ok(Some(Counterpart { of: original.index.to_string(), operation })),
         None => Err(input_error(format!("{} of the real run did not occur in the simulation", original.index))),
     }

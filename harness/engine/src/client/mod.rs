@@ -6,6 +6,7 @@ mod process;
 mod publish;
 mod replies;
 mod schedule;
+mod sessions;
 mod values;
 
 pub use process::{Call, CallError, ClientProcess, ClientSettings, Next};
@@ -13,4 +14,5 @@ pub use publish::{entries_of_node, looks_at_node};
 pub(crate) use replies::{CORRUPT_KIND, require_valid_replies};
 pub use replies::{CORRUPT_MARK, MALFORMED_MARK, NO_RESPONSE_MARK, PROGRAM_ENDED_MARK};
 pub use schedule::{Due, Schedule};
+pub use sessions::Sessions;
 pub use values::{FOREIGN_VALUE, decode_value, encode_value, encode_value_of};

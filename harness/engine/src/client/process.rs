@@ -365,6 +365,11 @@ impl ClientProcess {
         self.version
     }
 
+    /// Returns the schedule, which holds the remaining operations.
+    pub fn schedule(&mut self) -> &mut Schedule {
+        &mut self.schedule
+    }
+
     /// Cancels the open operation. This is valid only before it is recorded or sent.
     pub fn withdraw(&mut self) {
         assert!(self.open.take().is_some(), "only an open operation can be withdrawn");

@@ -58,6 +58,11 @@ impl Schedule {
         }
     }
 
+    /// Exchanges the remaining operations with `operations`, so that the sessions of a client can share them.
+    pub fn swap_operations(&mut self, operations: &mut VecDeque<PlannedOperation>) {
+        std::mem::swap(&mut self.operations, operations);
+    }
+
     /// Returns the client's index among all clients.
     pub fn slot(&self) -> u64 {
         self.slot

@@ -1,4 +1,4 @@
-//! The final reads: after the workload, every key is read through every node, so that the history
+//! The final reads: after the workload, the keys are read again, so that the history
 //! shows which writes survived.
 //!
 //! Some models decide from these reads whether a write was lost. Such a verdict counts only if the
@@ -13,6 +13,7 @@ use hearsay_plan::PlannedOperation;
 use hearsay_plan::v2::Plan;
 use hearsay_workloads::{Action, DataType, WorkloadSpec};
 
+pub use super::final_readers::{FinalReader, final_readers, needs_final_read};
 use crate::client::ClientSettings;
 
 /// The name of the phase. A run has this phase only if its final reads ran to completion.

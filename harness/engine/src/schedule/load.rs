@@ -5,13 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use hearsay_checkers::AvailabilityBounds;
+use hearsay_checkers::{AvailabilityBounds, ProcessId};
 use hearsay_core::{Conflict, NodeId};
 use hearsay_workloads::{Action, Level};
 
 use crate::client::ClientSettings;
-use hearsay_plan::PlannedOperation;
 use hearsay_plan::v2::{Plan, members_at_end};
+use hearsay_plan::{PlannedOperation, SMALL_CLUSTER_MAX};
 
 /// The client configuration of a run.
 #[derive(Clone, Debug)]
@@ -20,15 +20,14 @@ pub struct Load {
     is_sloppy: bool,
     timeout: Duration,
     clients: u32,
+    /// The number of sessions of all clients together.
+    sessions: u64,
     readers: Vec<NodeId>,
 }
 
-/// The maximum number of nodes that serve final reads. In a larger cluster, the readers are spread
+/// The maximum number of nodes that read every key. In a larger cluster, the readers are spread
 /// evenly over the members.
 const READERS_MAX: usize = 250;
-/// The maximum number of Hearsay's own nodes that serve final reads of keys. It is lower because
-/// every replica is also scanned.
-const SCANNED_READERS_MAX: usize = 12;
 
 impl Load {
     /// Extracts the configuration from a plan.
@@ -46,10 +45,13 @@ impl Load {
         };
         let timeout = Duration::from_millis(workload.client_timeout_ms);
         let members: Vec<NodeId> = members_at_end(plan).into_iter().filter(|node| plan.serves_clients(*node)).collect();
-        let is_scanned = plan.subject.is_none() && !settings.kind.is_fully_replicated();
-        let count = members.len().min(if is_scanned { SCANNED_READERS_MAX } else { READERS_MAX });
-        let readers = (0..count).map(|reader| members[reader * members.len() / count]).collect();
-        Load { settings, is_sloppy: plan.cluster.sloppy, timeout, clients: workload.clients, readers }
+        let readers = match is_scanned(plan) {
+            true if reads_through_replicas(plan) => members,
+            true => spread(&members, SMALL_CLUSTER_MAX),
+            false => spread(&members, READERS_MAX),
+        };
+        let (clients, sessions) = (workload.clients, plan.workload.sessions());
+        Load { settings, is_sloppy: plan.cluster.sloppy, timeout, clients, sessions, readers }
     }
 
     /// Returns the time that a client waits for a response.
@@ -72,15 +74,43 @@ impl Load {
         ClientSettings { read_primaries: self.settings.read_primaries.or(primaries), ..self.settings }
     }
 
-    /// Returns the number of client slots. Clients take the first slots and final readers the rest.
+    /// Returns the number of client slots. Sessions take the first slots and final readers the rest.
     pub fn slots(&self) -> u64 {
-        u64::from(self.clients) + self.readers.len() as u64
+        self.sessions + self.readers.len() as u64
+    }
+
+    /// Returns the slots of a client's sessions. The first slot is the client's index.
+    pub fn session_slots(&self, client: u32) -> impl Iterator<Item = u64> + use<> {
+        (u64::from(client)..self.sessions).step_by(self.clients as usize)
+    }
+
+    /// Returns the client of a process in the history, or `None` for a final reader.
+    pub fn client_of(&self, process: ProcessId) -> Option<u32> {
+        let slot = process.0 % self.slots();
+        (slot < self.sessions).then(|| (slot % u64::from(self.clients)) as u32)
     }
 
     /// Returns the nodes that serve final reads, each with the slot of its reader.
     pub fn readers(&self) -> impl Iterator<Item = (NodeId, u64)> + '_ {
-        self.readers.iter().copied().zip(u64::from(self.clients)..)
+        self.readers.iter().copied().zip(self.sessions..)
     }
+}
+
+/// Returns whether the run scans the stored keys of every node.
+pub(crate) fn is_scanned(plan: &Plan) -> bool {
+    plan.subject.is_none() && !plan.workload.kind().is_fully_replicated()
+}
+
+/// Returns whether each key's final reads go through its replicas. The plan of a large cluster lacks `routing`
+/// only if an earlier release made it, and the process numbers of its history depend on the number of readers.
+pub(crate) fn reads_through_replicas(plan: &Plan) -> bool {
+    plan.cluster.members.len() > SMALL_CLUSTER_MAX && plan.workload.load().settings.routing().is_some()
+}
+
+/// Returns at most `count` evenly spaced items.
+pub(crate) fn spread<T: Clone>(items: &[T], count: usize) -> Vec<T> {
+    let count = count.min(items.len());
+    (0..count).map(|index| items[index * items.len() / count].clone()).collect()
 }
 
 /// Groups the plan's operations by client.

@@ -1,6 +1,6 @@
 //! Groups the operations of a run into sessions.
 //!
-//! A session is a client. It ends early only if the subject limits its guarantees to a connection, or
+//! A session has one slot. It ends early only if the subject limits its guarantees to a connection, or
 //! if the client's process or connection was discarded together with any session token in it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,8 +76,7 @@ fn group(plan: &Plan, case: &Case, per_node: bool, ends: impl Fn(&Step<'_>) -> E
     for step in &steps {
         // Each round of final reads has new clients, which matters if they can hold a session token.
         let slot = step.process % slots;
-        let client =
-            if plan.subject.is_none() || slot < u64::from(plan.workload.load().clients) { slot } else { step.process };
+        let client = if plan.subject.is_none() || slot < plan.workload.sessions() { slot } else { step.process };
         if !interrupted.is_empty() {
             open.clear();
             interrupted.remove(&client);

@@ -43,7 +43,7 @@ const TARGET_SAMPLES: u64 = 32;
 /// This check runs on the raw file, because the parsers of these keys would suggest settings of
 /// Hearsay's own node.
 pub(super) fn refuse_node_keys(root: &Node, reader: &mut Reader) {
-    let workload = ["read_primaries", "write_primaries"].map(|key| vec!["workload", "*", key]);
+    let workload = ["read_primaries", "write_primaries", "routing"].map(|key| vec!["workload", "*", key]);
     let swarm = NODE_SWARM_KEYS.map(|key| vec!["swarm", key]);
     for path in workload.iter().chain(&swarm) {
         if let Some((place, _)) = find_key(root, path) {
@@ -111,6 +111,9 @@ impl Audit<'_> {
         let load = self.campaign.workload.load();
         if self.campaign.subject.is_none() {
             self.warn("deletes", "Hearsay's own node can always delete");
+        }
+        if load.sticky_clients == load.clients {
+            self.warn("routing", "all clients are sticky");
         }
         if load.hot.is_some() {
             self.warn("key_choice", "`hot` determines the distribution of the keys");

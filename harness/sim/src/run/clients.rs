@@ -3,16 +3,16 @@
 //! Failures are classified as in the real client: a request is *not sent* if no connection was
 //! established, and its outcome is *unknown* otherwise.
 //!
-//! Each client is identified by a number, its *slot*. A *call* is one request with its response,
-//! and a client has at most one call in flight. A *final reader* is a client that reads every key
-//! from one node at the end of the run.
+//! Each session is identified by a number, its *slot*, and each client by the slot of its first
+//! session. A *call* is one request with its response, and a session has at most one call in flight.
+//! A *final reader* is a client that reads keys from one node at the end of the run.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hearsay_checkers::EventType;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 
-use hearsay_engine::client::{CallError, ClientProcess, ClientSettings, Next};
+use hearsay_engine::client::{CallError, ClientProcess, ClientSettings, Next, Sessions};
 use hearsay_plan::PlannedOperation;
 
 use crate::connection::{ConnectionId, Party, Side};
@@ -28,6 +28,7 @@ const CONNECT_TIMEOUT: u64 = SECOND;
 #[derive(Debug)]
 pub(crate) struct Clients {
     clients: BTreeMap<u32, Client>,
+    sessions: BTreeMap<u32, Session>,
     /// The request timeout in nanoseconds.
     timeout: u64,
     /// The number of calls that all clients have started.
@@ -41,6 +42,22 @@ pub(crate) struct Clients {
 /// One simulated client.
 #[derive(Debug)]
 struct Client {
+    /// The operations that no session has started.
+    operations: VecDeque<PlannedOperation>,
+    sessions: Sessions,
+    /// The slot of each session.
+    slots: Vec<u32>,
+    /// The time of the latest wake-up that was scheduled, since the start of the run.
+    wake_at: u64,
+    done: bool,
+}
+
+/// One session of a client.
+#[derive(Debug)]
+struct Session {
+    client: u32,
+    /// The position among the client's sessions.
+    index: usize,
     /// The state machine that chooses the next operation and interprets its result.
     process: ClientProcess,
     /// The established connection to each node.
@@ -48,7 +65,6 @@ struct Client {
     call: Option<Call>,
     /// For a final reader, the keys that it has not read successfully. Each key needs one success.
     unanswered: Option<BTreeSet<String>>,
-    done: bool,
 }
 
 /// A request in flight.
@@ -67,27 +83,40 @@ struct Call {
 impl Clients {
     /// Creates an empty set of clients with the given request timeout.
     pub(crate) fn new(timeout_ms: u64) -> Clients {
-        Clients { clients: BTreeMap::new(), timeout: timeout_ms * 1_000_000, calls: 0, stopping: false, busy: 0 }
+        Clients {
+            clients: BTreeMap::new(),
+            sessions: BTreeMap::new(),
+            timeout: timeout_ms * 1_000_000,
+            calls: 0,
+            stopping: false,
+            busy: 0,
+        }
     }
 
-    /// Adds a client in `slot`, out of `slots` in total. With `keys`, the client is a final reader,
-    /// which is done when it has read every key.
+    /// Adds a client whose sessions have `slots`, out of `slot_count` in total. With `keys`, the client is
+    /// a final reader, which is done when it has read every key.
     pub(crate) fn add(
         &mut self,
         world: &mut World,
-        (slot, slots): (u32, u64),
+        (slots, slot_count): (impl IntoIterator<Item = u64>, u64),
         settings: ClientSettings,
         operations: VecDeque<PlannedOperation>,
-        keys: Option<BTreeSet<String>>,
+        mut keys: Option<BTreeSet<String>>,
     ) {
-        let process = ClientProcess::new(u64::from(slot), slots, settings, operations);
-        let client = Client { process, connections: BTreeMap::new(), call: None, unanswered: keys, done: false };
-        let before = self.clients.insert(slot, client);
-        assert!(before.is_none(), "a slot has one client");
+        let slots: Vec<u32> = slots.into_iter().map(|slot| slot.try_into().expect("a slot fits in a u32")).collect();
+        let (client, sessions) = (slots[0], Sessions::new(slots.len()));
+        for (index, &slot) in slots.iter().enumerate() {
+            let process = ClientProcess::new(u64::from(slot), slot_count, settings, VecDeque::new());
+            let session =
+                Session { client, index, process, connections: BTreeMap::new(), call: None, unanswered: keys.take() };
+            assert!(self.sessions.insert(slot, session).is_none(), "a slot has one session");
+        }
+
+        self.clients.insert(client, Client { operations, sessions, slots, wake_at: 0, done: false });
         self.busy += 1;
         // A new client must start even if `stop` was called for the earlier clients.
         self.stopping = false;
-        world.queue.push(world.now(), Event::Wake(Wake::Client(slot)));
+        world.queue.push(world.now(), Event::Wake(Wake::Client(client)));
     }
 
     /// Returns whether every client is done.
@@ -98,7 +127,7 @@ impl Clients {
     /// Stops clients from starting new operations. Operations in flight still complete.
     pub(crate) fn stop(&mut self) {
         self.stopping = true;
-        let idle = self.clients.values_mut().filter(|client| !client.done && client.call.is_none());
+        let idle = self.clients.values_mut().filter(|client| !client.done && client.sessions.are_idle());
         for client in idle {
             client.done = true;
             self.busy -= 1;
@@ -109,88 +138,101 @@ impl Clients {
     /// operations that were skipped and that were not yet started.
     pub(crate) fn clear(&mut self, world: &mut World) -> (u64, u64) {
         assert!(self.are_done(), "clients leave when they are done");
-        let mut undone = (0, 0);
-        for client in std::mem::take(&mut self.clients).into_values() {
-            undone.0 += client.process.skipped();
-            undone.1 += client.process.remaining() as u64;
-            for connection in client.connections.into_values() {
+        let remaining = std::mem::take(&mut self.clients).values().map(|client| client.operations.len() as u64).sum();
+        let mut skipped = 0;
+        for session in std::mem::take(&mut self.sessions).into_values() {
+            skipped += session.process.skipped();
+            for connection in session.connections.into_values() {
                 world.close(connection, Side::Dialler, false);
             }
         }
-        undone
+        (skipped, remaining)
     }
 
-    /// Starts the next operation of an idle client, or schedules a wake-up for when it is due.
-    pub(crate) fn act(&mut self, world: &mut World, recording: &mut Recording, slot: u32) {
-        let Some(client) = self.clients.get_mut(&slot) else { return };
-        if client.done || client.call.is_some() {
-            return;
-        }
+    /// Starts the next operation of a client, or schedules a wake-up for the time at which it can start.
+    pub(crate) fn act(&mut self, world: &mut World, recording: &mut Recording, id: u32) {
+        let now = recording.time(world.now());
+        while let Some(client) = self.clients.get_mut(&id).filter(|client| !client.done)
+            && let Some((index, from)) = client.sessions.first_free()
+        {
+            let slot = client.slots[index];
+            let session = self.sessions.get_mut(&slot).expect("a slot has a session");
+            let next = if self.stopping {
+                Next::Done
+            } else if from > now {
+                Next::Wait { until: from }
+            } else {
+                session.process.schedule().swap_operations(&mut client.operations);
+                let next = session.process.next(now);
+                session.process.schedule().swap_operations(&mut client.operations);
+                next
+            };
 
-        loop {
-            let next = if self.stopping { Next::Done } else { client.process.next(recording.time(world.now())) };
             match next {
                 Next::Done => {
-                    client.done = true;
-                    self.busy -= 1;
+                    client.done = client.sessions.are_idle();
+                    self.busy -= usize::from(client.done);
                     return;
                 }
                 Next::Wait { until } => {
-                    world.queue.push(recording.world_time(until), Event::Wake(Wake::Client(slot)));
+                    if std::mem::replace(&mut client.wake_at, until) != until {
+                        world.queue.push(recording.world_time(until), Event::Wake(Wake::Client(id)));
+                    }
                     return;
                 }
+                // A final reader skips the retries of keys that it has already read.
+                Next::Start(call)
+                    if session.unanswered.as_ref().is_some_and(|keys| !keys.contains(&call.invocation.key)) =>
+                {
+                    session.process.withdraw();
+                }
                 Next::Start(call) => {
-                    // A final reader skips the retries of keys that it has already read.
-                    let answered = |keys: &BTreeSet<String>| !keys.contains(&call.invocation.key);
-                    if client.unanswered.as_ref().is_some_and(answered) {
-                        client.process.withdraw();
-                        continue;
-                    }
-
+                    client.sessions.begin(index, now);
                     recording.record(world, call.invocation);
-                    self.calls += 1;
-                    let number = self.calls;
-                    let began = world.now();
-                    world.hash.trace(|trace| trace.call(began, number, slot, call.node));
-                    inspect(world.inspector.as_ref(), |inspector| {
-                        inspector.invoked(recording.time(began), slot, &call.request);
-                    });
-
-                    let existing = client.connections.get(&call.node).copied();
-                    let (connection, unsent) = match existing {
-                        Some(connection) => {
-                            world.send_request(connection, number, call.request);
-                            (connection, None)
-                        }
-                        None => {
-                            let connection = world.dial(Party::Client(slot), call.node);
-                            let at = began + CONNECT_TIMEOUT.min(self.timeout);
-                            world.queue.push(at, Event::Wake(Wake::ConnectTimeout(slot, number)));
-                            (connection, Some(call.request))
-                        }
-                    };
-
-                    world.queue.push(began + self.timeout, Event::Wake(Wake::CallTimeout(slot, number)));
-                    client.call = Some(Call { number, node: call.node, connection, unsent, began });
-                    return;
+                    self.send(world, now, slot, call.node, call.request);
                 }
             }
         }
+    }
+
+    /// Starts a call of the session in `slot`. `now` is the time since the start of the run.
+    fn send(&mut self, world: &mut World, now: u64, slot: u32, node: NodeId, request: ClientRequest) {
+        let session = self.sessions.get_mut(&slot).expect("a slot has a session");
+        self.calls += 1;
+        let (number, began) = (self.calls, world.now());
+        world.hash.trace(|trace| trace.call(began, number, slot, node));
+        inspect(world.inspector.as_ref(), |inspector| inspector.invoked(now, slot, &request));
+
+        let (connection, unsent) = match session.connections.get(&node).copied() {
+            Some(connection) => {
+                world.send_request(connection, number, request);
+                (connection, None)
+            }
+            None => {
+                let connection = world.dial(Party::Client(slot), node);
+                let at = began + CONNECT_TIMEOUT.min(self.timeout);
+                world.queue.push(at, Event::Wake(Wake::ConnectTimeout(slot, number)));
+                (connection, Some(request))
+            }
+        };
+
+        world.queue.push(began + self.timeout, Event::Wake(Wake::CallTimeout(slot, number)));
+        session.call = Some(Call { number, node, connection, unsent, began });
     }
 
     /// Handles a network event for a client.
     pub(crate) fn handle_event(&mut self, world: &mut World, recording: &mut Recording, event: ClientEvent) {
         match event {
             ClientEvent::Connected { slot, connection } => {
-                let Some(client) = self.clients.get_mut(&slot) else { return };
-                let Some(call) = client.call.as_mut().filter(|call| call.connection == connection) else { return };
-                client.connections.insert(call.node, connection);
+                let Some(session) = self.sessions.get_mut(&slot) else { return };
+                let Some(call) = session.call.as_mut().filter(|call| call.connection == connection) else { return };
+                session.connections.insert(call.node, connection);
                 if let Some(request) = call.unsent.take() {
                     world.send_request(connection, call.number, request);
                 }
             }
             ClientEvent::Response { slot, connection, call, response } => {
-                let open = self.clients.get(&slot).and_then(|client| client.call.as_ref());
+                let open = self.sessions.get(&slot).and_then(|session| session.call.as_ref());
                 if open.is_some_and(|open| open.number == call && open.connection == connection) {
                     let now = world.now();
                     world.hash.trace(|trace| trace.answered(now, call));
@@ -198,9 +240,9 @@ impl Clients {
                 }
             }
             ClientEvent::Lost { slot, connection, reason } => {
-                let Some(client) = self.clients.get_mut(&slot) else { return };
-                client.connections.retain(|_, other| *other != connection);
-                let Some(call) = client.call.as_ref().filter(|call| call.connection == connection) else { return };
+                let Some(session) = self.sessions.get_mut(&slot) else { return };
+                session.connections.retain(|_, other| *other != connection);
+                let Some(call) = session.call.as_ref().filter(|call| call.connection == connection) else { return };
                 let error = match call.unsent {
                     Some(_) => CallError::NotSent(format!("not sent: no connection to {}: {reason}", call.node)),
                     None => CallError::Unknown(format!("unknown: connection lost: {reason}")),
@@ -225,20 +267,20 @@ impl Clients {
         let Some(call) = self.open_call(slot, number) else { return };
         let (connection, node) = (call.connection, call.node);
         // The next request starts with a fresh handshake, as with real clients.
-        if let Some(client) = self.clients.get_mut(&slot) {
-            client.connections.remove(&node);
+        if let Some(session) = self.sessions.get_mut(&slot) {
+            session.connections.remove(&node);
         }
         world.close(connection, Side::Dialler, false);
         let reason = format!("unknown: {node} did not answer within {timeout_ms} ms");
         self.complete(world, recording, slot, Err(CallError::Unknown(reason)));
     }
 
-    /// Returns call `number` of the client in `slot` if that call is still in flight.
+    /// Returns call `number` of the session in `slot` if that call is still in flight.
     fn open_call(&self, slot: u32, number: u64) -> Option<&Call> {
-        self.clients.get(&slot)?.call.as_ref().filter(|call| call.number == number)
+        self.sessions.get(&slot)?.call.as_ref().filter(|call| call.number == number)
     }
 
-    /// Records the result of the client's call in the history and starts its next operation.
+    /// Records the result of a session's call in the history and starts the client's next operation.
     fn complete(
         &mut self,
         world: &mut World,
@@ -246,22 +288,24 @@ impl Clients {
         slot: u32,
         result: Result<ClientResponse, CallError>,
     ) {
-        let Some(client) = self.clients.get_mut(&slot) else { return };
-        if let Some(call) = client.call.take() {
+        let Some(session) = self.sessions.get_mut(&slot) else { return };
+        if let Some(call) = session.call.take() {
             inspect(world.inspector.as_ref(), |inspector| {
                 inspector.completed(recording.time(world.now()), call.number, &result);
             });
         }
-        let completion = client.process.complete(result);
-        if let Some(unanswered) = &mut client.unanswered
+        let completion = session.process.complete(result);
+        if let Some(unanswered) = &mut session.unanswered
             && completion.kind == EventType::Ok
         {
             unanswered.remove(&completion.key);
         }
         recording.record(world, completion);
-        if let Some(version) = client.process.version() {
+        if let Some(version) = session.process.version() {
             recording.add_version(version);
         }
-        self.act(world, recording, slot);
+        let client = session.client;
+        self.clients.get_mut(&client).expect("a session has a client").sessions.end(session.index);
+        self.act(world, recording, client);
     }
 }

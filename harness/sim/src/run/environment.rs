@@ -31,8 +31,8 @@ use crate::world::{ClientEvent, Event, Step, Wake, World};
 use hearsay_engine::gossip::Observation;
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::store::Observed;
-use hearsay_engine::v2::final_reads::reads;
-use hearsay_engine::v2::load::{Load, keys_of, operations_by_client};
+use hearsay_engine::v2::final_reads::{FinalReader, final_readers, reads};
+use hearsay_engine::v2::load::{Load, operations_by_client};
 use hearsay_engine::{Environment, FaultLine, UnstartedOperations};
 use hearsay_faults::{HarnessResult, Primitives};
 use hearsay_plan::v2::Plan;
@@ -392,7 +392,13 @@ impl Environment for Simulation<'_> {
         {
             let State { world, clients, .. } = &mut *self.state.borrow_mut();
             for (client, operations) in operations_by_client(self.plan) {
-                clients.add(world, (client, self.load.slots()), self.load.settings(), operations, None);
+                clients.add(
+                    world,
+                    (self.load.session_slots(client), self.load.slots()),
+                    self.load.settings(),
+                    operations,
+                    None,
+                );
             }
         }
         select(self.until(Condition::ClientsDone), self.until(Condition::Died)).await;
@@ -409,21 +415,19 @@ impl Environment for Simulation<'_> {
         state.check_conditions();
     }
 
-    /// Runs the final readers, which read every key, until they are done.
+    /// Runs the final readers until they are done.
     async fn final_reads(&self) -> HarnessResult<()> {
         {
-            let State { world, clients, .. } = &mut *self.state.borrow_mut();
+            let State { world, clients, recording, .. } = &mut *self.state.borrow_mut();
             inspect(world.inspector.as_ref(), |inspector| {
                 for (id, node) in (1..).map(NodeId).zip(&world.nodes) {
                     node.replica.iter().for_each(|replica| inspector.settled(id, replica));
                 }
             });
 
-            let keys = keys_of(self.plan);
-            for (node, slot) in self.load.readers() {
+            for FinalReader { node, slot, keys, .. } in final_readers(self.plan, &recording.needed_keys) {
                 let (settings, operations) = reads(slot, self.load.final_settings(), node, &keys);
-                let slot = u32::try_from(slot).expect("the client slot fits in a u32");
-                clients.add(world, (slot, self.load.slots()), settings, operations, Some(keys.clone()));
+                clients.add(world, ([slot], self.load.slots()), settings, operations, Some(keys));
             }
         }
         self.until(Condition::ClientsDone).await;

@@ -4,9 +4,11 @@
 //! from the start of the workload. The *run hash* is a digest of all events, which shows whether
 //! two runs were identical.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 
 use hearsay_checkers::{Event as HistoryEvent, EventType, HistoryBuilder, HistoryError, ReportedVersions};
+use hearsay_engine::v2::final_reads::needs_final_read;
 
 use crate::world::World;
 
@@ -24,6 +26,8 @@ pub(crate) struct Recording {
     pub(crate) history: Result<HistoryBuilder, HistoryError>,
     /// The history as JSON lines.
     pub(crate) lines: Vec<u8>,
+    /// The keys that need final reads.
+    pub(crate) needed_keys: BTreeSet<String>,
     acknowledged_writes: u64,
 }
 
@@ -33,7 +37,7 @@ impl Recording {
     pub(crate) fn starting_at(start: u64, operations: usize) -> Recording {
         let history = Ok(HistoryBuilder::with_capacity(operations));
         let lines = Vec::with_capacity(LINE_BYTES_PER_OPERATION * operations);
-        Recording { start, events: 0, history, lines, acknowledged_writes: 0 }
+        Recording { start, events: 0, history, lines, needed_keys: BTreeSet::new(), acknowledged_writes: 0 }
     }
 
     /// Returns the number of writes and deletes acknowledged so far.
@@ -65,6 +69,12 @@ impl Recording {
         let begin = self.lines.len();
         event.write_json_line(&mut self.lines);
         self.acknowledged_writes += u64::from(event.kind == EventType::Ok && !event.f.is_read());
+        if event.kind != EventType::Invoke
+            && needs_final_read(event.f, event.kind == EventType::Ok)
+            && !self.needed_keys.contains(&event.key)
+        {
+            self.needed_keys.insert(event.key.clone());
+        }
         let now = world.now();
         world.hash.line(now, &self.lines[begin..]);
         world.hash.trace(|trace| trace.history(now, &event));

@@ -11,7 +11,7 @@ use crate::v2::simulate;
 
 const REGISTER: &str = "register: {keys: 4, clients: 4, rate: 40}";
 
-fn plan(cluster: &str, workload: &str, (seconds, faults): (u32, &str), seed: u64) -> Plan {
+pub(super) fn plan(cluster: &str, workload: &str, (seconds, faults): (u32, &str), seed: u64) -> Plan {
     let expect = if workload.starts_with("broadcast") { "expect: {broadcast: holds, convergence: holds}" } else { "" };
     let text = format!(
         "campaign: defaults\ncluster: {{{cluster}}}\nworkload: {{{workload}}}\n\

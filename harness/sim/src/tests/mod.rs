@@ -7,6 +7,7 @@ mod datagrams;
 mod defaults;
 mod degraded_links;
 mod disks;
+mod large_loads;
 mod links;
 mod processes;
 mod ring;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
@@ -45,6 +45,8 @@ pub(crate) struct ClientFactory {
     reads_replicas: bool,
     /// The reason why reads replace the planned deletes.
     delete_obstacle: OnceLock<String>,
+    /// The client programs that were started before the workload and have no client yet.
+    started_programs: Mutex<Vec<Box<dyn Session>>>,
 }
 
 impl ClientFactory {
@@ -74,6 +76,7 @@ impl ClientFactory {
             needs_delete_probe: deletes::needs_probe(plan),
             reads_replicas: plan.expect.contains_key("convergence"),
             delete_obstacle: deletes::declared_obstacle(plan).map(OnceLock::from).unwrap_or_default(),
+            started_programs: Mutex::default(),
         }
     }
 
@@ -90,6 +93,27 @@ impl ClientFactory {
         let mut session = padded(session, self.workload.load().value_bytes);
         let support = deletes::probe(session.as_mut(), nodes, &self.workload, self.reads_replicas).await;
         support.inspect_err(|reason| self.disable_deletes(reason)).ok()
+    }
+
+    /// Starts the program of each session with a test read, if clients have several sessions. Otherwise a slow
+    /// start would count as a stalled operation, and the workload would begin by starting all programs at once.
+    pub(crate) async fn start_programs(&self, open: impl Fn() -> Box<dyn Session>, nodes: &[NodeId]) {
+        if self.extra_time.startup.is_zero() || self.workload.load().settings.sessions() == 1 {
+            return;
+        }
+        let read = Request::probe(&self.workload, "hearsay-start", None);
+        for (_, &node) in (0..self.workload.sessions()).zip(nodes.iter().cycle()) {
+            let mut session = open();
+            if tokio::time::timeout(STARTUP_TIME, session.ask(node, &read)).await.is_err() {
+                // The remaining programs start with their first operations, which report any failure.
+                return session.forget(node);
+            }
+            self.started_programs.lock().unwrap_or_else(PoisonError::into_inner).push(session);
+        }
+    }
+
+    pub(crate) fn take_started_program(&self) -> Option<Box<dyn Session>> {
+        self.started_programs.lock().unwrap_or_else(PoisonError::into_inner).pop()
     }
 
     pub(crate) fn disable_deletes(&self, reason: &str) {
@@ -111,7 +135,7 @@ impl ClientFactory {
         mut operations: VecDeque<PlannedOperation>,
         session: Box<dyn Session>,
     ) -> SubjectClient {
-        let is_final_reader = slot.0 >= u64::from(self.workload.clients());
+        let is_final_reader = slot.0 >= self.workload.sessions();
         let mut session = self.rules.enforce(padded(session, self.workload.load().value_bytes));
         if self.workload.data_type() == Some(DataType::Log) {
             let log = LogSession::new(session, self.logs.clone(), self.workload.name() == "maelstrom");
@@ -193,6 +217,13 @@ impl hearsay_sandbox::Client for SubjectClient {
         match self {
             Self::Planned(client) => client.call(call.expect("a planned operation has a request"), timeout).await,
             Self::FinalPolls(poller) => poller.call(timeout).await,
+        }
+    }
+
+    fn schedule(&mut self) -> Option<&mut Schedule> {
+        match self {
+            SubjectClient::Planned(client) => client.schedule(),
+            SubjectClient::FinalPolls(_) => None,
         }
     }
 

@@ -215,6 +215,10 @@ impl hearsay_sandbox::Client for PlannedClient {
         self.complete(&request, answer).into()
     }
 
+    fn schedule(&mut self) -> Option<&mut Schedule> {
+        Some(&mut self.schedule)
+    }
+
     fn skipped(&self) -> u64 {
         self.schedule.skipped()
     }

@@ -47,7 +47,8 @@ pub(in crate::campaign) const CLUSTER_KEYS: &[KeySpec] = &[
         "The maximum number of requests in flight at one coordinator. Further requests are rejected."),
     key!("heartbeat_interval", Shape::duration_from(10), derived "250ms",
         "The interval between heartbeats to each peer. From 50 nodes on, the default is 250ms for every 25 nodes, up \
-         to 2500ms. With HyParView, it is 750ms from 125 to 250 nodes and otherwise 250ms."),
+         to 2500ms. With HyParView, it is 750ms from 125 to 250 nodes and otherwise 250ms. A node of a \
+         large cluster probes its quiet peers in turn instead."),
     key!("heartbeat_timeout", Shape::duration_from(10), derived "1500ms, or three default intervals if that is longer",
         "How long a peer may be silent before it is marked down. It must be at least twice `heartbeat_interval`."),
     key!("merkle_interval", Shape::duration_from(0), default "2s",

@@ -87,6 +87,15 @@ const ADD: KeySpec = key!("add", WEIGHT, default "0", "The weight of additions t
 const UPDATE: KeySpec = key!("update", WEIGHT, default "0",
     "The weight of read-modify-write operations: a read, and then an addition that replaces the versions read.");
 
+const ROUTING: KeySpec = key!("routing", Shape::Word(&["random", "replicas"]),
+    unset "`replicas` above 12 nodes, otherwise `random`",
+    "How a client that is not sticky chooses the node for an operation. With `replicas`, 90% of the operations go to \
+     a replica of their key. Not for a subject.");
+const SESSIONS: KeySpec = key!("sessions", Shape::Integer(1, 64),
+    unset "8 for several clients of more than 12 Hearsay nodes, otherwise 1",
+    "The maximum number of sessions of each client. If an operation has no response after 100 ms, it stays open, and \
+     the client continues in another session.");
+
 /// The keys under `workload.register`.
 pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = workload_keys![
     mix_key!(MIX_KEYS, "{read: 50, write: 50}"),
@@ -103,13 +112,16 @@ pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = workload_keys![
     key!("deletes", Shape::Word(&["required", "if-supported"]), unset "`required`",
         "With `if-supported`, reads replace the deletes in `mix` if the subject cannot delete, and the report says so."),
     SUCCESS_IN_FAULTS,
+    ROUTING,
+    SESSIONS,
 ];
 
 /// The keys under `workload.register.mix`.
 pub(in crate::campaign) const MIX_KEYS: &[KeySpec] = &[READ, WRITE, DELETE];
 
 /// The keys under `workload.set`.
-pub(super) const SET_KEYS: &[KeySpec] = workload_keys![mix_key!(SET_MIX_KEYS, "{read: 20, add: 80}"), SET_VALUE_BYTES];
+pub(super) const SET_KEYS: &[KeySpec] =
+    workload_keys![mix_key!(SET_MIX_KEYS, "{read: 20, add: 80}"), SET_VALUE_BYTES, ROUTING, SESSIONS];
 
 const SET_VALUE_BYTES: KeySpec = key!("value_bytes", VALUE_SIZE, unset "no padding",
     "The minimum size of an element, in bytes. Requires a subject.");
@@ -125,7 +137,8 @@ pub(super) const SET_MIX_KEYS: &[KeySpec] = &[
 ];
 
 /// The keys under `workload.counter`.
-pub(super) const COUNTER_KEYS: &[KeySpec] = workload_keys![mix_key!(COUNTER_MIX_KEYS, "{read: 20, add: 80}")];
+pub(super) const COUNTER_KEYS: &[KeySpec] =
+    workload_keys![mix_key!(COUNTER_MIX_KEYS, "{read: 20, add: 80}"), ROUTING, SESSIONS];
 
 /// The keys under `workload.counter.mix`.
 pub(super) const COUNTER_MIX_KEYS: &[KeySpec] = &[READ, ADD, UPDATE];
@@ -138,6 +151,8 @@ pub(super) const SCAN_KEYS: &[KeySpec] = workload_keys![
         "The number of key groups. A scan usually covers one group, and occasionally all groups."),
     key!("limit", Shape::Integer(1, 1_000), default "20",
         "The maximum number of rows of a scan. Each scan uses a random limit up to this."),
+    ROUTING,
+    SESSIONS,
 ];
 
 /// The keys under `workload.scan.mix`.

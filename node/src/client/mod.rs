@@ -4,10 +4,11 @@
 //! failure before the stream is finished is therefore *not sent*: the request definitely has no
 //! effect. After that point, the outcome is *unknown* until a response arrives.
 
-use std::collections::BTreeMap;
+mod pool;
+
 use std::net::{SocketAddr, UdpSocket};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::codec::{self, FRAME_LENGTH_MAX};
@@ -16,6 +17,7 @@ use quinn::{ReadError, ReadToEndError, SendStream, WriteError};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
+pub use self::pool::ConnectionPool;
 use crate::certificates::Identity;
 use crate::names::{self, Subject};
 use crate::tls::{self, TlsError};
@@ -144,32 +146,6 @@ impl ClientEndpoint {
     pub async fn close(&self) {
         self.endpoint.close(code::STOPPING, b"the client is shutting down");
         self.endpoint.wait_idle().await;
-    }
-}
-
-/// Holds at most one connection for each node. Clones share the pool.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct ConnectionPool(Arc<Mutex<BTreeMap<NodeId, ClientConnection>>>);
-
-impl ConnectionPool {
-    /// Returns the connection to `node`, unless it is closed.
-    pub fn get(&self, node: NodeId) -> Option<ClientConnection> {
-        self.lock().get(&node).filter(|connection| !connection.is_closed()).cloned()
-    }
-
-    /// Replaces the connection to a node.
-    pub fn insert(&self, connection: ClientConnection) {
-        self.lock().insert(connection.node(), connection);
-    }
-
-    /// Removes the connection to `node`. Its requests in flight continue.
-    pub fn remove(&self, node: NodeId) {
-        self.lock().remove(&node);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, ClientConnection>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

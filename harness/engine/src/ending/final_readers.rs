@@ -1,0 +1,59 @@
+//! Assigns the keys of the final reads to the nodes through which they are read.
+//!
+//! A subject is known only through its reads, so every reader reads every key. The stores of Hearsay's own
+//! nodes are scanned, and `convergence` finds a value that no client wrote. Their final reads therefore omit
+//! the keys that no client tried to change, unless a read failed and may have left a model without evidence.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hearsay_checkers::Function;
+use hearsay_core::{Key, NodeId};
+use hearsay_plan::SMALL_CLUSTER_MAX;
+use hearsay_plan::v2::{Plan, topology_at_end};
+
+use crate::schedule::load::{Load, is_scanned, keys_of, reads_through_replicas, spread};
+
+/// The number of keys that are read through a sample of all nodes, whether or not a client changed them.
+const SAMPLED_KEYS: usize = 20;
+
+/// A client that makes final reads through one node.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct FinalReader {
+    /// The node that coordinates the reads.
+    pub node: NodeId,
+    /// The reader's slot.
+    pub slot: u64,
+    /// The keys to read.
+    pub keys: BTreeSet<String>,
+}
+
+/// Returns whether an operation on Hearsay's own nodes requires final reads of its key.
+pub fn needs_final_read(f: Function, has_succeeded: bool) -> bool {
+    !f.is_read() || (f == Function::Read && !has_succeeded)
+}
+
+/// Returns the final readers of a run. `needed` holds the keys that [`needs_final_read`] selects. It is ignored
+/// for a subject.
+pub fn final_readers(plan: &Plan, needed: &BTreeSet<String>) -> Vec<FinalReader> {
+    let (load, planned) = (Load::for_plan(plan), keys_of(plan));
+    if !is_scanned(plan) {
+        return load.readers().map(|(node, slot)| FinalReader { node, slot, keys: planned.clone() }).collect();
+    }
+
+    let mut by_node: BTreeMap<NodeId, BTreeSet<String>> = BTreeMap::new();
+    let nodes: Vec<NodeId> = load.readers().map(|(node, _)| node).collect();
+    let sample = spread(&Vec::from_iter(planned), SAMPLED_KEYS);
+    for node in spread(&nodes, SMALL_CLUSTER_MAX) {
+        by_node.insert(node, sample.iter().cloned().collect());
+    }
+
+    let topology = reads_through_replicas(plan).then(|| topology_at_end(plan));
+    for key in needed {
+        let replicas = topology.as_ref().map(|topology| topology.natural().replicas(&Key(key.as_bytes().to_vec())));
+        for node in replicas.unwrap_or(&nodes) {
+            by_node.entry(*node).or_default().insert(key.clone());
+        }
+    }
+    load.readers().filter_map(|(node, slot)| Some(FinalReader { node, slot, keys: by_node.remove(&node)? })).collect()
+}

@@ -1,0 +1,70 @@
+//! Chooses the coordinator of each operation under `routing: replicas`, and the defaults of large clusters.
+//!
+//! If every node coordinates every key, every pair of nodes needs a link, and a large cluster spends its
+//! time on handshakes. Like a token-aware driver, a client therefore prefers the replicas of the key. Other
+//! coordinators run other code, such as the forwarding of writes, so they keep a share of the operations.
+
+use std::collections::BTreeMap;
+
+use hearsay_core::Key;
+use hearsay_workloads::{Action, stream};
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+
+use crate::bounds::SMALL_CLUSTER_MAX;
+use crate::campaign::keys_of_workload;
+use crate::ring::topology_at;
+use crate::v2::Plan;
+
+/// The default of `sessions` in a large cluster.
+const SESSIONS: u64 = 8;
+/// The share of the operations that do not prefer a replica.
+const OUTSIDE_SHARE: f64 = 0.1;
+/// The highest rate of operations through arbitrary nodes. Each may cost one handshake per replica.
+const ARBITRARY_PER_S: f64 = 5.0;
+
+/// Stores the defaults of `routing` and `sessions` in the plan of a large cluster of Hearsay nodes.
+pub(crate) fn set_large_cluster_defaults(plan: &mut Plan) {
+    let has_routing = keys_of_workload(plan.workload.name()).iter().any(|key| key.name == "routing");
+    if plan.subject.is_some() || !has_routing || plan.cluster.members.len() <= SMALL_CLUSTER_MAX {
+        return;
+    }
+
+    let load = plan.workload.load_mut();
+    if load.settings.routing().is_none() {
+        load.settings.set_word("routing", "replicas");
+    }
+    // A campaign with one client may rely on the absence of concurrency.
+    if load.settings.number("sessions").is_none() && load.clients > 1 {
+        load.settings.set_number("sessions", SESSIONS);
+    }
+}
+
+/// Replaces the random coordinators of a plan with `routing: replicas`. Clients learn of a ring change at
+/// its planned end.
+pub(crate) fn route_to_replicas(plan: &mut Plan) {
+    let load = plan.workload.load();
+    if load.settings.routing() != Some("replicas") {
+        return;
+    }
+    let changes = plan.faults.iter().filter(|planned| planned.fault.changes_ring());
+    let times = changes.map(|planned| planned.until_ms()).chain([0]);
+    let topologies: BTreeMap<_, _> = times.map(|at_ms| (at_ms, topology_at(plan, at_ms))).collect();
+    let arbitrary_share = OUTSIDE_SHARE.min(ARBITRARY_PER_S / f64::from(load.rate_per_s));
+
+    let by_client = plan.operations.chunk_by_mut(|one, next| one.client == next.client);
+    for operations in by_client.filter(|operations| operations[0].client >= load.sticky_clients) {
+        let mut rng = stream(plan.seed, "routing", u64::from(operations[0].client));
+        for operation in operations.iter_mut().filter(|operation| !matches!(operation.action, Action::Scan { .. })) {
+            let (_, topology) = topologies.range(..=operation.at_ms).next_back().expect("time 0 has a topology");
+            let (ring, key) = (topology.natural(), Key(operation.action.key().as_bytes().to_vec()));
+            let replicas = ring.replicas(&key);
+            let coordinator = match rng.random::<f64>() {
+                sample if sample < arbitrary_share => None,
+                sample if sample < OUTSIDE_SHARE => ring.walk(&key).find(|node| !replicas.contains(node)),
+                _ => replicas.choose(&mut rng).copied(),
+            };
+            operation.node = coordinator.unwrap_or(operation.node);
+        }
+    }
+}
