@@ -1,5 +1,5 @@
-//! Measures the time until every node of a new sandboxed cluster is ready, and the memory use and CPU
-//! time of an idle node.
+//! Measures the time until every node of a new sandboxed cluster is ready, the costs of an idle node, and
+//! the throughput.
 
 use std::fs;
 use std::process::Command;
@@ -9,13 +9,14 @@ use anyhow::{Context, Result, anyhow};
 use hearsay_core::NodeId;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::campaign;
-use hearsay_plan::v2::make_plan;
 use hearsay_sandbox::Sandbox;
 use hearsay_sandbox::cluster::Cluster;
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::enter::MARKER;
 
-use super::measure::{cpu_time, median};
+use super::measure::median;
+use super::throughput::{self, Costs};
+use super::usage::Usage;
 use super::{Figure, Options};
 
 /// Program starts that are timed for the reference.
@@ -71,9 +72,9 @@ pub(super) fn idle_campaign(nodes: u16, seconds: u32) -> Result<campaign::v2::Ca
 ///
 /// # Errors
 /// Returns an error if the cluster is not ready in time or a system call fails.
-pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -> Result<Vec<Figure>> {
+pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, options: &Options) -> Result<(Vec<Figure>, Costs)> {
     let start = measure_process_startup()?;
-    let plan = make_plan(&idle_campaign(nodes, 1)?, 1);
+    let plan = throughput::plan(nodes)?;
     // Use the same kind of disk as a real run.
     let scratch = tempfile::tempdir_in(".").context("the working directory must be writable")?;
     let directory = RunDirectory::create(scratch.path(), "bench", "now", 1)?;
@@ -84,12 +85,10 @@ pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -
     cluster.await_health(&plan).await.map_err(|missing| anyhow!("the cluster did not become ready: {missing}"))?;
     let ready = begin.elapsed().as_secs_f64();
 
-    let total_cpu_time = || {
-        plan.cluster.members.iter().filter_map(|&node| cluster.nodes.pid(node)).map(cpu_time).sum::<Result<Duration>>()
-    };
-    let startup_cpu = total_cpu_time()?;
+    let startup = Usage::read(&cluster).await?;
+    let idle_since = Instant::now();
     tokio::time::sleep(IDLE).await;
-    let idle_share = total_cpu_time()?.saturating_sub(startup_cpu).div_duration_f64(IDLE) / f64::from(nodes);
+    let idle = Usage::read(&cluster).await?.per(startup, idle_since.elapsed().as_secs_f64() * f64::from(nodes));
 
     let memory_mib: Result<Vec<f64>> = plan
         .cluster
@@ -99,11 +98,12 @@ pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -
         .collect();
     let memory_mib = memory_mib?;
     let largest = memory_mib.iter().copied().fold(0.0, f64::max);
+    let costs = throughput::measure(&cluster, &plan, idle, options).await?;
     cluster.stop().await?;
 
     let (ready_goal_s, memory_goal_mib) = goals(nodes);
     let reference = start * f64::from(nodes) / 2.0;
-    Ok(vec![
+    let figures = vec![
         Figure {
             what: format!("startup of a sandbox and a cluster of {nodes} nodes"),
             measured: format!("{ready:.2} s (processes started after {started:.2} s)"),
@@ -122,11 +122,12 @@ pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -
         },
         Figure {
             what: format!("CPU time of an idle node, {nodes} nodes"),
-            measured: format!("{:.1} ms per second", idle_share * 1e3),
-            reference: format!("its startup: {} ms", (startup_cpu / u32::from(nodes)).as_millis()),
+            measured: format!("{:.1} ms per second", idle.cpu_ms),
+            reference: format!("its startup: {:.0} ms", startup.cpu_ms / f64::from(nodes)),
             ratio: None,
             goal: None,
             met: None,
         },
-    ])
+    ];
+    Ok((figures, costs))
 }

@@ -17,15 +17,22 @@ mod measure;
 mod network;
 mod recorder;
 mod simulator;
+mod throughput;
+mod usage;
 
+use std::cell::OnceCell;
 use std::process::ExitCode;
+use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use clap::{Args, ValueEnum};
 use hearsay_sandbox::Sandbox;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Runtime;
+
+use self::throughput::Costs;
 
 pub(crate) use gossip::configuration;
 pub use gossip::{Gossiped, Scope, gossiped};
@@ -42,7 +49,7 @@ pub enum What {
     Quorum,
     /// The rate at which hints are replayed to a restarted node.
     Hints,
-    /// The time until a cluster is ready and until it converges, and the cost of an idle node.
+    /// Throughput, startup, convergence and the cost of an idle node, at several cluster sizes.
     Cluster,
     /// The time to change a network partition.
     Partition,
@@ -115,6 +122,8 @@ pub struct BenchInsideArgs {
     nodes: u16,
     #[arg(long)]
     rounds: usize,
+    #[arg(long, default_value = "1s", value_parser = seconds)]
+    time: Duration,
     /// The broadcast protocol of the `gossip` benchmark.
     #[arg(long, default_value = "plumtree")]
     protocol: String,
@@ -193,11 +202,19 @@ fn benchmarks<'a>(options: &'a Options, runtime: &'a Runtime) -> Vec<Benchmark<'
     add(What::Quorum, "a quorum of three nodes", false, Box::new(|| runtime.block_on(key_value::quorum(options))));
     add(What::Hints, "hints", false, Box::new(|| runtime.block_on(hints::replay(options))));
 
-    for (what, sizes) in [(What::Partition, &[5_u16, 200][..]), (What::Cluster, &[5, 10, 50, 100, 200])] {
-        for &nodes in sizes {
-            let name = format!("{} with {nodes} nodes", name_of(what));
-            add(what, &name, false, Box::new(move || run_in_new_sandbox(what, nodes, options)));
-        }
+    for nodes in [5, 200] {
+        let measure = move || run_in_new_sandbox(What::Partition, nodes, options);
+        add(What::Partition, &format!("partition with {nodes} nodes"), false, Box::new(measure));
+    }
+    let smallest = Rc::new(OnceCell::new());
+    for nodes in [5, 10, 50, 100, 200] {
+        let smallest = Rc::clone(&smallest);
+        let measure = move || {
+            let (mut figures, costs): (Vec<Figure>, Costs) = run_in_new_sandbox(What::Cluster, nodes, options)?;
+            figures.extend(costs.figures(smallest.get_or_init(|| costs)));
+            Ok(figures)
+        };
+        add(What::Cluster, &format!("cluster with {nodes} nodes"), false, Box::new(measure));
     }
 
     add(What::Cluster, "1,000 simulated nodes", true, Box::new(|| simulator::idle_cluster(1_000)));
@@ -225,10 +242,11 @@ fn name_of(what: What) -> String {
 }
 
 /// A sandbox holds one network, so each measurement has a process and a sandbox of its own.
-fn run_in_new_sandbox(what: What, nodes: u16, options: &Options) -> Result<Vec<Figure>> {
+fn run_in_new_sandbox<T: DeserializeOwned>(what: What, nodes: u16, options: &Options) -> Result<T> {
     let name = name_of(what);
     let output = std::process::Command::new("/proc/self/exe")
         .args(["bench-inside", &name, &nodes.to_string(), "--rounds", &options.rounds.to_string()])
+        .args(["--time", &options.duration.as_secs_f64().to_string()])
         .stderr(std::process::Stdio::inherit())
         .output()?;
     anyhow::ensure!(output.status.success(), "the {name} benchmark with {nodes} nodes failed: {}", output.status);
@@ -241,24 +259,23 @@ fn run_in_new_sandbox(what: What, nodes: u16, options: &Options) -> Result<Vec<F
 /// # Errors
 /// Returns an error if the benchmark fails or does not run in a sandbox.
 pub fn run_inside(args: &BenchInsideArgs, sandbox: &Sandbox) -> Result<ExitCode> {
-    let options = Options { duration: Duration::from_secs(1), rounds: args.rounds, in_flight: Vec::new() };
-    let figures = match args.what {
-        What::Partition => network::partition(sandbox, args.nodes, &options)?,
+    let options = Options { duration: args.time, rounds: args.rounds, in_flight: Vec::new() };
+    let json = match args.what {
+        What::Partition => serde_json::to_string(&network::partition(sandbox, args.nodes, &options)?)?,
         What::Cluster => {
             let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-            runtime.block_on(cluster::cluster(sandbox, args.nodes, &options))?
+            serde_json::to_string(&runtime.block_on(cluster::cluster(sandbox, args.nodes, &options))?)?
         }
         What::Gossip => {
             let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
             let gossiped = runtime.block_on(gossip::measure(sandbox, args.nodes, &args.protocol, args.scope))?;
-            println!("{}", serde_json::to_string(&gossiped)?);
-            return Ok(ExitCode::SUCCESS);
+            serde_json::to_string(&gossiped)?
         }
         What::KeyValue | What::Quorum | What::Hints | What::Recorder | What::Simulator | What::Idle => {
             anyhow::bail!("this benchmark does not run in a sandbox")
         }
     };
-    println!("{}", serde_json::to_string(&figures)?);
+    println!("{json}");
     Ok(ExitCode::SUCCESS)
 }
 
