@@ -184,9 +184,10 @@ fn phi_detection_adapts_only_to_heartbeat_intervals() {
 fn in_a_large_cluster_a_link_that_carries_nothing_but_heartbeats_is_given_up() {
     for (is_used, given_up) in [(true, 0), (false, 1)] {
         let mut node = Single::boot(of_members(60, 1), Vec::new());
-        node.silent = node.others()[1..].to_vec();
-        node.input(Input::Link { peer: A, state: Link::Up });
-        let key = node.key_of(&[A]);
+        // The link to A, the successor of this node, would stay open.
+        node.silent = node.others().into_iter().filter(|other| *other != B).collect();
+        node.input(Input::Link { peer: B, state: Link::Up });
+        let key = node.key_of(&[B]);
         for _ in 0..12 {
             if is_used {
                 node.client(ClientRequest::Delete { key: key.clone(), level: Level::One });
