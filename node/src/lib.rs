@@ -63,6 +63,8 @@ pub mod client;
 pub mod clock_correction;
 pub mod counters;
 mod driver;
+#[cfg(not(without_legacy))]
+mod legacy;
 pub mod logs;
 pub mod names;
 pub mod node;

@@ -5,8 +5,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hearsay_core::internal::Planted;
 use hearsay_core::links::limits::{link_idle_timeout_ms, link_keep_alive_ms};
-use hearsay_core::{ConfigError, NodeId, Planted, Replica};
+use hearsay_core::{ConfigError, NodeId, Replica};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
 
@@ -16,6 +17,8 @@ use crate::config::{NodeConfig, NodeFile};
 use crate::counters::Counters;
 use crate::driver::clock::Clock;
 use crate::driver::{Driver, DriverError, INBOX_MAX};
+#[cfg(not(without_legacy))]
+pub use crate::legacy::run_planted;
 use crate::logs::LogRateLimiter;
 use crate::names::{self, Subject};
 use crate::storage::commit::Committer;
@@ -95,23 +98,11 @@ pub enum NodeError {
 /// # Errors
 /// Returns an error if the node cannot start or does not shut down gracefully.
 pub async fn run(config: NodeConfig, stop: impl Future<Output = ()>) -> Result<(), NodeError> {
-    run_planted(Planted::NONE, config, stop).await
-}
-
-/// Runs a node like [`run`], with a planted bug if the build supports them.
-///
-/// # Errors
-/// Returns an error if the node cannot start or does not shut down gracefully.
-pub async fn run_planted(
-    planted: Planted,
-    config: NodeConfig,
-    stop: impl Future<Output = ()>,
-) -> Result<(), NodeError> {
-    run_with(planted.into(), config.into(), stop).await
+    run_with(Planted::NONE, config.into(), stop).await
 }
 
 pub(crate) async fn run_with(
-    planted: hearsay_core::v2::Planted,
+    planted: Planted,
     file: NodeFile,
     stop: impl Future<Output = ()>,
 ) -> Result<(), NodeError> {

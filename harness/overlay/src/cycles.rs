@@ -9,7 +9,8 @@ use hearsay_core::dissemination::{
     BroadcastKind, Dissemination, DisseminationConfig, DisseminationInput, Effects, ExchangeConfig, MembershipKind,
     Payload, RumorConfig,
 };
-use hearsay_core::{NodeId, Planted, Time};
+use hearsay_core::internal::Planted;
+use hearsay_core::{NodeId, Time};
 
 /// The parameters of one trial, in which a rumor spreads among nodes that all know each other.
 #[derive(Clone, Debug)]
@@ -60,7 +61,7 @@ pub fn trial(trial: &Trial) -> Outcome {
             let mut seed = [0; 32];
             seed[..8].copy_from_slice(&trial.seed.to_be_bytes());
             seed[8..10].copy_from_slice(&node.0.to_be_bytes());
-            Dissemination::new(&config, Planted::NONE, *node, 1, Arc::clone(&members), &seed, Time(0)).0
+            Dissemination::boot(&config, Planted::NONE, *node, 1, Arc::clone(&members), &seed, Time(0)).0
         })
         .collect();
 

@@ -13,7 +13,8 @@ use hearsay_core::dissemination::{
 };
 use rand::RngExt;
 
-use crate::{Shape, World, WorldConfig, components, shape};
+use crate::world::WorldConfig;
+use crate::{Shape, World, components, shape};
 
 /// The size of each broadcast in bytes.
 const PAYLOAD: usize = 64;
@@ -31,7 +32,7 @@ pub fn grown(nodes: u16, seed: u64, settle_ms: u64) -> World {
 
 fn grown_with(dissemination: DisseminationConfig, nodes: u16, seed: u64, settle_ms: u64) -> World {
     let mut world =
-        World::new(WorldConfig { nodes, seed, dissemination: Arc::new(dissemination), ..WorldConfig::default() });
+        World::empty(WorldConfig { nodes, seed, dissemination: Arc::new(dissemination), ..WorldConfig::default() });
     for node in 1..=nodes {
         world.start(NodeId(node));
         world.run_ms(1);

@@ -12,8 +12,9 @@ use hearsay_core::dissemination::{
     BroadcastKind, DisseminationConfig, ExchangeConfig, HyParViewConfig, MembershipKind, MessageId,
 };
 
+use crate::World;
 use crate::scenarios::{kill_share, missed};
-use crate::{World, WorldConfig};
+use crate::world::WorldConfig;
 
 /// The size of each broadcast in bytes.
 const PAYLOAD: usize = 64;
@@ -90,7 +91,7 @@ pub fn settled(way: Way, nodes: u16, seed: u64, exchange: bool) -> World {
     };
     let dissemination = Arc::new(dissemination);
     let mut world =
-        World::new(WorldConfig { nodes, seed, dissemination, sending_us: SENDING_US, ..WorldConfig::default() });
+        World::empty(WorldConfig { nodes, seed, dissemination, sending_us: SENDING_US, ..WorldConfig::default() });
     for node in 1..=nodes {
         world.start(NodeId(node));
         if plumtree {

@@ -17,7 +17,8 @@ use hearsay_core::dissemination::{
     Dissemination, DisseminationConfig, DisseminationCounters, DisseminationInput, DisseminationMessage, Effects,
     MessageId, Payload, Peers,
 };
-use hearsay_core::{Link, NodeId, Planted, Time};
+use hearsay_core::internal::Planted;
+use hearsay_core::{Link, NodeId, Time};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -175,7 +176,8 @@ fn node_index(node: NodeId) -> usize {
 
 impl World {
     /// Creates a world in which no node is running.
-    pub fn new(config: WorldConfig) -> World {
+    #[doc(hidden)]
+    pub fn empty(config: WorldConfig) -> World {
         let members: Arc<[NodeId]> = (1..=config.nodes).map(NodeId).collect();
         let nodes = (0..config.nodes)
             .map(|_| Node { layer: None, start: 0, side: 0, timer_due_ns: u64::MAX, sending_until_ns: 0, died_ns: 0 })
@@ -254,7 +256,7 @@ impl World {
         seed[..8].copy_from_slice(&self.config.seed.to_be_bytes());
         seed[8..10].copy_from_slice(&node.0.to_be_bytes());
         seed[10..14].copy_from_slice(&state.start.to_be_bytes());
-        let (mut layer, effects) = Dissemination::new(
+        let (mut layer, effects) = Dissemination::boot(
             &self.config.dissemination,
             self.config.planted,
             node,

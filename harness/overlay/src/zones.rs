@@ -11,8 +11,9 @@ use hearsay_core::dissemination::{Dissemination, DisseminationConfig, ExchangeCo
 use rand::RngExt;
 
 use crate::scenarios::missed;
+use crate::world::WorldConfig;
 use crate::world::{Zones, zone_of};
-use crate::{Shape, World, WorldConfig, shape};
+use crate::{Shape, World, shape};
 
 const LATENCY_MS: [[u64; 3]; 3] = [[0, 30, 40], [30, 0, 50], [40, 50, 0]];
 /// The number of measured broadcasts, which are sent one per second.
@@ -86,7 +87,7 @@ fn grown(nodes: u16, seed: u64, near_neighbors: impl Fn(NodeId) -> u8) -> World 
     });
     let config =
         WorldConfig { nodes, seed, dissemination, latency_min_ms: 0, latency_max_ms: 1, ..WorldConfig::default() };
-    let mut world = World::new(config);
+    let mut world = World::empty(config);
     for node in (1..=nodes).map(NodeId) {
         world.zones = Some(Zones { latency_ms: LATENCY_MS, near_neighbors: near_neighbors(node), ..Zones::default() });
         world.start(node);

@@ -6,11 +6,13 @@
 
 use std::sync::Arc;
 
+use hearsay_core::NodeId;
 use hearsay_core::dissemination::{
     BroadcastKind, Direction, DisseminationConfig, ExchangeConfig, HyParViewConfig, MembershipKind, RumorConfig,
 };
-use hearsay_core::{NodeId, Planted};
-use hearsay_overlay::{Shape, World, WorldConfig, scenarios, shape};
+use hearsay_core::internal::Planted;
+use hearsay_overlay::internal::WorldConfig;
+use hearsay_overlay::{Shape, World, scenarios, shape};
 use rand::RngExt;
 
 fn ensure(good: bool, message: impl FnOnce() -> String) -> Result<(), String> {
@@ -29,7 +31,7 @@ fn overlay(nodes: u16, planted: Planted) -> World {
 
 fn world(nodes: u16, dissemination: DisseminationConfig, planted: Planted) -> World {
     dissemination.validate().expect("the configuration is valid");
-    World::new(WorldConfig {
+    World::empty(WorldConfig {
         nodes,
         seed: 7,
         dissemination: Arc::new(dissemination),
@@ -272,13 +274,13 @@ holds! {
 
 #[cfg(feature = "planted-bugs")]
 mod planted {
-    use hearsay_core::{Bug, Planted};
+    use hearsay_core::internal::{Bug, Planted};
 
     macro_rules! found {
         ($($name:ident: $bug:ident by $check:ident,)+) => {
             $(#[test]
             fn $name() {
-                let found = super::$check(Planted(Some(Bug::$bug)));
+                let found = super::$check(Planted::of(Bug::$bug));
                 let message = found.expect_err("the check detects the planted bug");
                 std::println!("{}: {message}", Bug::$bug.name());
             })+

@@ -29,6 +29,8 @@
 mod correction;
 mod file;
 mod label;
+#[cfg(not(without_legacy))]
+mod legacy;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -161,25 +163,6 @@ fn default_log() -> String {
 }
 
 impl NodeConfig {
-    /// Reads and validates a file. Relative paths are resolved against the file's directory.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be read or is invalid.
-    pub fn read(path: &Path) -> Result<NodeConfig, NodeConfigError> {
-        let text = std::fs::read_to_string(path).map_err(|error| NodeConfigError::File(path.to_owned(), error))?;
-        NodeConfig::parse(&text, path)
-    }
-
-    /// Parses and validates `text` as if it had been read from `path`.
-    ///
-    /// # Errors
-    /// Returns an error if the configuration is invalid.
-    pub fn parse(text: &str, path: &Path) -> Result<NodeConfig, NodeConfigError> {
-        let config: NodeConfig =
-            serde_yaml::from_str(text).map_err(|error| NodeConfigError::Yaml(path.to_owned(), yaml_message(&error)))?;
-        config.checked(path)
-    }
-
     /// Validates the configuration, and resolves its paths against the directory of `path`.
     fn checked(self, path: &Path) -> Result<NodeConfig, NodeConfigError> {
         let mut config = self;

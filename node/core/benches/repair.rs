@@ -11,12 +11,13 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use hearsay_core::anti_entropy::{AntiEntropy, SessionReport, SyncHost};
-use hearsay_core::causal::{CausalConfig, CausalContent, CausalStore, ExchangeMessage, Exchanges, VersionVector};
+use hearsay_core::causal::{CausalContent, CausalStore, ExchangeMessage, Exchanges, VersionVector};
+use hearsay_core::internal::{CausalConfig, Planted};
 use hearsay_core::merkle::MerkleTree;
 use hearsay_core::message::{PeerMessage, SyncMessage};
 use hearsay_core::ring::Ring;
 use hearsay_core::table::{Table, version_digest};
-use hearsay_core::{ClusterConfig, Key, NodeId, Planted, Time, Value, Version, WallTime, WriteBatch, codec};
+use hearsay_core::{ClusterConfig, Key, NodeId, Time, Value, Version, WallTime, WriteBatch, codec};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
@@ -232,7 +233,7 @@ fn node(id: NodeId) -> Node {
     let incarnation = 0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(u64::from(id.0));
     let content = CausalContent::default();
     Node {
-        store: CausalStore::open(id, incarnation, ring, config, content, &mut WriteBatch::default()),
+        store: CausalStore::load(id, incarnation, ring, config, content, &mut WriteBatch::default()),
         exchanges: Exchanges::new(incarnation),
     }
 }

@@ -68,12 +68,16 @@ extern crate std;
 
 mod api;
 mod common;
-mod compat;
 mod config;
 mod context;
 mod coordination;
 mod gossip;
+#[doc(hidden)]
+pub mod internal;
+#[cfg(not(without_legacy))]
+mod legacy;
 mod membership;
+mod paths;
 mod planted;
 mod repair;
 mod replica;
@@ -92,12 +96,11 @@ pub use api::traffic::{MessageKind, SentTraffic};
 pub use common::coverage::{CoverageCounts, CoverageProbe, Trigger};
 pub use common::key_range::{KeyBound, KeyRange};
 pub use common::types::{Key, NodeId, Now, Time, Value, Version, WallTime};
-pub use compat::*;
 pub use config::zones::ZoneReplication;
 pub use config::{ClusterConfig, ConfigError, Conflict, Detection, Hints, ReadRepair, Reconciliation};
-#[cfg(feature = "planted-bugs")]
-pub use planted::Bug;
-pub use planted::{Planted, v2};
+#[cfg(not(without_legacy))]
+pub use legacy::root::*;
+pub use paths::*;
 pub use replica::cluster::Cluster;
 pub use replica::{Joining, Replica};
 pub use storage::batch::{RecoveredState, WriteBatch};

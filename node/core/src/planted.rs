@@ -6,40 +6,48 @@
 //!
 //! Each bug consists of a `planted!` expression at the faulty code and an entry in `bugs!`. The
 //! harness's catalog lists the system that had the bug and the campaign that must find it.
-//!
-//! `Bug` and [`Planted`] are frozen. A component with a later bug holds a [`v2::Planted`].
 
 /// The planted bug of a replica, if any. It is chosen at boot and copied to the components that
 /// check it.
-#[cfg(not(feature = "planted-bugs"))]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Planted;
+#[non_exhaustive]
+pub struct Planted {
+    #[cfg(feature = "planted-bugs")]
+    pub(crate) bug: Option<Bug>,
+}
 
-/// The planted bug of a replica, if any. It is chosen at boot and copied to the components that
-/// check it.
 #[cfg(feature = "planted-bugs")]
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Planted(pub Option<Bug>);
-
 impl Planted {
     /// No bug.
-    #[cfg(not(feature = "planted-bugs"))]
-    pub const NONE: Planted = Planted;
+    #[doc(hidden)]
+    pub const NONE: Planted = Planted { bug: None };
 
-    /// No bug.
-    #[cfg(feature = "planted-bugs")]
-    pub const NONE: Planted = Planted(None);
-
-    /// Returns the bug called `name`, or `None` if this build has no such bug.
-    #[cfg(not(feature = "planted-bugs"))]
-    pub fn named(_name: &str) -> Option<Planted> {
-        None
+    /// Plants `bug`.
+    #[doc(hidden)]
+    pub const fn of(bug: Bug) -> Planted {
+        Planted { bug: Some(bug) }
     }
 
     /// Returns the bug called `name`, or `None` if this build has no such bug.
-    #[cfg(feature = "planted-bugs")]
     pub fn named(name: &str) -> Option<Planted> {
-        Bug::ALL.into_iter().find(|bug| bug.name() == name).map(|bug| Planted(Some(bug)))
+        Bug::ALL.iter().copied().find(|bug| bug.name() == name).map(Planted::of)
+    }
+
+    /// Returns whether `bug` is planted.
+    pub fn is(self, bug: Bug) -> bool {
+        self.bug == Some(bug)
+    }
+}
+
+#[cfg(not(feature = "planted-bugs"))]
+impl Planted {
+    /// No bug.
+    #[doc(hidden)]
+    pub const NONE: Planted = Planted {};
+
+    /// Returns the bug called `name`, or `None` if this build has no such bug.
+    pub fn named(_name: &str) -> Option<Planted> {
+        None
     }
 }
 
@@ -48,7 +56,7 @@ impl Planted {
 #[macro_export]
 macro_rules! planted {
     ($planted:expr, $bug:ident) => {{
-        let _ = $crate::v2::Planted::from($planted);
+        let _ = $crate::internal::Planted::from($planted);
         false
     }};
 }
@@ -58,143 +66,33 @@ macro_rules! planted {
 #[macro_export]
 macro_rules! planted {
     ($planted:expr, $bug:ident) => {
-        $crate::v2::Planted::from($planted).is($crate::v2::Bug::$bug)
+        $crate::internal::Planted::from($planted).is($crate::internal::Bug::$bug)
     };
 }
 
-/// The successors of the frozen types. They hold every bug.
-pub mod v2 {
-    #[cfg(feature = "planted-bugs")]
-    pub use super::all::Bug;
-
-    /// The planted bug of a replica, if any.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-    #[non_exhaustive]
-    pub struct Planted {
-        #[cfg(feature = "planted-bugs")]
-        bug: Option<Bug>,
-    }
-
-    #[cfg(feature = "planted-bugs")]
-    impl Planted {
-        /// Returns the bug called `name`, or `None` if this build has no such bug.
-        pub fn named(name: &str) -> Option<Planted> {
-            Bug::ALL.iter().find(|bug| bug.name() == name).map(|bug| Planted { bug: Some(*bug) })
-        }
-
-        /// Returns whether `bug` is planted.
-        pub fn is(self, bug: Bug) -> bool {
-            self.bug == Some(bug)
-        }
-
-        /// Returns the value for the components that contain no later bug.
-        pub fn frozen(self) -> super::Planted {
-            super::Planted(self.bug.and_then(Bug::frozen))
-        }
-    }
-
-    #[cfg(not(feature = "planted-bugs"))]
-    impl Planted {
-        /// Returns the bug called `name`, or `None` if this build has no such bug.
-        pub fn named(_name: &str) -> Option<Planted> {
-            None
-        }
-
-        /// Returns the value for the components that contain no later bug.
-        pub fn frozen(self) -> super::Planted {
-            super::Planted
-        }
-    }
-
-    impl From<super::Planted> for Planted {
-        #[cfg(feature = "planted-bugs")]
-        fn from(super::Planted(bug): super::Planted) -> Planted {
-            Planted { bug: bug.map(Bug::from) }
-        }
-
-        #[cfg(not(feature = "planted-bugs"))]
-        fn from(_: super::Planted) -> Planted {
-            Planted {}
-        }
-    }
-}
-
-/// Declares [`Bug`] and its successor from two lists of variants, each with its description and name.
-/// Only the successor has the `later` variants.
+/// Declares [`Bug`] from a list of variants, each with its description and name.
 #[cfg(feature = "planted-bugs")]
 macro_rules! bugs {
-    (
-        $($(#[doc = $meaning:literal])+ $bug:ident = $name:literal,)+
-        @later $($(#[doc = $later_meaning:literal])+ $later:ident = $later_name:literal,)*
-    ) => {
-        /// The bugs that release 0.1.0 can plant. [`v2::Bug`] has all bugs.
+    ($($(#[doc = $meaning:literal])+ $bug:ident = $name:literal,)+) => {
+        /// Bugs that can be planted.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[non_exhaustive]
         pub enum Bug {
             $($(#[doc = $meaning])+ $bug,)+
         }
 
         impl Bug {
-            /// Every variant.
-            pub const ALL: [Bug; [$(Bug::$bug),+].len()] = [$(Bug::$bug),+];
-
-            /// The bugs that no campaign finds. The list is empty.
-            pub const WITHOUT_CAMPAIGN: &[Bug] = &[];
+            /// Every bug.
+            pub const ALL: &[Bug] = &[$(Bug::$bug,)+];
 
             /// Returns the name used on command lines and in reports.
             pub fn name(self) -> &'static str {
-                v2::Bug::from(self).name()
+                match self { $(Bug::$bug => $name,)+ }
             }
 
             /// Returns a description of the bug, without a final period.
             pub fn meaning(self) -> &'static str {
-                v2::Bug::from(self).meaning()
-            }
-        }
-
-        mod all {
-            /// Bugs that can be planted.
-            #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-            #[non_exhaustive]
-            pub enum Bug {
-                $($(#[doc = $meaning])+ $bug,)+
-                $($(#[doc = $later_meaning])+ $later,)*
-            }
-
-            impl Bug {
-                /// Every bug.
-                pub const ALL: &[Bug] = &[$(Bug::$bug,)+ $(Bug::$later,)*];
-
-                /// Returns the name used on command lines and in reports.
-                pub fn name(self) -> &'static str {
-                    match self {
-                        $(Bug::$bug => $name,)+
-                        $(Bug::$later => $later_name,)*
-                    }
-                }
-
-                /// Returns a description of the bug, without a final period.
-                pub fn meaning(self) -> &'static str {
-                    match self {
-                        $(Bug::$bug => concat!($($meaning),+).trim_ascii(),)+
-                        $(Bug::$later => concat!($($later_meaning),+).trim_ascii(),)*
-                    }
-                }
-
-                /// Returns the same bug as the frozen type, if that type has it.
-                pub const fn frozen(self) -> Option<super::Bug> {
-                    match self {
-                        $(Bug::$bug => Some(super::Bug::$bug),)+
-                        $(Bug::$later => None,)*
-                    }
-                }
-            }
-
-            impl From<super::Bug> for Bug {
-                fn from(bug: super::Bug) -> Bug {
-                    match bug {
-                        $(super::Bug::$bug => Bug::$bug,)+
-                    }
-                }
+                match self { $(Bug::$bug => concat!($($meaning),+).trim_ascii(),)+ }
             }
         }
     };
@@ -390,8 +288,6 @@ bugs! {
     RatelessFallbackSkipped = "rateless-fallback-skipped",
     /// a replaced node that returns exits without handing over the writes that it acknowledged
     EvictedKeepsWrites = "evicted-keeps-writes",
-
-    @later
     /// a restarted node keeps the actor ID of its store, so that a restored node repeats its dots
     RestoreRepeatsDots = "restore-repeats-dots",
     /// acknowledgments from other zones count toward a write at local-quorum
@@ -408,9 +304,8 @@ mod tests {
 
     #[test]
     fn each_name_identifies_one_bug() {
-        for &bug in v2::Bug::ALL {
-            assert!(v2::Planted::named(bug.name()).is_some_and(|planted| planted.is(bug)));
-            assert_eq!(Planted::named(bug.name()), bug.frozen().map(|bug| Planted(Some(bug))));
+        for &bug in Bug::ALL {
+            assert!(Planted::named(bug.name()).is_some_and(|planted| planted.is(bug)));
             assert!(bug.name().bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-'), "{}", bug.name());
             assert!(!bug.meaning().starts_with(' ') && !bug.meaning().ends_with(['.', ' ']), "{}", bug.meaning());
         }

@@ -335,7 +335,7 @@ impl Driver {
         let ticket = self.committer.last();
         let effects = Effects { send, reply };
         let durable = self.unreleased.len() == 0 && self.committer.is_durable(ticket);
-        if durable || planted!(self.replica.planted(), AcknowledgeBeforeDurable) {
+        if durable || planted!(self.replica.planted_bug(), AcknowledgeBeforeDurable) {
             self.release_effects(effects);
         } else {
             self.unreleased.push(ticket, effects);

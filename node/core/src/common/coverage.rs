@@ -43,12 +43,6 @@ macro_rules! coverage_probes {
             pub fn trigger(self) -> Trigger {
                 match self { $(CoverageProbe::$probe => Trigger::$trigger,)+ }
             }
-
-            /// The former name of [`CoverageProbe::trigger`].
-            #[deprecated(note = "use `trigger`")]
-            pub fn reach(self) -> Trigger {
-                self.trigger()
-            }
         }
     };
 }

@@ -12,7 +12,7 @@ use crate::api::io::{Output, RequestId};
 use crate::common::counters::Counters;
 use crate::common::types::{NodeId, Now};
 use crate::config::ClusterConfig;
-use crate::planted::v2::Planted;
+use crate::planted::Planted;
 
 /// The facts that every layer reads, and the places where every layer records its effects.
 #[derive(Debug)]

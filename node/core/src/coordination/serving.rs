@@ -83,11 +83,7 @@ pub(super) fn serve_read<P: Policy>(
 
         cx.node.counters.stand_in_reads += 1;
         let hinted = P::hinted(cx, key);
-        if digest_only {
-            ReadAnswer::Digest(hinted.digest(key, cx.node.planted.frozen()))
-        } else {
-            ReadAnswer::Full(hinted)
-        }
+        if digest_only { ReadAnswer::Digest(hinted.digest(key, cx.node.planted)) } else { ReadAnswer::Full(hinted) }
     } else {
         let token = Token::of_key(key);
         let is_served = serves_token(cx, token);

@@ -48,7 +48,7 @@ impl Gossip {
         seed: &[u8; 32],
     ) {
         let NodeContext { identity, incarnation, now, .. } = *cx.node;
-        let planted = cx.node.planted.frozen();
+        let planted = cx.node.planted;
         if let Some((mut host, effects)) =
             BroadcastService::start(&cx.node.config, planted, identity, incarnation, cx.membership.ring(), seed, now)
         {

@@ -109,7 +109,7 @@ impl Membership {
             detector.await_higher_ids(identity);
         }
         // Planted bugs are deliberate defects that test builds can enable.
-        detector.planted = cx.planted.frozen();
+        detector.planted = cx.planted;
 
         Membership {
             identity,

@@ -23,7 +23,7 @@ use crate::gossip::Gossip;
 use crate::membership::Membership;
 use crate::membership::view_change::view_fingerprint;
 use crate::planted;
-use crate::planted::{Planted, v2};
+use crate::planted::Planted;
 use crate::repair::Repair;
 use crate::repair::handoff::HintedHandoff;
 use crate::ring::topology::{MemberMap, Phase, RingMember, Topology, View, merge_members, unknown_predecessor};
@@ -48,77 +48,26 @@ impl Replica {
         seed: [u8; 32],
         now: Now,
     ) -> Result<(Replica, Output), ConfigError> {
-        Replica::boot_planted(Planted::NONE, config, identity, incarnation, recovered, seed, now)
+        Replica::boot_with(&Cluster::new(config)?, None, Planted::NONE, identity, incarnation, recovered, seed, now)
     }
 
-    /// Works like [`Replica::boot`], with a planted bug if the build supports them.
+    /// Works like [`Replica::boot`], with a shared [`Cluster`] and a planted bug. A node that the
+    /// configuration does not list needs `joining`.
     ///
     /// # Errors
     /// Returns the same errors as [`Replica::boot`].
-    pub fn boot_planted(
-        planted: Planted,
-        config: ClusterConfig,
-        identity: NodeId,
-        incarnation: u64,
-        recovered: RecoveredState,
-        seed: [u8; 32],
-        now: Now,
-    ) -> Result<(Replica, Output), ConfigError> {
-        Replica::boot_in(&Cluster::new(config)?, planted, identity, incarnation, recovered, seed, now)
-    }
-
-    /// Works like [`Replica::boot_planted`], but shares an existing [`Cluster`] with other nodes.
-    ///
-    /// # Errors
-    /// Returns an error if the node is not a member, or if the store is unreadable or belongs to
-    /// another node.
-    pub fn boot_in(
-        cluster: &Cluster,
-        planted: Planted,
-        identity: NodeId,
-        incarnation: u64,
-        recovered: RecoveredState,
-        seed: [u8; 32],
-        now: Now,
-    ) -> Result<(Replica, Output), ConfigError> {
-        Replica::boot_joining(cluster, None, planted, identity, incarnation, recovered, seed, now)
-    }
-
-    /// Works like [`Replica::boot_in`] for a node that the configuration does not list. The node
-    /// joins on its first start and resumes on later starts.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`Replica::boot_in`].
-    #[allow(clippy::too_many_arguments)] // The arguments of `boot_in`, plus `joining`.
-    pub fn boot_joining(
-        cluster: &Cluster,
-        joining: Option<Joining>,
-        planted: Planted,
-        identity: NodeId,
-        incarnation: u64,
-        recovered: RecoveredState,
-        seed: [u8; 32],
-        now: Now,
-    ) -> Result<(Replica, Output), ConfigError> {
-        Replica::boot_with(cluster, joining, planted.into(), identity, incarnation, recovered, seed, now)
-    }
-
-    /// Works like [`Replica::boot_joining`], and accepts every planted bug.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`Replica::boot_in`].
-    #[allow(clippy::too_many_arguments)] // The arguments of `boot_joining`.
+    #[allow(clippy::too_many_arguments)] // The signature is released.
     pub fn boot_with(
         cluster: &Cluster,
         joining: Option<Joining>,
-        any_planted: v2::Planted,
+        planted: Planted,
         identity: NodeId,
         incarnation: u64,
         recovered: RecoveredState,
         seed: [u8; 32],
         now: Now,
     ) -> Result<(Replica, Output), ConfigError> {
-        let (config, planted) = (&cluster.config, any_planted.frozen());
+        let config = &cluster.config;
         let mut content = recovery::decode(recovered, config.conflict)?;
         let topology = boot_topology(cluster, joining, identity, content.ring.as_ref())?;
         let is_initial_view = topology.view() == View::INITIAL;
@@ -133,16 +82,8 @@ impl Replica {
         let fingerprint = view_fingerprint(&cluster.fingerprint, topology.view());
         let caught_up = content.caught_up == Some(fingerprint) || planted!(planted, EmptyNodeAnswers);
         let (output, timers, counters) = Default::default();
-        let mut node = NodeContext {
-            config: config.clone(),
-            identity,
-            planted: any_planted,
-            now,
-            output,
-            timers,
-            incarnation,
-            counters,
-        };
+        let mut node =
+            NodeContext { config: config.clone(), identity, planted, now, output, timers, incarnation, counters };
 
         let coordinator = Coordinator::new(incarnation, sub_stream(&seed, "reads"));
         #[cfg(feature = "planted-bugs")]
@@ -162,7 +103,6 @@ impl Replica {
             let causal =
                 CausalConfig { merkle_depth: config.merkle_depth, log_max: config.dot_log_max as usize, planted };
             storage.open_causal(causal, &topology, identity, incarnation, content.causal, &mut node.output.durable);
-            storage.causal_mut().plant(any_planted);
             storage.causal_mut().start_writing(content.epoch, now.wall);
             storage.causal_mut().set_late_dots(content.late_dots);
         }

@@ -95,8 +95,9 @@ impl Replica {
     }
 
     /// Returns the planted bug, if any.
-    pub fn planted(&self) -> Planted {
-        self.node.planted.frozen()
+    #[doc(hidden)]
+    pub fn planted_bug(&self) -> Planted {
+        self.node.planted
     }
 
     /// Returns the time at which [`Input::Deadline`] is due.

@@ -94,7 +94,7 @@ impl Storage {
         durable: &mut WriteBatch,
     ) {
         let spoken_for = content.spoken_for.clone();
-        let mut store = CausalStore::open(identity, incarnation, topology.held().clone(), config, content, durable);
+        let mut store = CausalStore::load(identity, incarnation, topology.held().clone(), config, content, durable);
         if topology.view() != View::INITIAL || spoken_for.is_some() {
             store = store.in_changed_ring(causal_members(topology, identity), spoken_for);
         }

@@ -136,7 +136,7 @@ impl Coordinator {
             answers: NodeMap::new(),
             merging: false,
             repair: None,
-            planted: cx.node.planted.frozen(),
+            planted: cx.node.planted,
         };
         if own {
             cx.node.counters.replica_reads += 1;

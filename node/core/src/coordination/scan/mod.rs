@@ -124,7 +124,7 @@ impl Coordinator {
     ) -> StartResult {
         let needed = self.admit_scan(cx, &range, limit, level)?;
         let (lists, candidates) = (preference_lists(cx), self.scan_candidates(cx));
-        let mut pages = ScanPages::<P>::new(range, needed, ZoneQuorum::of(cx, level), lists, cx.node.planted.frozen());
+        let mut pages = ScanPages::<P>::new(range, needed, ZoneQuorum::of(cx, level), lists, cx.node.planted);
         let Some(chosen) = pages.choose(&candidates) else {
             cx.node.counters.hit(CoverageProbe::ReadUnavailable);
             return Err(unavailable(cx, level, "of all ", needed, needed.saturating_sub(1)));

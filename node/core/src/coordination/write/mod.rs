@@ -474,7 +474,7 @@ pub(super) fn store_hints<P: Policy>(
     if cx.node.config.hints == Hints::None {
         return 0;
     }
-    let planted = cx.node.planted.frozen();
+    let planted = cx.node.planted;
     let others = owners.into_iter().filter(|owner| *owner != cx.node.identity).collect::<Vec<_>>();
     let mut is_stored = |owner: &NodeId| {
         P::hint(update, planted)

@@ -71,7 +71,8 @@ pub struct Dissemination {
 impl Dissemination {
     /// Starts the layer. `members` must be sorted and include this node, `incarnation` must be
     /// unique among this node's starts, and `config` must be valid.
-    pub fn new(
+    #[doc(hidden)]
+    pub fn boot(
         config: &DisseminationConfig,
         planted: Planted,
         identity: NodeId,

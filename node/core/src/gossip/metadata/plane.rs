@@ -97,22 +97,8 @@ pub struct Plane {
 impl Plane {
     /// Starts the metadata plane and returns it with its initial effects.
     ///
-    /// `own` and `members` come from the configuration, and `recovered` comes from the store.
-    /// `interval_ms` is the time between digest exchanges.
-    pub fn start(
-        own: Member,
-        members: impl Iterator<Item = Member>,
-        recovered: Vec<(Name, Record)>,
-        interval_ms: u64,
-        rng: ChaCha8Rng,
-        planted: Planted,
-        now: Time,
-    ) -> (Plane, PlaneEffects) {
-        Plane::start_on(MetadataMap::configured(members), own, recovered, interval_ms, rng, planted, now)
-    }
-
-    /// Starts the plane like [`Plane::start`], but from an existing map of the configured members.
-    /// The simulated nodes of one process share that map.
+    /// `map` has the configured members, and the simulated nodes of one process share it. `recovered`
+    /// comes from the store. `interval_ms` is the time between digest exchanges.
     pub(crate) fn start_on(
         map: MetadataMap,
         own: Member,

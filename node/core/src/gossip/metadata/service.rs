@@ -68,7 +68,8 @@ impl MetadataService {
         seed: &[u8; 32],
     ) -> Option<(Box<MetadataService>, PlaneEffects)> {
         let NodeContext { config, identity, planted, now, .. } = cx;
-        let (identity, planted) = (*identity, planted.frozen());
+        let identity = *identity;
+        let planted = *planted;
         let dissemination = config.dissemination.as_ref()?;
         let interval_ms = match dissemination.exchange.interval_ms {
             0 => EXCHANGE_INTERVAL_MS,

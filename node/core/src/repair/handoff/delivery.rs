@@ -264,16 +264,8 @@ mod tests {
             let handoff = HintedHandoff::new(HintQueues::new(1 << 20, 60_000, 600_000, Planted::NONE));
             let (output, timers, counters) = Default::default();
             let (config, identity, now) = (config.into(), NodeId(1), Now { time: Time(0), wall: WallTime(0) });
-            let node = NodeContext {
-                config,
-                identity,
-                planted: Planted::NONE.into(),
-                now,
-                output,
-                timers,
-                incarnation: 1,
-                counters,
-            };
+            let node =
+                NodeContext { config, identity, planted: Planted::NONE, now, output, timers, incarnation: 1, counters };
             Fixture { handoff, node, ms: 0 }
         }
 

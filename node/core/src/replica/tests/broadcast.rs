@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use crate::api::peer::PeerMessage;
 use crate::api::peer::dissemination::Payload;
 use crate::config::dissemination::{BroadcastKind, DisseminationConfig, MembershipKind};
-use crate::*;
+use crate::replica::tests::prelude::*;
 
 /// A set of replicas with instant message delivery. Only messages to or from `cut_off` are lost.
 struct Network {

@@ -5,9 +5,9 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use super::cluster::{TestCluster, config, key};
+use crate::replica::tests::prelude::*;
 use crate::ring::Ring;
 use crate::ring::topology::Phase;
-use crate::*;
 
 /// More hints than the throttled delivery can send during a join or leave.
 const KEYS: usize = 200;

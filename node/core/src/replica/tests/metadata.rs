@@ -6,9 +6,9 @@ use alloc::vec::Vec;
 
 use super::cluster::{TestCluster, config};
 use crate::config::dissemination::{BroadcastKind, DisseminationConfig, ExchangeConfig, MembershipKind};
+use crate::replica::tests::prelude::*;
 use crate::storage::metadata::map::{Name, Record};
 use crate::storage::metadata::members::{MemberRecord, MemberState};
-use crate::*;
 
 const A: NodeId = NodeId(1);
 const B: NodeId = NodeId(2);
@@ -385,7 +385,7 @@ mod planted {
         ($($name:ident: $bug:ident by $scenario:ident,)+) => {
             $(#[test]
             fn $name() {
-                assert!(!super::$scenario(Planted(Some(Bug::$bug))), "the scenario misses the bug");
+                assert!(!super::$scenario(Planted::of(Bug::$bug)), "the scenario misses the bug");
             })+
         };
     }

@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use crate::common::rng::sub_stream;
 use crate::config::dissemination::{DisseminationConfig, MembershipKind};
 use crate::gossip::dissemination::Dissemination;
-use crate::*;
+use crate::replica::tests::prelude::*;
 
 const NODES: u16 = 24;
 /// A handshake takes longer than any round trip.
@@ -55,7 +55,7 @@ impl Network {
         for &node in &cluster.config().members {
             let (seed, now) = (network.rng.random(), network.now());
             let (replica, output) =
-                Replica::boot_in(&cluster, Planted::NONE, node, 1, RecoveredState::default(), seed, now)
+                Replica::boot_with(&cluster, None, Planted::NONE, node, 1, RecoveredState::default(), seed, now)
                     .expect("the node is a member");
             network.replicas.push(replica);
             network.release(node, output);

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 
 use super::cluster::{TestCluster, config, key};
+use crate::replica::tests::prelude::*;
 use crate::ring::topology::Phase;
-use crate::*;
 
 const POLICIES: [Conflict; 2] = [Conflict::Lww, Conflict::Dcc];
 const FIRST: NodeId = NodeId(1);

@@ -12,8 +12,8 @@ use super::lww::ring;
 use super::lww::ring::Change;
 use super::lww::scans::shadowed;
 use crate::api::peer::{OperationId, PeerMessage};
+use crate::replica::tests::prelude::*;
 use crate::ring::topology::{Phase, View};
-use crate::*;
 
 const A: NodeId = NodeId(1);
 const B: NodeId = NodeId(2);
@@ -223,7 +223,7 @@ fn pending_nodes_are_written(planted: Planted) -> bool {
 
 fn check(bug: Bug, scenario: Scenario) {
     assert!(scenario(Planted::NONE), "the scenario of {} fails without the bug", bug.name());
-    assert!(!scenario(Planted(Some(bug))), "{} was not found", bug.name());
+    assert!(!scenario(Planted::of(bug)), "{} was not found", bug.name());
 }
 
 macro_rules! tests {

@@ -5,8 +5,8 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use super::cluster::{TestCluster, config, key};
+use crate::replica::tests::prelude::*;
 use crate::ring::topology::Phase;
-use crate::*;
 
 const A: NodeId = NodeId(1);
 const B: NodeId = NodeId(2);

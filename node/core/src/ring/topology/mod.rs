@@ -206,10 +206,6 @@ impl View {
     /// The view of the configuration.
     pub const INITIAL: View = View(0);
 
-    /// The former name of [`View::INITIAL`].
-    #[deprecated(note = "use `INITIAL`")]
-    pub const FOUNDERS: View = View::INITIAL;
-
     /// Returns the view of `members`. Addresses do not affect it, and only the initial view is 0.
     fn of(members: &MemberMap, founders: &[NodeId]) -> View {
         let founder = |node: &NodeId| members.get(node).is_some_and(|member| member.phase == Phase::Normal);

@@ -69,24 +69,6 @@ impl ActorId {
         self.is_proxy() && (self.life & !PROXY) >> PROXY_BITS << PROXY_BITS != ActorId::view_bits(view)
     }
 
-    /// The former name of [`ActorId::proxy`].
-    #[deprecated(note = "use `proxy`")]
-    pub fn guest(node: NodeId, view: View, drawn: u64) -> ActorId {
-        ActorId::proxy(node, view, drawn)
-    }
-
-    /// The former name of [`ActorId::is_proxy`].
-    #[deprecated(note = "use `is_proxy`")]
-    pub fn is_guest(self) -> bool {
-        self.is_proxy()
-    }
-
-    /// The former name of [`ActorId::is_proxy_of_the_past`].
-    #[deprecated(note = "use `is_proxy_of_the_past`")]
-    pub fn is_guest_of_the_past(self, view: View) -> bool {
-        self.is_proxy_of_the_past(view)
-    }
-
     fn view_bits(view: View) -> u64 {
         (view.0 & !PROXY) >> PROXY_BITS << PROXY_BITS
     }

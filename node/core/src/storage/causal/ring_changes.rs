@@ -200,19 +200,7 @@ impl CausalStore {
         }
     }
 
-    /// Handles a hint that contained new data. If hints are still awaited, this discards the
-    /// comparisons and returns `true`, because an already compared peer may know that the value was
-    /// deleted.
-    #[deprecated(note = "use `on_nothing_kept`, which restarts the comparisons")]
-    pub fn on_kept_news(&mut self, durable: &mut WriteBatch) -> bool {
-        let waits = !self.keepers().is_empty();
-        if waits {
-            self.forget_comparisons(durable);
-        }
-        waits
-    }
-
-    fn forget_comparisons(&mut self, durable: &mut WriteBatch) {
+    pub(crate) fn forget_comparisons(&mut self, durable: &mut WriteBatch) {
         for actor in core::mem::take(&mut self.compared).into_keys() {
             durable.deletes.push(codec::compared_key(actor));
         }

@@ -31,7 +31,7 @@ use super::{ActorId, Container, Dot, DotLog, NodeClock, RangeClocks, VersionVect
 use crate::common::counters::counters;
 use crate::common::types::{Key, NodeId, Value};
 use crate::planted;
-use crate::planted::{Planted, v2};
+use crate::planted::Planted;
 use crate::ring::Ring;
 use crate::storage::batch::WriteBatch;
 use crate::storage::disk_format;
@@ -122,7 +122,7 @@ pub struct CausalStore {
     pub(super) ring: Arc<Ring>,
     /// Present while the ring differs from the configured ring.
     pub(super) changed: Option<ChangedRing>,
-    pub(super) planted: v2::Planted,
+    pub(super) planted: Planted,
     pub(super) clock: NodeClock,
     pub(super) range_clocks: RangeClocks,
     /// The dots that deletes were waiting for at the last call of [`CausalStore::is_behind`].
@@ -155,7 +155,8 @@ pub struct CausalStore {
 impl CausalStore {
     /// Opens the store of `node` from its disk content. If the disk is empty, this creates an actor
     /// from the incarnation number `life`, which must not have been used before.
-    pub fn open(
+    #[doc(hidden)]
+    pub fn load(
         node: NodeId,
         life: u64,
         ring: Arc<Ring>,
@@ -175,7 +176,7 @@ impl CausalStore {
             writer: actor,
             epochs: Epochs::default(),
             incarnation: life,
-            planted: planted.into(),
+            planted,
             clock: content.whole_clock(),
             range_clocks: content.range_clocks,
             awaited: VersionVector::default(),
@@ -206,11 +207,6 @@ impl CausalStore {
         }
         store.note_contact();
         store
-    }
-
-    /// Enables a bug that [`CausalConfig::planted`] cannot hold.
-    pub(crate) fn plant(&mut self, planted: v2::Planted) {
-        self.planted = planted;
     }
 
     /// Returns the actor that creates this store's dots.

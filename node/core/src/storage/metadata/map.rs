@@ -132,14 +132,14 @@ fn hash<T: Serialize>(value: &T) -> u64 {
 
 impl MetadataMap {
     /// Returns an empty map.
-    pub fn new(planted: Planted) -> MetadataMap {
+    pub(crate) fn empty(planted: Planted) -> MetadataMap {
         let (configured, entries) = (Arc::default(), BTreeMap::new());
         MetadataMap { configured, entries, len: 0, buckets: alloc::vec![0; BUCKETS], options: 0, planted }
     }
 
     /// Returns a map that contains only the configured members.
     pub fn configured(members: impl IntoIterator<Item = Member>) -> MetadataMap {
-        let mut map = MetadataMap::new(Planted::NONE);
+        let mut map = MetadataMap::empty(Planted::NONE);
         for member in members {
             map.merge(Name::Member(member.node), Record::Member(MemberRecord::of(member)));
         }

@@ -52,7 +52,7 @@ impl TestNode {
     fn new(config: &DisseminationConfig, planted: Planted) -> TestNode {
         let members: Arc<[NodeId]> = (1..=100).map(NodeId).collect();
         config.validate().expect("the configuration is valid");
-        let (layer, effects) = Dissemination::new(config, planted, NodeId(1), 7, members, &[3; 32], Time(0));
+        let (layer, effects) = Dissemination::boot(config, planted, NodeId(1), 7, members, &[3; 32], Time(0));
         TestNode { layer, now: Time(0), sent: effects.send, delivered: 0 }
     }
 
@@ -721,7 +721,7 @@ mod planted {
         ($($name:ident: $bug:ident by $check:ident,)+) => {
             $(#[test]
             fn $name() {
-                let found = super::$check(Planted(Some(Bug::$bug)));
+                let found = super::$check(Planted::of(Bug::$bug));
                 found.expect_err("the check misses the bug");
             })+
         };

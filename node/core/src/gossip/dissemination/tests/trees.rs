@@ -7,7 +7,7 @@ use crate::config::dissemination::{BroadcastKind, DisseminationConfig, ExchangeC
 /// Node 7 of a hundred.
 fn node_seven(config: &DisseminationConfig) -> TestNode {
     let members = (1..=100).map(NodeId).collect();
-    let (layer, _) = Dissemination::new(config, Planted::NONE, NodeId(7), 7, members, &[3; 32], Time(0));
+    let (layer, _) = Dissemination::boot(config, Planted::NONE, NodeId(7), 7, members, &[3; 32], Time(0));
     TestNode { layer, now: Time(0), sent: Vec::new(), delivered: 0 }
 }
 

@@ -54,7 +54,7 @@ fn changes() -> impl Strategy<Value = Vec<(Name, Record)>> {
 }
 
 fn map_of(changes: impl IntoIterator<Item = (Name, Record)>) -> MetadataMap {
-    let mut map = MetadataMap::new(Planted::NONE);
+    let mut map = MetadataMap::empty(Planted::NONE);
     for (name, record) in changes {
         assert_ne!(map.merge(name, record), Merged::Refused);
     }
@@ -116,7 +116,7 @@ proptest! {
             Record::Member(MemberRecord::Known { member, down }) => (1, member.incarnation, member.state, *down),
             Record::Option(_) => unreachable!("the test generates only members"),
         };
-        let mut map = MetadataMap::new(Planted::NONE);
+        let mut map = MetadataMap::empty(Planted::NONE);
         let mut before = None;
         for record in history {
             let received = rank(&record);
@@ -290,7 +290,7 @@ fn concurrent_option_changes_conflict_only_under_the_same_name() {
 
 #[test]
 fn invalid_records_are_refused() {
-    let mut map = MetadataMap::new(Planted::NONE);
+    let mut map = MetadataMap::empty(Planted::NONE);
     let long = "v".repeat(OptionRecord::VALUE_MAX + 1);
     let far = Member { address: vec![0; Member::ADDRESS_MAX + 1], ..Member::configured(NodeId(1), 8) };
     let left = Member { state: MemberState::Left, ..Member::configured(NodeId(1), 8) };

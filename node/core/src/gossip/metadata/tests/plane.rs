@@ -9,14 +9,14 @@ use crate::common::types::{NodeId, Time};
 use crate::gossip::metadata::plane::LEFT_KEPT_MS;
 use crate::gossip::metadata::plane::{Plane, PlaneEffects};
 use crate::planted::Planted;
-use crate::storage::metadata::map::{Name, Record};
+use crate::storage::metadata::map::{MetadataMap, Name, Record};
 use crate::storage::metadata::members::{Member, MemberRecord, MemberState};
 use crate::storage::metadata::options::OptionRecord;
 
 fn start(recovered: Vec<(Name, Record)>) -> (Plane, PlaneEffects) {
     let members = (1..=5).map(|node| Member::configured(NodeId(node), 8));
     let (own, rng) = (Member::configured(NodeId(1), 8), sub_stream(&[1; 32], "metadata"));
-    Plane::start(own, members, recovered, 2_000, rng, Planted::NONE, Time(0))
+    Plane::start_on(MetadataMap::configured(members), own, recovered, 2_000, rng, Planted::NONE, Time(0))
 }
 
 fn record(node: u16, incarnation: u64, state: MemberState, down: Option<u16>) -> (Name, Record) {
@@ -132,7 +132,8 @@ fn failure_marks_are_made_once_and_of_members_only() {
 fn announcements_fit_a_payload_each() {
     let members = (1..=5_000).map(|node| Member::configured(NodeId(node), 8));
     let (own, rng) = (Member::configured(NodeId(1), 8), sub_stream(&[1; 32], "metadata"));
-    let (mut plane, _) = Plane::start(own, members, vec![], 2_000, rng, Planted::NONE, Time(0));
+    let (mut plane, _) =
+        Plane::start_on(MetadataMap::configured(members), own, vec![], 2_000, rng, Planted::NONE, Time(0));
     let all: Vec<NodeId> = (2..=5_000).map(NodeId).collect();
     let effects = plane.mark_down(&all);
     let length = |records: &Vec<(Name, Record)>| postcard::to_allocvec(records).expect("the value serializes").len();
@@ -175,7 +176,8 @@ fn counters_track_changes_announcements_refusals_and_exchanges() {
 fn a_node_announces_its_own_state_and_recovers_the_replaced_member() {
     let own = Member { state: MemberState::Leaving, ..Member::configured(NodeId(1), 8) };
     let (members, rng) = ([Member::configured(NodeId(1), 8)], sub_stream(&[1; 32], "metadata"));
-    let (_, effects) = Plane::start(own, members.into_iter(), vec![], 2_000, rng, Planted::NONE, Time(0));
+    let (_, effects) =
+        Plane::start_on(MetadataMap::configured(members), own, vec![], 2_000, rng, Planted::NONE, Time(0));
     assert_eq!(announced(&effects), [record(1, 0, MemberState::Leaving, None)]);
 
     let member = Member { replaces: Some(NodeId(9)), incarnation: 1, ..Member::configured(NodeId(1), 8) };

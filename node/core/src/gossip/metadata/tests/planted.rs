@@ -24,7 +24,7 @@ fn option(name: &str, origin: u16, value: &str) -> (Name, Record) {
 }
 
 fn map_of(planted: Planted, changes: Vec<(Name, Record)>) -> MetadataMap {
-    let mut map = MetadataMap::new(planted);
+    let mut map = MetadataMap::empty(planted);
     for (name, record) in changes {
         map.merge(name, record);
     }
@@ -89,7 +89,7 @@ fn only_a_member_raises_its_own_incarnation(planted: Planted) -> bool {
     let members = (1..=3).map(|node| Member::configured(NodeId(node), 8));
     let rng = crate::common::rng::sub_stream(&[1; 32], "metadata");
     let own = Member::configured(NodeId(1), 8);
-    let (mut plane, _) = Plane::start(own, members, vec![], 2_000, rng, planted, Time(0));
+    let (mut plane, _) = Plane::start_on(MetadataMap::configured(members), own, vec![], 2_000, rng, planted, Time(0));
     plane.mark_down(&[NodeId(3)]);
     plane.mark_up(&[NodeId(3)]);
     plane.map().member(NodeId(3)).is_some_and(|member| member.incarnation == 0)
@@ -101,7 +101,7 @@ macro_rules! found {
         fn $name() {
             let check: Check = $check;
             assert!(check(Planted::NONE), "the check fails without the bug");
-            assert!(!check(Planted(Some(Bug::$bug))), "the check misses the bug");
+            assert!(!check(Planted::of(Bug::$bug)), "the check misses the bug");
         })+
     };
 }

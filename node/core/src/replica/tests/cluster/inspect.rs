@@ -3,10 +3,10 @@
 use alloc::vec::Vec;
 
 use super::{MS, TestCluster};
+use crate::replica::tests::prelude::*;
 use crate::storage::causal::{CausalContent, CausalStore, Container};
 use crate::storage::disk_format;
 use crate::storage::hints::content::ContainerUpdate;
-use crate::*;
 
 impl TestCluster {
     pub(in crate::replica::tests) fn status(&mut self, node: NodeId) -> StatusReport {

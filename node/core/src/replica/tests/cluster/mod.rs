@@ -20,10 +20,10 @@ use rand_chacha::ChaCha8Rng;
 use crate::api::peer::causal::CausalMessage;
 use crate::api::peer::{OperationId, PeerMessage, ReadAnswer};
 use crate::common::rng::sub_stream;
+use crate::replica::tests::prelude::*;
 use crate::storage::causal::{ExchangeMessage, Update};
 use crate::storage::disk_format;
 use crate::storage::hints::content::ContainerUpdate;
-use crate::*;
 
 const MS: u64 = 1_000_000;
 const EPOCH_NS: u64 = 1_700_000_000_000_000_000;
@@ -273,8 +273,7 @@ impl TestCluster {
         let cluster = cluster.with_zones(self.zones.clone()).expect("the zones are valid");
         let joining = self.joining.get(&node).cloned();
         let (replica, output) =
-            Replica::boot_joining(&cluster, joining, self.planted, node, incarnation, recovered, seed, now)
-                .expect("boot");
+            Replica::boot_with(&cluster, joining, self.planted, node, incarnation, recovered, seed, now).expect("boot");
         state.replica = Some(replica);
         self.take(node, output);
     }

@@ -4,8 +4,8 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use crate::replica::tests::cluster::{TestCluster, config, key};
+use crate::replica::tests::prelude::*;
 use crate::storage::table::record_digest;
-use crate::*;
 
 const A: NodeId = NodeId(1);
 const B: NodeId = NodeId(2);

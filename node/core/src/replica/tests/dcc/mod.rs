@@ -10,8 +10,8 @@ mod unreachable_replicas;
 use alloc::vec::Vec;
 
 use super::cluster::{TestCluster, config, key};
+use crate::replica::tests::prelude::*;
 use crate::storage::disk_format;
-use crate::*;
 
 fn dcc(members: u16) -> ClusterConfig {
     ClusterConfig { conflict: Conflict::Dcc, exchange_interval_ms: 100, ..config(members, 3) }

@@ -14,8 +14,8 @@ use rand::seq::IndexedRandom;
 
 use crate::common::rng::sub_stream;
 use crate::replica::tests::cluster::{TestCluster, config, key};
+use crate::replica::tests::prelude::*;
 use crate::storage::table::record_digest;
-use crate::*;
 
 const KEYS: usize = 4;
 const STEPS: usize = 800;

@@ -21,10 +21,10 @@ use crate::common::rng::sub_stream;
 use crate::replica::tests::cluster::{TestCluster, config, key};
 use crate::replica::tests::lww::ring::Change;
 use crate::replica::tests::lww::ring::Change::*;
+use crate::replica::tests::prelude::*;
 use crate::replica::tests::soak;
 use crate::ring::topology::View;
 use crate::storage::table::record_digest;
-use crate::*;
 
 const KEYS: usize = 10;
 

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::replica::tests::cluster::{TestCluster, config, key};
-use crate::*;
+use crate::replica::tests::prelude::*;
 
 const A: NodeId = NodeId(1);
 const B: NodeId = NodeId(2);
@@ -131,7 +131,7 @@ fn replicas_that_reached_their_limit_are_asked_again() {
 #[cfg(feature = "planted-bugs")]
 #[test]
 fn without_short_read_protection_rows_go_missing() {
-    let (rows, _) = shadowed(Planted(Some(Bug::NoShortReadProtection)));
+    let (rows, _) = shadowed(Planted::of(Bug::NoShortReadProtection));
     assert!((600..700).contains(&rows.len()), "{} rows", rows.len());
 }
 

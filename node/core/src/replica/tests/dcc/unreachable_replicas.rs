@@ -5,7 +5,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use crate::replica::tests::cluster::{TestCluster, config, key};
-use crate::*;
+use crate::replica::tests::prelude::*;
 
 const AWAY: NodeId = NodeId(2);
 

@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use crate::replica::tests::cluster::{TestCluster, config, key};
-use crate::*;
+use crate::replica::tests::prelude::*;
 
 fn hinting() -> ClusterConfig {
     // Disable Merkle sessions, so that only hints can deliver missed writes.

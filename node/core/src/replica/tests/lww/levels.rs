@@ -3,7 +3,7 @@
 use alloc::string::String;
 
 use crate::replica::tests::cluster::{TestCluster, config, key};
-use crate::*;
+use crate::replica::tests::prelude::*;
 
 fn put_with(cluster: &mut TestCluster, node: NodeId, options: WriteOptions) -> Result<(), (ClientErrorKind, String)> {
     let value = Some(Value(b"x".to_vec()));

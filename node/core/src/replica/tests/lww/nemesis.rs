@@ -14,7 +14,7 @@ use rand::seq::IndexedRandom;
 
 use crate::common::rng::sub_stream;
 use crate::replica::tests::cluster::{TestCluster, config, key};
-use crate::*;
+use crate::replica::tests::prelude::*;
 
 const KEYS: usize = 4;
 const STEPS: usize = 1_500;

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::replica::tests::cluster::{TestCluster, config, key};
-use crate::*;
+use crate::replica::tests::prelude::*;
 
 fn value_of(response: Option<ClientResponse>) -> Option<Vec<u8>> {
     match response {

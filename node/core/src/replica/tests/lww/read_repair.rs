@@ -1,7 +1,7 @@
 //! Tests that read repair and speculative retry send exactly the necessary messages.
 
 use crate::replica::tests::cluster::{TestCluster, config, key};
-use crate::*;
+use crate::replica::tests::prelude::*;
 
 const A: NodeId = NodeId(1);
 const B: NodeId = NodeId(2);

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::replica::tests::cluster::{TestCluster, config, key};
-use crate::*;
+use crate::replica::tests::prelude::*;
 
 fn quiet() -> ClusterConfig {
     ClusterConfig { merkle_interval_ms: 0, ..config(5, 3) }

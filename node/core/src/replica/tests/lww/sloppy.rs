@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 
 use crate::replica::tests::cluster::{TestCluster, config, key};
-use crate::*;
+use crate::replica::tests::prelude::*;
 
 fn sloppy() -> ClusterConfig {
     ClusterConfig { sloppy: true, merkle_interval_ms: 0, ..config(6, 3) }

@@ -22,9 +22,9 @@ use proptest::prelude::*;
 use super::cluster::key;
 use crate::api::peer::causal::CausalMessage;
 use crate::api::peer::{OperationId, PeerMessage, ReadAnswer, ScanAnswer, SyncMessage};
+use crate::replica::tests::prelude::*;
 use crate::storage::disk_format;
 use crate::storage::table::version_digest;
-use crate::*;
 
 const MS: u64 = 1_000_000;
 const WALL: u64 = 1_700_000_000_000_000_000;

@@ -27,7 +27,7 @@ fn node(id: NodeId, planted: Planted) -> Node {
     let config = CausalConfig { merkle_depth: 4, log_max: 100_000, planted };
     let content = CausalContent::default();
     let incarnation = 0xdead_beef_0000_0000 | u64::from(id.0);
-    let store = CausalStore::open(id, incarnation, ring, config, content, &mut WriteBatch::default());
+    let store = CausalStore::load(id, incarnation, ring, config, content, &mut WriteBatch::default());
     Node { store, exchanges: Exchanges::new(u64::from(id.0)) }
 }
 
@@ -100,7 +100,7 @@ fn a_long_exchange_comes_in_pages_and_ends_with_equal_stores_and_empty_logs() {
 #[cfg(feature = "planted-bugs")]
 #[test]
 fn a_claim_after_the_first_page_is_found() {
-    let planted = Planted(Some(PLANTED));
+    let planted = Planted::of(PLANTED);
     let found = std::panic::catch_unwind(|| pages_of_a_long_exchange(planted));
     assert!(!matches!(found, Ok(Ok(()))));
 }
@@ -146,7 +146,7 @@ fn a_comparison_with_a_store_that_was_lost_since_does_not_count() {
     // B loses its disk between the comparison and the answer that would confirm it.
     let ring = Arc::new(Ring::new(&[A, B], 2, 2));
     let config = CausalConfig { merkle_depth: 4, log_max: 100, planted: Planted::NONE };
-    b.store = CausalStore::open(B, 99, ring, config, CausalContent::default(), &mut WriteBatch::default());
+    b.store = CausalStore::load(B, 99, ring, config, CausalContent::default(), &mut WriteBatch::default());
     let request = a.exchanges.start(Time(0), B, &a.store).expect("no exchange is running");
     let (answer, _) = turn(&mut a, &mut b, request);
     assert!(matches!(answer, ExchangeMessage::CompareFirst { .. }), "{answer:?}");

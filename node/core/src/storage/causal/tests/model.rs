@@ -133,7 +133,7 @@ impl Model {
         }
         let config = CausalConfig { merkle_depth: 3, log_max: self.log_max, planted: self.planted };
         let mut durable = WriteBatch::default();
-        let store = CausalStore::open(node, self.incarnations, self.ring.clone(), config, content, &mut durable);
+        let store = CausalStore::load(node, self.incarnations, self.ring.clone(), config, content, &mut durable);
         state.running = Some((store, Exchanges::new(self.incarnations)));
         state.pending.push_back((durable, Vec::new()));
     }
@@ -486,7 +486,7 @@ pub(crate) const PLANTED: &[crate::planted::Bug] = {
 fn every_planted_bug_is_found() {
     for bug in PLANTED.iter().copied() {
         let found = (0..200).find_map(|seed| {
-            let found = std::panic::catch_unwind(|| Model::new(seed, 10_000, Planted(Some(bug))).run(6).err());
+            let found = std::panic::catch_unwind(|| Model::new(seed, 10_000, Planted::of(bug)).run(6).err());
             found.unwrap_or_else(|_| Some("an assertion".into())).map(|error| (seed, error))
         });
         let (seed, error) = found.unwrap_or_else(|| panic!("{} was not found", bug.name()));

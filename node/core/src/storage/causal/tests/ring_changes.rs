@@ -36,7 +36,7 @@ fn content(disk: &Disk) -> CausalContent {
 
 fn open(node: NodeId, disk: &mut Disk) -> CausalStore {
     let mut durable = WriteBatch::default();
-    let store = CausalStore::open(node, node.0.into(), ring(&[A, B, C]), CONFIG, content(disk), &mut durable);
+    let store = CausalStore::load(node, node.0.into(), ring(&[A, B, C]), CONFIG, content(disk), &mut durable);
     save(disk, durable);
     store
 }
@@ -56,7 +56,7 @@ fn without_c(mut store: CausalStore, disk: &mut Disk) -> [CausalStore; 2] {
     save(disk, durable);
     let (node, content) = (store.actor().node, content(disk));
     let spoken_for = content.spoken_for.clone();
-    let again = CausalStore::open(node, 99, ring(&[A, B]), CONFIG, content, &mut WriteBatch::default());
+    let again = CausalStore::load(node, 99, ring(&[A, B]), CONFIG, content, &mut WriteBatch::default());
     [store, again.in_changed_ring(members, spoken_for)]
 }
 

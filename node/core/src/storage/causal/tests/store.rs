@@ -25,7 +25,7 @@ fn ring(members: &[NodeId]) -> Arc<Ring> {
 /// Returns the store of n1, which shares every key with n2.
 fn store(log_max: usize) -> CausalStore {
     let config = CausalConfig { merkle_depth: 4, log_max, planted: Planted::NONE };
-    CausalStore::open(A, 1, ring(&[A, B]), config, CausalContent::default(), &mut WriteBatch::default())
+    CausalStore::load(A, 1, ring(&[A, B]), config, CausalContent::default(), &mut WriteBatch::default())
 }
 
 fn key(number: usize) -> Key {

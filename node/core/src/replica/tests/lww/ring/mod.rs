@@ -17,9 +17,9 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::common::rng::sub_stream;
 use crate::replica::tests::cluster::{TestCluster, config, key};
+use crate::replica::tests::prelude::*;
 use crate::ring::Ring;
 use crate::ring::topology::{Phase, Topology, View};
-use crate::*;
 
 const KEYS: usize = 12;
 

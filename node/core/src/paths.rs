@@ -1,10 +1,9 @@
-//! The public module paths and the deprecated names of this crate.
+//! The public module paths of this crate.
 //!
 //! The source directories are private, so that files can move without breaking users. Each module
 //! here keeps a released path and re-exports the items from the directories that define them.
 
 pub use crate::common::codec;
-use crate::common::coverage::{CoverageCounts, CoverageProbe, Trigger};
 pub use crate::repair::merkle_exchange as anti_entropy;
 pub use crate::storage::{merkle, table};
 
@@ -12,7 +11,13 @@ pub mod causal {
     //! Dotted causal containers and bitmap version vectors: the conflict policy `dcc`.
 
     pub use crate::api::peer::causal::{CausalAnswer, CausalMessage};
-    pub use crate::storage::causal::*;
+    #[cfg(not(without_legacy))]
+    pub use crate::legacy::causal::CausalConfig;
+    pub use crate::storage::causal::{
+        ANSWER_TIMEOUT_MS, ActorId, CLOCK_WORDS_MAX, CausalContent, CausalContext, CausalCounters, CausalStore,
+        Container, ContextError, Dot, DotLog, ExchangeMessage, ExchangeOutcome, Exchanges, Members, NodeClock,
+        RangeClocks, Reaction, SIBLINGS_MAX, Update, VersionVector, Watermarks, WriteRefused,
+    };
 }
 
 pub mod dissemination {
@@ -52,15 +57,3 @@ pub mod metadata {
         pub use crate::gossip::metadata::exchange::*;
     }
 }
-
-/// The former name of [`CoverageProbe`].
-#[deprecated(note = "use `CoverageProbe`")]
-pub type Mark = CoverageProbe;
-
-/// The former name of [`CoverageCounts`].
-#[deprecated(note = "use `CoverageCounts`")]
-pub type Marks = CoverageCounts;
-
-/// The former name of [`Trigger`].
-#[deprecated(note = "use `Trigger`")]
-pub type Reach = Trigger;
