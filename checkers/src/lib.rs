@@ -79,17 +79,19 @@
 //! | `stream` | Checks of histories that are too large to keep as records |
 //! | `render` | SVG diagrams |
 //!
-//! `compat.rs` maps these directories to the public module names.
+//! `paths.rs` maps these directories to the public module names.
 
 mod checker;
 mod cluster;
-mod compat;
 mod datatypes;
 mod durability;
 mod formats;
 pub mod gossip;
 mod history;
+#[cfg(not(without_legacy))]
+mod legacy;
 mod opportunities;
+mod paths;
 pub mod registers;
 mod render;
 pub mod search;
@@ -107,7 +109,6 @@ pub use checker::case::{Case, DotLog, FaultWindow, FinalEntry, FinalNode, FinalS
 pub use checker::per_key::has_nothing_to_judge;
 pub use checker::semantics::{ClockFault, Semantics};
 pub use checker::vocabulary::Misfit;
-pub use compat::*;
 pub use durability::{has_complete_final_polls, lost_writes};
 pub use formats::jepsen_store;
 pub use history::builder::{HistoryBuilder, HistoryError};
@@ -116,7 +117,10 @@ pub use history::jsonl::{ReadError, read_jsonl};
 pub use history::recording::interpretation::NilReads;
 pub use history::registers::jsonl::registers_from_jsonl;
 pub use history::versions::ReportedVersions;
+#[cfg(not(without_legacy))]
+pub use legacy::*;
 pub use opportunities::{Opportunities, Opportunity, opportunities};
+pub use paths::*;
 pub use registers::atomicity::staleness::figures::{ReadCounts, Staleness, Visibility};
 pub use registers::atomicity::staleness::{STALENESS, check_staleness, measure_staleness};
 pub use render::timeline::{timeline_svg, verdicts_svg, violation_svg};

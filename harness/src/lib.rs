@@ -12,7 +12,34 @@
 //! that need them exit with an explanation.
 
 pub mod cli;
-mod compat;
+#[cfg(not(without_legacy))]
+mod legacy;
 pub mod testing;
 
-pub use compat::*;
+pub use hearsay_analysis::{shrink, trace};
+pub use hearsay_engine::{self as engine, COMMIT, exit, store};
+#[cfg(not(sandbox))]
+pub use hearsay_faults as faults;
+pub use hearsay_faults::reading;
+pub use hearsay_inputs::{history_file, model_program};
+pub use hearsay_lab::overlay::snapshots as overlay_moments;
+#[cfg(feature = "planted-bugs")]
+pub use hearsay_lab::planted;
+pub use hearsay_lab::promises;
+#[cfg(sandbox)]
+pub use hearsay_lab::{bench, claims};
+pub use hearsay_plan::{self as plan, campaign};
+#[cfg(sandbox)]
+pub use hearsay_sandbox::{self as sandbox, disk, progress, recorder};
+pub use hearsay_sim as sim;
+#[cfg(sandbox)]
+pub use hearsay_subjects as subjects;
+#[cfg(not(without_legacy))]
+pub use legacy::*;
+
+/// The result of a run, as data ([`RunReport`](report::RunReport), the content of `verdict.json`)
+/// and rendered for people.
+pub mod report {
+    pub use hearsay_engine::report::*;
+    pub use hearsay_report::*;
+}

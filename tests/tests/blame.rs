@@ -5,10 +5,10 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use hearsay::engine::facts::Facts;
-use hearsay::plan::v2::Plan;
+use hearsay::plan::internal::Plan;
 use hearsay::report::RunReport;
 use hearsay::shrink::RealProcesses;
-use hearsay::shrink::v2::{Trial, choose};
+use hearsay::shrink::internal::{Trial, choose};
 use hearsay::store::{RunDirectory, load_json};
 use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, require, wait_for};
 

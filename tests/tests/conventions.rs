@@ -214,6 +214,17 @@ fn every_test_file_is_run() {
     }
 }
 
+/// `.ci/run` also builds the libraries and the program without their `legacy` modules.
+#[test]
+fn only_legacy_code_names_the_released_successors() {
+    for path in files(&top(), ".rs").iter().filter(|path| !relative(path).contains("/legacy/")) {
+        let text = read(path);
+        let uses_successor =
+            [concat!("v2", "::"), concat!("::", "v2"), concat!("mod ", "v2")].iter().any(|part| text.contains(part));
+        assert!(!uses_successor, "{}: import the current form from the module `internal`", relative(path));
+    }
+}
+
 #[test]
 fn unsafe_code_stays_forbidden() {
     let workspace = read(&top().join("Cargo.toml"));

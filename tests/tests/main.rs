@@ -29,6 +29,7 @@ mod imports;
 mod inherited_variables;
 mod kubernetes;
 mod launching;
+mod legacy;
 mod maelstrom;
 mod manual;
 mod matrix;

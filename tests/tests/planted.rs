@@ -10,10 +10,10 @@ use std::sync::{Mutex, PoisonError};
 
 use hearsay_tests::{TestDirectory, small_campaign};
 
-use hearsay::planted::v2::{ShrunkBug, case, hunt, seeds, shrink_planted};
+use hearsay::planted::internal::{ShrunkBug, case, hunt, seeds, shrink_planted};
 use hearsay::planted::{FIRST_SEED, is_as_expected};
 use hearsay::shrink::Budget;
-use hearsay_core::v2::Bug;
+use hearsay_core::internal::Bug;
 use libtest_mimic::{Arguments, Trial};
 
 // Use the same allocator as the binary, because simulated clusters allocate heavily.

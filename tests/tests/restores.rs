@@ -62,16 +62,17 @@ fn successive_restores_destroy_one_copy_of_a_write_but_not_two() {
 
 #[test]
 fn a_wipe_that_a_failed_repair_prevents_is_untested() {
-    use plan::v2::{Fault, PlannedFault};
+    use plan::internal::{Fault, PlannedFault};
 
-    let mut plan = plan::v2::make_plan(&campaign::v2::parse("c", UNREPAIRED).unwrap(), 1);
+    let mut plan = plan::internal::make_plan(&campaign::internal::parse("c", UNREPAIRED).unwrap(), 1);
     let [restored, absent, wiped] = [1, 2, 3].map(hearsay_core::NodeId);
     plan.faults = vec![
         PlannedFault::new("f1".to_owned(), 2_000, 200, Fault::Restore { node: restored, age_ms: 1_000 }),
         PlannedFault::new("f2".to_owned(), 3_000, 1_000, Fault::Crash { nodes: vec![absent] }),
         PlannedFault::new("f3".to_owned(), 3_500, 200, Fault::Wipe { node: wiped }),
     ];
-    let report = sim::v2::simulate(&plan, sim::Settings::default()).to_report(&plan, String::new(), String::new());
+    let report =
+        sim::internal::simulate(&plan, sim::Settings::default()).to_report(&plan, String::new(), String::new());
 
     let [problem] = &report.problems[..] else { panic!("{:?}", report.problems) };
     assert_eq!((report.exit_code, report.faults[2].left_out), (2, true));
@@ -98,7 +99,7 @@ fn a_stale_read_shrinks_to_the_restore_and_one_other_fault() {
 
     let (run, small) = (place.latest(), place.path().join("small"));
     place.run(&["shrink", run.to_str().unwrap(), "--out", small.to_str().unwrap()]).expect_code(0);
-    let shrunk = plan::v2::Plan::load(&small.join("plan.yaml")).unwrap();
+    let shrunk = plan::internal::Plan::load(&small.join("plan.yaml")).unwrap();
     assert!(shrunk.faults.iter().any(|planned| planned.fault.kind() == "restore"), "{}", shrunk.to_yaml());
     assert!(shrunk.faults.len() <= 2 && shrunk.operations.len() <= 20, "{}", shrunk.to_yaml());
 }
@@ -149,8 +150,9 @@ fn a_backup_from_before_an_upgrade_is_converted_again() {
          phases: {warmup: 1s, faults: 12s, healed: 2s}\nexpect: {linearizable: any, restarts: holds}\n\
          faults: {between: 2s, kinds: [upgrade: {for: 2s}, restore: {age: 1m, for: 500ms, quiet: 0s, weight: 0}]}\n",
     );
-    let campaign = campaign::v2::load(place.path().join("c.yaml").to_str().unwrap()).unwrap();
-    let seed = (1..50).find(|seed| plan::v2::make_plan(&campaign, *seed).faults[0].fault.kind() == "upgrade").unwrap();
+    let campaign = campaign::internal::load(place.path().join("c.yaml").to_str().unwrap()).unwrap();
+    let seed =
+        (1..50).find(|seed| plan::internal::make_plan(&campaign, *seed).faults[0].fault.kind() == "upgrade").unwrap();
     place
         .run(&["run", "c.yaml", "--seed", &seed.to_string()])
         .expect_code(0)
@@ -197,27 +199,4 @@ fn a_subject_converges_after_restores_only_if_its_peers_repeat_changes() {
     let place = TestDirectory::new();
     place.run(&run).expect_code(0);
     place.run(&[&run[..], &["--set", "bug=cursor-never-rewinds"]].concat()).expect_code(3);
-}
-
-#[test]
-fn the_released_functions_refuse_a_restore_and_accept_everything_else() {
-    let error = campaign::load("restores").unwrap_err().to_string();
-    assert!(error.contains("`restore`") && error.contains("campaign::v2"), "{error}");
-    assert!(hearsay::faults::KINDS.iter().all(|kind| kind.name != "restore"));
-
-    let with_restore = plan::v2::make_plan(&campaign::v2::load("restores").unwrap(), 1).to_yaml();
-    let error = plan::Plan::from_yaml(Path::new("plan.yaml"), &with_restore).unwrap_err();
-    assert!(matches!(error, plan::PlanError::Invalid { .. }), "{error}");
-
-    for (name, _) in hearsay_workloads::all_campaigns() {
-        let is_listed = hearsay_workloads::campaigns().iter().any(|(listed, _)| listed == name);
-        assert_eq!(campaign::load(name).is_ok(), is_listed, "{name}");
-    }
-
-    let every_fault = concat!(env!("CARGO_MANIFEST_DIR"), "/released/every-fault.yaml");
-    let frozen = plan::make_plan(&campaign::load(every_fault).unwrap(), 2);
-    let successor = plan::v2::make_plan(&campaign::v2::load(every_fault).unwrap(), 2);
-    assert_eq!((frozen.to_yaml(), (&frozen).into()), (successor.to_yaml(), successor.clone()));
-    let settings = sim::Settings::default();
-    assert_eq!(sim::simulate(&frozen, settings).run_hash(), sim::v2::simulate(&successor, settings).run_hash());
 }

@@ -3,8 +3,6 @@
 //! To add one, create a file in `campaigns/` and list it here. The campaign in the subdirectory
 //! file `claims/NAME` is named `claims-NAME`.
 
-use std::sync::LazyLock;
-
 const CAMPAIGNS: &[(&str, &str)] = &[
     ("absent-siblings", include_str!("../campaigns/absent-siblings.yaml")),
     ("any-level", include_str!("../campaigns/any-level.yaml")),
@@ -152,19 +150,9 @@ const CAMPAIGNS: &[(&str, &str)] = &[
     ("zookeeper-unsynced-log", include_str!("../campaigns/zookeeper-unsynced-log.yaml")),
 ];
 
-/// The campaigns that only `hearsay_plan::campaign::v2` can load.
-const NOT_FROZEN: &[&str] = &["each-quorum", "etcd-zones", "local-quorum", "restores", "zone-failover", "zones"];
-
 /// Returns the name and YAML text of every built-in campaign, sorted by name.
 pub fn all_campaigns() -> &'static [(&'static str, &'static str)] {
     CAMPAIGNS
-}
-
-/// Returns the entries of [`all_campaigns`] that the released `campaign::load` accepts.
-pub fn campaigns() -> &'static [(&'static str, &'static str)] {
-    static FROZEN: LazyLock<Vec<(&str, &str)>> =
-        LazyLock::new(|| CAMPAIGNS.iter().copied().filter(|(name, _)| !NOT_FROZEN.contains(name)).collect());
-    &FROZEN
 }
 
 /// Returns the YAML text of the built-in campaign called `name`.
@@ -195,7 +183,7 @@ mod tests {
             let name_line = format!("campaign: {}", name.replace('/', "-"));
             assert!(text.lines().any(|line| line == name_line), "{name} declares a different name");
         }
-        assert_eq!(campaign(campaigns()[0].0), Some(campaigns()[0].1));
+        assert_eq!(campaign(CAMPAIGNS[0].0), Some(CAMPAIGNS[0].1));
         assert_eq!(campaign("no-such"), None);
     }
 }

@@ -12,13 +12,14 @@ mod action;
 mod campaigns;
 mod collections;
 mod command;
-mod compat;
 mod contention;
 mod custom;
 mod data;
 mod expectation;
 #[doc(hidden)]
 pub mod keys;
+#[cfg(not(without_legacy))]
+mod legacy;
 mod level;
 mod membership;
 mod publish;
@@ -31,17 +32,17 @@ mod subjects;
 mod workload;
 
 pub use action::{ACTIONS_ALLOWED, Action, KEY_LENGTH_MAX};
-pub use campaigns::{all_campaigns, campaign, campaigns};
+pub use campaigns::{all_campaigns, campaign};
 pub use collections::{CounterSpec, SetSpec};
 pub use command::{ASSERTIONS, COMMAND, CommandSpec, DriverStop};
-#[allow(deprecated)]
-pub use compat::NewsSpec;
 pub use custom::{Call, CustomOperation, CustomSpec, Generator, MODEL_PROGRAM};
 pub use data::{
     DEFINITIONS, DataOperation, DataSpec, DataType, Definition, MaelstromSpec, MaelstromWorkload, single_append_steps,
 };
 pub use expectation::{Expectation, LIMITS, RESTARTS};
 pub use hearsay_checkers::STALENESS;
+#[cfg(not(without_legacy))]
+pub use legacy::*;
 pub use level::{LEVELS_ALLOWED, Level, WRITE_LEVELS_ALLOWED};
 pub use membership::{MEMBERSHIP, MembershipSpec};
 pub use publish::{NEWS, PublishSpec};

@@ -16,4 +16,4 @@ pub(crate) mod versions;
 pub(crate) mod visibility;
 pub(crate) mod zones;
 
-pub use crate::compat::registers_items::*;
+pub use crate::paths::registers_items::*;

@@ -39,7 +39,7 @@ pub(crate) mod isolation;
 pub(crate) mod level;
 pub(crate) mod serial_order;
 
-pub use crate::compat::transactions_items::*;
+pub use crate::paths::transactions_items::*;
 pub use analysis::{Analysis, analyse};
 pub use finding::{Finding, FindingEdge, LevelVerdict};
 pub use from_recording::TransactionsError;

@@ -5,17 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use hearsay_engine::v2::non_members::all_nodes;
+use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_plan::campaign::PROCESSES_MAX;
+use hearsay_plan::campaign::internal::Campaign;
+use hearsay_plan::campaign::internal::load_with;
 use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError, combinations};
-use hearsay_plan::campaign::v2::Campaign;
-use hearsay_plan::campaign::v2::load_with;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::{Expectation, RESTARTS};
 
 use crate::BatchError;
 
-pub use crate::compat::{choose, fits_processes};
+#[cfg(not(without_legacy))]
+pub use crate::legacy::{choose, fits_processes};
 
 /// The maximum number of campaigns, or of configurations, in one command.
 const CAMPAIGNS_MAX: usize = 1_000;
@@ -29,6 +30,7 @@ pub struct Chosen {
     /// The value of the campaign's `campaign` key, followed by the values of the axes.
     pub name: String,
     /// The campaign of [`Chosen::loaded`], if the frozen type can hold it.
+    #[cfg(not(without_legacy))]
     pub campaign: Option<hearsay_plan::campaign::Campaign>,
     /// Any other campaign.
     successor: Option<Campaign>,
@@ -41,12 +43,23 @@ pub struct Chosen {
 impl Chosen {
     /// Returns the campaign with its overrides applied, or `None` if a plan file is run.
     pub fn loaded(&self) -> Option<Campaign> {
-        self.campaign.as_ref().map(Campaign::from).or_else(|| self.successor.clone())
+        #[cfg(not(without_legacy))]
+        if let Some(released) = &self.campaign {
+            return Some(released.into());
+        }
+        self.successor.clone()
     }
 
     fn set_campaign(&mut self, campaign: Campaign) {
-        self.campaign = campaign.clone().try_into().ok();
-        self.successor = self.campaign.is_none().then_some(campaign);
+        #[cfg(not(without_legacy))]
+        {
+            self.campaign = campaign.clone().try_into().ok();
+            if self.campaign.is_some() {
+                self.successor = None;
+                return;
+            }
+        }
+        self.successor = Some(campaign);
     }
 }
 
@@ -72,6 +85,8 @@ pub fn of_plan(path: &Path) -> Result<Chosen, BatchError> {
     Ok(Chosen {
         typed: String::new(),
         name,
+
+        #[cfg(not(without_legacy))]
         campaign: None,
         successor: None,
         overrides: Vec::new(),
@@ -135,8 +150,15 @@ fn configure(typed: &str, combinations: &[Vec<Override>], variation: Variation<'
         } else {
             format!("{} [{}]", campaign.name, values.join(", "))
         };
-        let mut chosen =
-            Chosen { typed: typed.to_owned(), name, campaign: None, successor: None, overrides, combination };
+        let mut chosen = Chosen {
+            typed: typed.to_owned(),
+            name,
+            #[cfg(not(without_legacy))]
+            campaign: None,
+            successor: None,
+            overrides,
+            combination,
+        };
         chosen.set_campaign(campaign.clone());
         all.push((chosen, campaign));
     }

@@ -18,9 +18,10 @@
 pub mod campaigns;
 mod channel;
 mod children;
-mod compat;
 mod error;
 pub mod explore;
+#[cfg(not(without_legacy))]
+mod legacy;
 mod pace;
 mod parent;
 mod recorder;

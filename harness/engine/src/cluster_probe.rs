@@ -17,9 +17,9 @@ use super::environment::Environment;
 use super::proof::{Neighbourhood, Statuses, missing, summary, unreached};
 use super::settled::{expected_exits, to_ask, unsettled};
 use crate::schedule::non_members::{NonMembers, all_nodes};
-use hearsay_faults::v2::Fault;
+use hearsay_faults::internal::Fault;
 use hearsay_faults::{ActiveFaults, Evidence, Injector, Primitives, Requirements, Rings, still_off};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 /// The number of entries requested per page of a scan.
 const SCAN_PAGE: u32 = 1_000;

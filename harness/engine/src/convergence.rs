@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use hearsay_checkers::FinalEntry;
 use hearsay_core::{ClusterConfig, Hints, Key, LocalEntry, NodeId, StatusReport, Value};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_support::counted;
 use hearsay_workloads::DataKind;
 
@@ -14,7 +14,8 @@ use super::client::{FOREIGN_VALUE, decode_value};
 use super::proof::Statuses;
 
 #[allow(deprecated)]
-pub use crate::compat::{keeps, kept};
+#[cfg(not(without_legacy))]
+pub use crate::legacy::names::{keeps, kept};
 
 /// The local entries of each node, or the reason why the scan failed.
 pub type Scans = BTreeMap<NodeId, Result<Vec<LocalEntry>, String>>;

@@ -6,7 +6,7 @@ use std::cell::LazyCell;
 use hearsay_checkers::{
     Case, EventType, Judgement, Opportunity, Reason, Verdict, export, implies, judge, lost_writes, opportunities,
 };
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::{DataType, WorkloadSpec, single_append_steps};
 use serde_json::Value;
 

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
 use hearsay_core::NodeId;
+use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::Password;
-use hearsay_plan::v2::Plan;
 use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher};
 use hearsay_support::counted;
 use hearsay_workloads::Expectation;
@@ -316,7 +316,7 @@ pub fn escape_controls(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use hearsay_plan::campaign;
-    use hearsay_plan::v2::make_plan;
+    use hearsay_plan::internal::make_plan;
 
     use super::*;
 
@@ -324,7 +324,7 @@ mod tests {
     const N2: NodeId = NodeId(2);
 
     fn checker() -> LogChecker {
-        let mut plan = make_plan(&campaign::v2::load("quickstart").unwrap(), 1);
+        let mut plan = make_plan(&campaign::internal::load("quickstart").unwrap(), 1);
         plan.log_patterns.forbidden = vec!["^panic".to_owned(), r"\bFATAL\b".to_owned(), "lost$".to_owned()];
         plan.log_patterns.allowed = vec!["starting up".to_owned()];
         LogChecker::for_plan(&plan, 1).unwrap()

@@ -5,7 +5,7 @@
 
 use hearsay_checkers::record::{Datum, Process, Record};
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, judge};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::DataKind;
 
 use crate::report::{JudgedVerdict, required_outcome};

@@ -22,7 +22,6 @@
 pub mod blame;
 pub mod client;
 mod cluster_probe;
-mod compat;
 pub mod convergence;
 mod ending;
 mod environment;
@@ -33,6 +32,8 @@ mod fault_line;
 pub mod forbidden_logs;
 pub mod gossip;
 mod late_nodes;
+#[cfg(not(without_legacy))]
+mod legacy;
 pub mod metrics;
 mod observation;
 mod observer;
@@ -55,17 +56,18 @@ mod version;
 
 pub use blame::withhold_violations;
 pub use cluster_probe::ClusterProbe;
-pub use compat::modules::{end_state, final_reads, judge, load, non_members, pending, timeline};
-pub use compat::plans::{require_evidence, run, tombstones_collected};
 pub use environment::{Environment, unless_ended};
 pub use fault_line::FaultLine;
+#[cfg(not(without_legacy))]
+pub use legacy::*;
 pub use outcome::{RunOutcome, UnstartedOperations};
 pub use records::Records;
 pub use verdicts::unexercised::stalled_writes;
 pub use version::{COMMIT, commit, set_commit};
 
-/// The successors of the items that take a plan or a fault. They accept every kind of fault.
-pub mod v2 {
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
     pub use crate::blame::rules::Circumstances;
     pub use crate::ending::{end_state, final_reads, pending};
     pub use crate::evidence::require_evidence;
@@ -78,6 +80,3 @@ pub mod v2 {
 
 #[cfg(test)]
 mod tests;
-
-/// The former name of `UnstartedOperations`.
-pub use outcome::UnstartedOperations as Undone;

@@ -13,7 +13,7 @@ use hearsay_checkers::gossip::{CONVERGENCE, Changes, Facts, Node, State, broadca
 use hearsay_core::metadata::MemberState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::{Endpoint, HarnessResult, Primitives};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::WorkloadSpec;
 
 use crate::convergence::watch_time;

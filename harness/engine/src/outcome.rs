@@ -7,7 +7,7 @@ use hearsay_checkers::{FaultWindow, FinalState, Phase, Verdict};
 use crate::report::{FaultReport, Problem, ProblemKind, Simulation, VersionSpan};
 use crate::store::Observed;
 use hearsay_plan::Phases;
-use hearsay_plan::v2::{Fault, Plan};
+use hearsay_plan::internal::{Fault, Plan};
 
 /// The results of a run, before its history is checked.
 #[derive(Clone, Debug, Default)]

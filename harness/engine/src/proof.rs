@@ -11,7 +11,7 @@ use hearsay_core::{ClusterConfig, NodeId, StatusReport};
 pub use crate::schedule::list;
 use crate::schedule::non_members::all_nodes;
 use hearsay_faults::{ActiveFaults, Endpoint, Requirements, RingChange};
-use hearsay_plan::v2::{Plan, topology_at_end};
+use hearsay_plan::internal::{Plan, topology_at_end};
 
 /// The maximum number of unmet requirements in a summary.
 const MISSING_SHOWN_MAX: usize = 3;

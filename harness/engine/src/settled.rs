@@ -77,6 +77,7 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
 }
 
 /// The former name of `expected_exits`.
+#[cfg(not(without_legacy))]
 pub use self::expected_exits as to_have_ended;
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use hearsay_core::NodeId;
 
 use super::Endpoint;
-use crate::v2::Fault;
+use crate::internal::Fault;
 
 impl Fault {
     /// Returns the nodes whose processes, disks or clocks the fault affects.

@@ -126,6 +126,7 @@ fn format_milliseconds(nanoseconds: i64) -> String {
 }
 
 /// The former name of `confirm_skew`.
+#[cfg(not(without_legacy))]
 pub use self::confirm_skew as show_the_skew;
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use std::panic::UnwindSafe;
 use super::kind::FaultContext;
 use super::kinds::State;
 use super::{ActiveFaults, Evidence, HarnessError, HarnessResult, Primitives, Step};
-use crate::v2::Fault;
+use crate::internal::Fault;
 
 /// The active faults of an environment. The default has none.
 #[derive(Debug, Default)]

@@ -23,8 +23,9 @@ mod slow_disk;
 mod upgrade;
 mod wipe;
 
-pub use crate::compat::{FAULT_KINDS, FAULT_SPECS, Fault, FaultKind, KINDS, Variant, read_kind};
 pub use crate::failure_mode::FailureMode;
+#[cfg(not(without_legacy))]
+pub use crate::legacy::{fault::*, variant::*};
 pub use bit_rot::BitRot;
 pub use clock::Clock;
 pub use connection_reset::ConnectionReset;

@@ -17,7 +17,6 @@ mod aim;
 mod backups;
 pub mod clock_readings;
 mod clock_skew;
-mod compat;
 mod connections;
 mod event;
 mod event_patterns;
@@ -28,6 +27,8 @@ mod fault_target;
 mod injector;
 pub mod kind;
 pub mod kinds;
+#[cfg(not(without_legacy))]
+mod legacy;
 pub mod link;
 pub mod nodes;
 mod partition_shape;
@@ -37,9 +38,9 @@ mod ring_change;
 mod targets;
 mod trigger;
 
-/// The successors of the types that hold a fault of any kind. They gain a variant for each new kind,
-/// whereas the types of the same names in the crate's root hold only the kinds of release 0.1.0.
-pub mod v2 {
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
     pub use crate::kinds::registry::{FAULT_KINDS, FAULT_SPECS, Fault, FaultKind, KINDS, Variant, read_kind};
 }
 
@@ -56,7 +57,9 @@ pub use fault_target::Target;
 pub use hearsay_yaml::{self as reading, key, key_docs};
 pub use injector::Injector;
 pub use kind::Pairs;
-pub use kinds::{Fault, FaultKind, KINDS, KindDoc, Variant};
+pub use kinds::KindDoc;
+#[cfg(not(without_legacy))]
+pub use legacy::*;
 pub use nodes::{Disk, Endpoint, SIZES_ALLOWED, Size};
 pub use partition_shape::PartitionShape;
 pub use partition_shape::draw_blocked;
@@ -64,6 +67,3 @@ pub use primitives::{DiskMode, HarnessError, HarnessResult, KillTime, PausedProc
 pub use requirements::Requirements;
 pub use ring_change::{RingChange, Rings, phases_after};
 pub use trigger::{Provocation, TRIGGER_KEYS, Trigger, When};
-
-/// The former name of `HarnessResult`.
-pub use primitives::HarnessResult as Done;

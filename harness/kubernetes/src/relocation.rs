@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use hearsay_engine::internal::judge::shell_word;
 use hearsay_engine::store::RunDirectory;
-use hearsay_engine::v2::judge::shell_word;
 use serde_json::json;
 use walkdir::WalkDir;
 

@@ -227,7 +227,7 @@ mod tests {
 
     use super::*;
     use crate::campaign;
-    use crate::v2::{Plan, make_plan};
+    use crate::internal::{Plan, make_plan};
 
     const FAULTS: &str = "faults: {between: 1s, kinds: [failing-disk: {nodes: one, for: 1s, mode: MODE}]}";
 
@@ -243,7 +243,7 @@ mod tests {
         );
         let file = directory.path().join("campaign.yaml");
         std::fs::write(&file, campaign).unwrap();
-        campaign::v2::load(&file.display().to_string())
+        campaign::internal::load(&file.display().to_string())
             .map(|campaign| make_plan(&campaign, 1))
             .map_err(|e| e.to_string())
     }

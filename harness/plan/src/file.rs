@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use crate::v2::Plan;
+use crate::internal::Plan;
 use hearsay_faults::reading::{cut_lines, read_text};
 
 /// The format that this version reads and writes.

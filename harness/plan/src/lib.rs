@@ -16,9 +16,9 @@
 //!
 //! ```
 //! use hearsay_plan::campaign;
-//! use hearsay_plan::v2::make_plan;
+//! use hearsay_plan::internal::make_plan;
 //!
-//! let campaign = campaign::v2::load("quickstart")?;
+//! let campaign = campaign::internal::load("quickstart")?;
 //! let plan = make_plan(&campaign, 1);
 //! assert!(!plan.faults.is_empty());
 //!
@@ -30,18 +30,17 @@
 mod argument_size;
 mod bounds;
 pub mod campaign;
-mod compat;
-mod conversions;
 mod diagnostic;
 pub mod disk;
 mod file;
 mod inputs;
+#[cfg(not(without_legacy))]
+mod legacy;
 mod loaded_targets;
 mod log_patterns;
 mod make;
 mod manual_fault;
 mod node_logs;
-pub mod promise_trials;
 pub mod promises;
 mod ring;
 mod routing;
@@ -50,6 +49,7 @@ pub mod subject;
 mod subject_faults;
 mod swarm;
 mod targets;
+mod trials;
 mod triggers;
 mod types;
 mod validate;
@@ -60,8 +60,9 @@ use hearsay_soak as soak;
 
 pub use crate::campaign::{FAULTS_MAX, Phases};
 pub use bounds::SMALL_CLUSTER_MAX;
-pub use compat::{ManualFault, Plan, PlannedFault, make_plan, make_swarm_plan, members_at_end, topology_at_end};
 pub use file::{FORMAT, PlanError};
+#[cfg(not(without_legacy))]
+pub use legacy::{plan::*, promise_trials};
 // The fault types are re-exported because they are part of a plan.
 pub use hearsay_faults::kinds::*;
 pub use hearsay_faults::link::{
@@ -78,12 +79,14 @@ pub use triggers::Wait;
 pub use types::PlannedOperation;
 pub use zones::{Zone, Zones};
 
-/// The successors of the items of the same names in the crate's root. They accept every kind of fault.
-pub mod v2 {
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
     pub use crate::make::make_plan;
     pub use crate::manual_fault::ManualFault;
     pub use crate::ring::{members_at_end, topology_at_end};
     pub use crate::swarm::make_swarm_plan;
+    pub use crate::trials::{PromiseTrial, scenario_trials};
     pub use crate::types::{Plan, PlannedFault};
-    pub use hearsay_faults::v2::*;
+    pub use hearsay_faults::internal::*;
 }

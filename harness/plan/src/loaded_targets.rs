@@ -9,7 +9,7 @@ use hearsay_core::{ClusterConfig, Key, NodeId};
 use hearsay_workloads::{Action, stream};
 use rand::seq::IndexedRandom;
 
-use crate::v2::{Plan, PlannedFault};
+use crate::internal::{Plan, PlannedFault};
 
 /// The time around a fault during which no other fault moves to its nodes, in milliseconds.
 const MARGIN_MS: u64 = 1_500;

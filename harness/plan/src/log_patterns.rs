@@ -126,8 +126,8 @@ mod tests {
     use hearsay_core::NodeId;
 
     use super::*;
-    use crate::campaign::v2::parse;
-    use crate::v2::{Plan, make_plan, make_swarm_plan};
+    use crate::campaign::internal::parse;
+    use crate::internal::{Plan, make_plan, make_swarm_plan};
 
     const CAMPAIGN: &str = "campaign: c\ncluster: {nodes: 3}\nworkload: {register: {keys: 1, clients: 1, rate: 5}}\n\
                             phases: {warmup: 1s}\n";

@@ -9,8 +9,8 @@ use super::file::FORMAT;
 use super::ring::redirect_operations_to_members;
 use super::routing::{route_to_home_zones, route_to_replicas, set_large_cluster_defaults};
 use super::schedule::{Generated, generate_faults};
-use crate::campaign::v2::Campaign;
-use crate::v2::Plan;
+use crate::campaign::internal::Campaign;
+use crate::internal::Plan;
 
 /// Generates every operation and fault of a run of `campaign` with `seed`. Equal inputs give equal
 /// plans.

@@ -6,17 +6,17 @@
 use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
+use hearsay_faults::internal::{FAULT_KINDS, read_kind};
+use hearsay_faults::internal::{Fault, KINDS};
 use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::link::LinkScope;
 use hearsay_faults::reading::{Key, Mistake, Node, Place, Reader, Value, join, show_ms};
-use hearsay_faults::v2::{FAULT_KINDS, read_kind};
-use hearsay_faults::v2::{Fault, KINDS};
 use hearsay_faults::{KindDoc, PartitionShape, Target};
 use hearsay_workloads::stream;
 
+use crate::internal::{Plan, PlannedFault};
 use crate::subject_faults;
 use crate::targets::{Cluster, count, draw_among, keep_links_of, keep_links_to};
-use crate::v2::{Plan, PlannedFault};
 use crate::validate::describe_conflict;
 
 /// Arguments have no position in a file.

@@ -2,7 +2,7 @@
 
 use hearsay_core::NodeId;
 
-use crate::v2::Plan;
+use crate::internal::Plan;
 use crate::{LogPatterns, Subject};
 
 impl LogPatterns {

@@ -28,8 +28,8 @@ use rand::seq::IndexedRandom;
 use super::{Endpoint, PartitionShape};
 use crate::Zones;
 use crate::campaign::NODES_MAX;
+use crate::internal::{Fault, Plan, PlannedFault};
 use crate::targets::{Cluster, count};
-use crate::v2::{Fault, Plan, PlannedFault};
 use hearsay_faults::{RingChange, draw_blocked};
 
 /// The time after its start during which a spare node gets no client requests, in milliseconds.
@@ -449,8 +449,8 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign::v2::load;
-    use crate::v2::make_plan;
+    use crate::campaign::internal::load;
+    use crate::internal::make_plan;
 
     fn n(number: u16) -> NodeId {
         NodeId(number)

@@ -13,8 +13,8 @@ use rand::seq::IndexedRandom;
 
 use crate::bounds::SMALL_CLUSTER_MAX;
 use crate::campaign::keys_of_workload;
+use crate::internal::Plan;
 use crate::ring::topology_at;
-use crate::v2::Plan;
 
 /// The default of `sessions` in a large cluster.
 const SESSIONS: u64 = 8;

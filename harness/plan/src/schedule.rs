@@ -32,10 +32,10 @@ use rand::{Rng, RngExt};
 
 use super::Phases;
 use super::ring::assign_members;
-use crate::campaign::v2::{Campaign, FaultKind, FaultSchedule, Variant};
+use crate::campaign::internal::{Campaign, FaultKind, FaultSchedule, Variant};
 use crate::campaign::{FAULTS_MAX, Span};
+use crate::internal::{Fault, PlannedFault};
 use crate::targets::Cluster;
-use crate::v2::{Fault, PlannedFault};
 use triggered::{Triggered, sample_trigger};
 
 /// The fault phase counts as full after this many consecutive random faults fail to fit.

@@ -3,8 +3,8 @@
 
 use hearsay_core::NodeId;
 use hearsay_faults::Target;
+use hearsay_faults::internal::{Fault, FaultKind};
 use hearsay_faults::reading::{Mistake, Node, Reader, Value};
-use hearsay_faults::v2::{Fault, FaultKind};
 use hearsay_workloads::stream;
 
 use crate::Subject;
@@ -99,8 +99,8 @@ pub(crate) fn name_used_as_kind(item: &Node, subject: Option<&Subject>) -> Optio
 mod tests {
     use std::collections::BTreeSet;
 
-    use crate::campaign::v2::{Campaign, load};
-    use crate::v2::{Plan, make_plan, make_swarm_plan};
+    use crate::campaign::internal::{Campaign, load};
+    use crate::internal::{Plan, make_plan, make_swarm_plan};
 
     const SUBJECT: &str = "subject: db\nstart: [old]\nclient: etcd\npromises: {register: linearizable}\n\
                            rejoin: {start: [old, --join]}\nupgrade: {start: [new]}\n\

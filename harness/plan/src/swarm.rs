@@ -19,8 +19,8 @@ use rand::RngExt;
 use super::Endpoint;
 use crate::campaign::Span;
 use crate::campaign::expected_in_zones;
-use crate::campaign::v2::{Campaign, FaultSchedule};
-use crate::v2::{Fault, Plan, make_plan};
+use crate::campaign::internal::{Campaign, FaultSchedule};
+use crate::internal::{Fault, Plan, make_plan};
 
 /// The factors by which an operation weight can be scaled, in quarters.
 const WEIGHT_QUARTERS: [u32; 4] = [1, 2, 4, 12];
@@ -246,7 +246,7 @@ fn name_without_nodes(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign::v2::parse;
+    use crate::campaign::internal::parse;
 
     fn campaign(swarm: &str) -> Campaign {
         let shipped = hearsay_workloads::campaign("quickstart").unwrap();
@@ -341,7 +341,7 @@ mod tests {
 
     #[test]
     fn expectations_follow_from_each_sampled_configuration() {
-        let campaign = crate::campaign::v2::load("every-shape").unwrap();
+        let campaign = crate::campaign::internal::load("every-shape").unwrap();
         let (mut levels, mut expected) = (BTreeSet::new(), BTreeSet::new());
         for seed in 1..=200 {
             let plan = make_swarm_plan(&campaign, seed);

@@ -2,13 +2,13 @@
 //!
 //! The fault schedule stops while a trigger or a wait is pending, so all steps keep their order.
 
+use hearsay_faults::internal::KINDS;
 use hearsay_faults::reading::DURATION_MAX_MS;
-use hearsay_faults::v2::KINDS;
 use hearsay_faults::{Event, Step, Trigger};
 use serde::{Deserialize, Serialize};
 
 use crate::Subject;
-use crate::v2::{Plan, PlannedFault};
+use crate::internal::{Plan, PlannedFault};
 
 /// A point at which the fault schedule waits until the cluster makes progress.
 ///
@@ -100,8 +100,8 @@ impl Plan {
 mod tests {
     use std::path::Path;
 
-    use crate::campaign::v2::{Campaign, parse};
-    use crate::v2::{Plan, make_plan};
+    use crate::campaign::internal::{Campaign, parse};
+    use crate::internal::{Plan, make_plan};
 
     fn campaign(system: &str, kinds: &str) -> Result<Campaign, String> {
         let text = format!(

@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::campaign::Phases;
 use crate::subject::Levels;
+use hearsay_faults::internal::Fault;
 use hearsay_faults::nodes::parse_number;
-use hearsay_faults::v2::Fault;
 use hearsay_faults::{RingChange, Trigger};
 
 /// A complete description of a run, including every operation and fault.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
-use hearsay_core::v2::Planted;
+use hearsay_core::internal::Planted;
 use hearsay_workloads::{Level, OPERATIONS_MAX, RESTARTS};
 
 use super::Endpoint;
@@ -12,8 +12,8 @@ use crate::bounds::PHASE_MAX_MS;
 use crate::campaign::{FAULTS_MAX, NODES_MAX, is_campaign_name};
 use crate::campaign::{is_setting, keys_of_workload};
 use crate::diagnostic::Diagnostic;
+use crate::internal::{Plan, PlannedFault};
 use crate::subject::Direction;
-use crate::v2::{Plan, PlannedFault};
 use hearsay_faults::Pairs;
 
 /// The maximum number of problems to report. Further problems are only counted.

@@ -8,19 +8,21 @@
 //! - [`escape`] makes untrusted text safe to print.
 
 pub mod batch;
-mod compat;
 mod digest;
 pub mod escape;
 mod figures;
 mod layout;
+#[cfg(not(without_legacy))]
+mod legacy;
 pub mod logs;
 pub mod page;
 mod staleness;
 mod text;
 mod unavailable;
 
-pub use compat::night;
 pub use digest::{render_digest, worst_of};
 pub use hearsay_support::counted;
 pub use layout::Layout;
+#[cfg(not(without_legacy))]
+pub use legacy::night;
 pub use text::{header, render, render_brief, render_judgement, render_verdicts, simulated_header, verdict_line};

@@ -6,9 +6,9 @@ mod table;
 
 use hearsay_checkers::{Judgement, Staleness, Verdict};
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::internal::judge::shell_word;
 use hearsay_engine::report::marks::{marks_count, marks_line};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind, RunReport, Simulation, VersionSpan};
-use hearsay_engine::v2::judge::shell_word;
 use hearsay_workloads::Expectation;
 
 use self::table::Table;

@@ -5,26 +5,29 @@
 //! reports into it ([`write_reports`]), lists and deletes runs ([`stored`], [`prune`]) and serves
 //! them ([`serve`]). [`MergedLog`] reads the logs of a run in order of time.
 
-mod compat;
 mod create;
 mod error;
 mod fault_log;
 mod json_lines;
+#[cfg(not(without_legacy))]
+mod legacy;
 mod listing;
 mod logs;
 mod reports;
 mod server;
 
-pub use compat::{make_directory, write_reports};
 pub use create::timestamp;
 pub use error::RunsError;
+#[cfg(not(without_legacy))]
+pub use legacy::*;
 pub use listing::{Listing, Stored, prune, stored};
 pub use logs::{LogFilter, MergedLog, Violation};
 pub use reports::{page_of, stored_report, write_history_page};
 pub use server::serve;
 
-/// The successors of the items that take a plan. They accept every kind of fault.
-pub mod v2 {
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
     pub use crate::create::make_directory;
     pub use crate::reports::write_reports;
 }

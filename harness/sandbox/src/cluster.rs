@@ -21,11 +21,11 @@ use tokio::sync::mpsc;
 use crate::disk::{Disk, DiskKind, DiskOptions};
 use hearsay_engine::ClusterProbe;
 use hearsay_engine::client::{ClientProcess, ClientSettings};
+use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_engine::store::RunDirectory;
-use hearsay_engine::v2::non_members::all_nodes;
 use hearsay_faults::{Endpoint, RingChange};
 use hearsay_plan::PlannedOperation;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 use super::connections::Connections;
 use super::firewall::{Firewall, FirewallKind};

@@ -19,12 +19,13 @@ use super::links::Emulator;
 use super::network::Network;
 use crate::disk::{Disk, DiskKind, unavailable};
 use crate::{host, process_clock, procfs};
-use hearsay_engine::v2::non_members::all_nodes;
+use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_faults::Endpoint;
-use hearsay_faults::v2::Fault;
-use hearsay_plan::v2::Plan;
+use hearsay_faults::internal::Fault;
+use hearsay_plan::internal::Plan;
 
-pub use crate::compat::plans::examine_for;
+#[cfg(not(without_legacy))]
+pub use crate::legacy::plans::examine_for;
 
 /// A generous estimate of the files that the harness opens per node: namespaces, log, connections
 /// and pipes.

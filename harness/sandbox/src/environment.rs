@@ -34,16 +34,16 @@ use crate::recorder::{Recorder, RecorderError, RecorderWriter};
 use hearsay_engine::client::Failover;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::gossip::{Observation, Reply, Topic};
+use hearsay_engine::internal::load::Load;
+use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::log_times::LogClock;
 use hearsay_engine::store::{JsonLines, Observed, RunDirectory, StoreError, load_case, write_json};
-use hearsay_engine::v2::load::Load;
-use hearsay_engine::v2::non_members::all_nodes;
 use hearsay_engine::{Environment, FaultLine, RunOutcome, UnstartedOperations};
-use hearsay_faults::v2::Fault;
+use hearsay_faults::internal::Fault;
 use hearsay_faults::{HarnessError, HarnessResult, Primitives};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 /// The time that Hearsay's own node gets to shut down, in addition to the request timeout.
 const LEAVE_MARGIN: Duration = Duration::from_secs(5);

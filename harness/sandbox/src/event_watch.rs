@@ -14,11 +14,11 @@ use std::{io, mem};
 
 use hearsay_core::NodeId;
 use hearsay_engine::forbidden_logs::visible_text;
+use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_engine::sightings::Sightings;
-use hearsay_engine::v2::non_members::all_nodes;
 use hearsay_faults::{Event, EventMatcher, Trigger};
+use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::Password;
-use hearsay_plan::v2::Plan;
 use nix::errno::Errno;
 use tokio::sync::Notify;
 

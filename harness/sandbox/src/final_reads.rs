@@ -13,13 +13,13 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use hearsay_checkers::{Case, EventType, Phase};
 use hearsay_engine::client::{ClientSettings, Next};
-use hearsay_engine::store::{RunDirectory, load_case};
-use hearsay_engine::v2::final_reads::{
+use hearsay_engine::internal::final_reads::{
     PHASE, checks_final_state, final_readers, is_data_missing, needs_final_read, reads,
 };
-use hearsay_engine::v2::load::Load;
+use hearsay_engine::internal::load::Load;
+use hearsay_engine::store::{RunDirectory, load_case};
 use hearsay_plan::PlannedOperation;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use tokio::time::Instant;
 
 use crate::overload::Monitor;

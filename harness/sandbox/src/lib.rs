@@ -25,7 +25,6 @@
 pub mod addresses;
 mod backup;
 pub mod cluster;
-mod compat;
 mod connections;
 pub mod disk;
 pub mod doctor;
@@ -40,6 +39,8 @@ pub mod image;
 mod inside;
 mod kept_data;
 pub mod launcher;
+#[cfg(not(without_legacy))]
+mod legacy;
 pub mod links;
 mod load;
 mod log_watch;
@@ -65,20 +66,22 @@ mod stability;
 pub mod stop;
 mod system;
 
-pub use compat::plans::{execute, execute_on, read_final_state};
 pub use connections::Connections;
 pub use enter::{Role, SandboxError, enter, resume, supervise};
 pub use final_reads::LiveHistory;
 pub use firewall::{Firewall, FirewallError, FirewallKind};
 pub use inside::Sandbox;
+#[cfg(not(without_legacy))]
+pub use legacy::*;
 pub use machine::Machine;
 pub use network::{Network, NetworkError};
 pub use operator::Operator;
 pub use process::{CommandFactory, DiskPlace, NodeDied, NodePlaces, Nodes, Place, ProcessError};
 pub use system::{Client, System};
 
-/// The successors of the items that take a plan. They accept every kind of fault.
-pub mod v2 {
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
     pub use crate::environment::{execute, execute_on};
     pub use crate::final_reads::read_final_state;
     pub use crate::shell::server::serve;

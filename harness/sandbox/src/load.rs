@@ -10,8 +10,8 @@ use super::system::{Client, System};
 use crate::recorder::{Recorder, RecorderError};
 use hearsay_engine::UnstartedOperations;
 use hearsay_engine::client::Failover;
-use hearsay_engine::v2::load::{Load, operations_by_client};
-use hearsay_plan::v2::Plan;
+use hearsay_engine::internal::load::{Load, operations_by_client};
+use hearsay_plan::internal::Plan;
 
 /// Runs all clients until they finish or are stopped, and counts the operations that never started.
 ///

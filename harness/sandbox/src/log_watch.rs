@@ -11,7 +11,7 @@ use anyhow::Context;
 use hearsay_checkers::Verdict;
 use hearsay_engine::forbidden_logs::LogChecker;
 use hearsay_plan::FORBIDDEN_LOGS;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 use crate::logs::{self, Log};
 

@@ -41,7 +41,7 @@ impl SimulatedCluster {
     pub fn with_bug(
         config: &ClusterConfig,
         seed: u64,
-        planted: hearsay_core::v2::Planted,
+        planted: hearsay_core::internal::Planted,
     ) -> Result<SimulatedCluster, String> {
         let world = World::new(config, seed, Settings::default(), Watch::default());
         let mut world = world.map_err(|error| error.to_string())?.with(planted);

@@ -9,11 +9,11 @@
 //! ```
 //! use hearsay_engine::exit::Outcome;
 //! use hearsay_plan::campaign;
-//! use hearsay_plan::v2::make_plan;
+//! use hearsay_plan::internal::make_plan;
 //! use hearsay_sim::Settings;
-//! use hearsay_sim::v2::simulate;
+//! use hearsay_sim::internal::simulate;
 //!
-//! let campaign = campaign::v2::load("stale-reads").expect("a shipped campaign");
+//! let campaign = campaign::internal::load("stale-reads").expect("a shipped campaign");
 //! let plan = make_plan(&campaign, 1);
 //! let run = simulate(&plan, Settings::default());
 //!
@@ -55,10 +55,11 @@
 //! Certificates and configurations always match, so no connection is rejected because of them.
 
 mod cluster;
-mod compat;
 mod connection;
 mod disk;
 pub mod lanes;
+#[cfg(not(without_legacy))]
+mod legacy;
 mod observe;
 mod random;
 mod run;
@@ -68,9 +69,8 @@ mod tests;
 mod world;
 
 pub use cluster::SimulatedCluster;
-#[allow(deprecated)]
-pub use compat::{Hindrance, Parcel, Tape};
-pub use compat::{simulate, simulate_with};
+#[cfg(not(without_legacy))]
+pub use legacy::*;
 pub use observe::event_log::{Events, LoggedEvent};
 #[doc(hidden)]
 pub use observe::inspector::Inspector;
@@ -82,8 +82,9 @@ pub use run::simulate::simulate_inspected;
 pub use settings::{ClockSettings, DiskSettings, LinkSettings, Settings};
 pub use world::event_queue::benchmark_queue;
 
-/// The successors of the functions of the same names in the crate's root. They accept every kind of fault.
-pub mod v2 {
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
     pub use crate::run::simulate::{simulate, simulate_with};
 }
 
@@ -91,6 +92,3 @@ pub mod v2 {
 #[cfg(test)]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
-/// The former name of `benchmark_queue`.
-pub use world::event_queue::benchmark_queue as turn_bare_queue;

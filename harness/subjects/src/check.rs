@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use hearsay_core::NodeId;
 use hearsay_engine::gossip::{Item, Topic};
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::process::log_tail;
 use hearsay_sandbox::{NodeDied, Sandbox, System};

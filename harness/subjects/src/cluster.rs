@@ -18,18 +18,18 @@ use hearsay_engine::RunOutcome;
 use hearsay_engine::client::ClientSettings;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::gossip::{Reply, Topic};
+use hearsay_engine::internal::load::keys_of;
+use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_engine::store::RunDirectory;
-use hearsay_engine::v2::load::keys_of;
-use hearsay_engine::v2::non_members::all_nodes;
 use hearsay_plan::PlannedOperation;
+use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::StopSignal;
-use hearsay_plan::v2::Plan;
 use hearsay_sandbox::cluster::make_disks_with;
 use hearsay_sandbox::disk::{DiskKind, DiskOptions};
 use hearsay_sandbox::firewall::{Firewall, FirewallKind};
+use hearsay_sandbox::internal::execute_on;
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::recorder::Line;
-use hearsay_sandbox::v2::execute_on;
 use hearsay_sandbox::{
     CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Sandbox, System,
 };

@@ -18,7 +18,6 @@ mod check;
 mod client;
 mod clients;
 mod cluster;
-mod compat;
 mod custom_faults;
 mod endpoints;
 mod group;
@@ -27,6 +26,8 @@ mod inherited;
 mod inspect;
 mod installed;
 mod leader;
+#[cfg(not(without_legacy))]
+mod legacy;
 mod maelstrom;
 mod member_lists;
 mod node_command;
@@ -46,13 +47,15 @@ mod versions;
 pub use check::Trouble;
 pub use clients::{CLIENTS, Session};
 pub use cluster::Cluster;
-pub use compat::{check, execute, prepare};
 pub use endpoints::Endpoints;
 pub use installed::{missing, version};
+#[cfg(not(without_legacy))]
+pub use legacy::*;
 pub use request::{Answer, Request};
 
-/// The successors of the items that take a plan. They accept every kind of fault.
-pub mod v2 {
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
     pub use crate::check::check;
     pub use crate::cluster::execute;
     pub use crate::prepare::prepare;

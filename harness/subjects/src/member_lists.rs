@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use hearsay_core::NodeId;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 /// A node and its address.
 type Member = (NodeId, String);

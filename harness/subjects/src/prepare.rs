@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_plan::Subject;
+use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Command, IN_IMAGE, Role, RunOn};
-use hearsay_plan::v2::Plan;
 use hearsay_sandbox::image::{self, Image};
 
 use crate::installed::is_installed;

@@ -5,8 +5,8 @@
 //! The outcome is redacted before any report is written.
 
 use hearsay_engine::RunOutcome;
+use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::Password;
-use hearsay_plan::v2::Plan;
 
 use crate::Trouble;
 

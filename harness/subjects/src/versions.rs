@@ -8,8 +8,8 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_engine::forbidden_logs::escape_controls;
 use hearsay_plan::Subject;
+use hearsay_plan::internal::{Fault, Plan};
 use hearsay_plan::subject::Role;
-use hearsay_plan::v2::{Fault, Plan};
 use hearsay_sandbox::Sandbox;
 use hearsay_sandbox::image::{self, ImageRoot};
 

@@ -6,8 +6,9 @@
 //! [`KeySpec`]s describe the keys of each map; the reference pages and JSON Schemas are generated
 //! from them.
 
-mod compat;
 mod input;
+#[cfg(not(without_legacy))]
+mod legacy;
 mod mistakes;
 mod reader;
 mod settings;

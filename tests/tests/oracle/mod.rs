@@ -15,10 +15,10 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
-use hearsay::engine::v2::judge::build_report;
+use hearsay::engine::internal::judge::build_report;
 use hearsay::plan::campaign;
-use hearsay::plan::v2::{Plan, make_plan};
-use hearsay::sim::v2::simulate;
+use hearsay::plan::internal::{Plan, make_plan};
+use hearsay::sim::internal::simulate;
 use hearsay::sim::{Settings, Simulated, simulate_inspected};
 use hearsay::store::RunDirectory;
 use hearsay_checkers::{Judgement, ReportedVersions};
@@ -144,7 +144,7 @@ fn plans(selection: &str) -> impl Iterator<Item = Plan> {
 
     (first..first + count).map(move |seed| {
         let path = directory.path().join(format!("{seed}.yaml"));
-        let campaign = campaign::v2::load(&path.to_string_lossy()).unwrap_or_else(|error| panic!("{error}"));
+        let campaign = campaign::internal::load(&path.to_string_lossy()).unwrap_or_else(|error| panic!("{error}"));
         let text = read(&path);
         let planted = text.split_once("--plant ").map(|(_, rest)| {
             let bug = Bug::ALL.into_iter().find(|bug| rest.split('.').next() == Some(bug.name()));

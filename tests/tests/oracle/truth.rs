@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use hearsay::engine::client::CallError;
-use hearsay::plan::v2::Plan;
+use hearsay::plan::internal::Plan;
 use hearsay::sim::Inspector;
 use hearsay_core::causal::{CausalContext, CausalMessage, Container, Dot, VersionVector};
 use hearsay_core::message::{OperationId, PeerMessage};

@@ -11,11 +11,11 @@
 //! clients.
 
 use hearsay_plan::PlannedOperation;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 use super::times::{gaps, with_fitting_phases, with_gaps};
 use super::{Focus, Witness};
-use crate::shrink::v2::Search;
+use crate::shrink::internal::Search;
 
 /// The number of variations of each small candidate, per round.
 const ROUNDS: [u64; 4] = [2, 8, 32, 128];

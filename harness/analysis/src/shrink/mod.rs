@@ -14,7 +14,7 @@
 //! Invariants:
 //! - A candidate is accepted only if the same checker finds the same kind of violation
 //!   ([`Anomaly`]) in a run of it.
-//! - Every candidate is a valid plan ([`hearsay_plan::v2::Plan::validate`]). Settings that could cause
+//! - Every candidate is a valid plan ([`hearsay_plan::internal::Plan::validate`]). Settings that could cause
 //!   a violation on their own never shrink: replication, consistency levels, timeouts and the
 //!   convergence deadline.
 //! - The first failing candidate in order is accepted, however many are tried in parallel. The
@@ -23,8 +23,7 @@
 //! Shrinking does not change values, keys (which determine the replicas) or consistency levels, and
 //! does not round times.
 
-mod anomaly;
-mod compat;
+pub(crate) mod anomaly;
 mod fault_parts;
 mod jump;
 mod outcome;
@@ -41,8 +40,9 @@ mod witness;
 #[cfg(test)]
 mod tests;
 
+#[cfg(not(without_legacy))]
+pub use crate::legacy::shrink::*;
 pub use anomaly::{Anomaly, Choice, NothingToShrink};
-pub use compat::{Search, Trial, anomalies_of, choose, render, with_more_time, witness_of};
 pub use outcome::{Ended, Shrunk};
 pub use real::RealProcesses;
 pub use search::{Budget, processor_time};
@@ -51,9 +51,9 @@ pub use sweep::sweep;
 pub use trial::Simulator;
 pub use witness::{Focus, Witness, witness_with_records};
 
-/// The successors of the items that take a plan or a report. They accept every kind of fault, and use
-/// the recorded facts of a run.
-pub mod v2 {
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
     pub use super::anomaly::{anomalies_of, choose};
     pub use super::outcome::render;
     pub use super::search::Search;

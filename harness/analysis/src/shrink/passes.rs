@@ -8,14 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
 use hearsay_plan::PlannedOperation;
-use hearsay_plan::v2::{Plan, PlannedFault};
+use hearsay_plan::internal::{Plan, PlannedFault};
 use hearsay_workloads::Expectation;
 
 use super::Anomaly;
 use super::fault_parts::{lists, renumber, without, without_node};
 use super::sweep::sweep;
 use super::times::{gaps, with_fitting_phases, with_gaps};
-use crate::shrink::v2::Search;
+use crate::shrink::internal::Search;
 
 /// The number of variations per candidate. The search moves to the next value when it stalls.
 const VARIATIONS: [u64; 4] = [1, 4, 16, 64];

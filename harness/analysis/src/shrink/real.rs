@@ -16,11 +16,11 @@ use hearsay_engine::Records;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 use super::witness::{needs_report, witness_from_report, witness_of_exit, witness_with_records};
 use super::{Anomaly, Witness};
-use crate::shrink::v2::Trial;
+use crate::shrink::internal::Trial;
 
 /// The interval at which a child is polled for its exit.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -231,9 +231,9 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use hearsay_plan::v2::make_plan;
+    use hearsay_plan::internal::make_plan;
     use hearsay_sim::Settings;
-    use hearsay_sim::v2::simulate;
+    use hearsay_sim::internal::simulate;
 
     /// Writes a fake `hearsay` that counts its invocations and runs `script`. The script can copy a
     /// simulated run of `plan` from `made/`.
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn enough_runs_must_reproduce_the_anomaly() {
-        let plan = make_plan(&hearsay_plan::campaign::v2::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::internal::load("stale-reads").unwrap(), 4);
         // Only every second run produces results.
         let script = "mkdir -p \"$last\"; [ $((runs % 2)) = 1 ] || cp -r made/. \"$last\"";
         for (repeats, needed, shown, made) in [(3, 1, true, 2), (3, 2, false, 3), (4, 2, true, 4), (5, 3, false, 5)] {
@@ -274,7 +274,7 @@ mod tests {
 
     #[test]
     fn a_stored_run_counts_only_for_its_own_plan() {
-        let plan = make_plan(&hearsay_plan::campaign::v2::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::internal::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         let real = RealProcesses::new(
             fake_hearsay(scratch_dir.path(), &plan, ""),
@@ -290,7 +290,7 @@ mod tests {
 
     #[test]
     fn parallel_runs_stop_once_the_result_is_decided() {
-        let plan = make_plan(&hearsay_plan::campaign::v2::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::internal::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         // One run produces results after all three have started. The others never exit.
         let script = "if mkdir first 2> /dev/null\nthen until [ \"$(wc -l < runs)\" = 3 ]; do sleep 0.01; done\n\
@@ -303,7 +303,7 @@ mod tests {
 
     #[test]
     fn errors_that_prevent_a_run_are_reported() {
-        let plan = make_plan(&hearsay_plan::campaign::v2::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::internal::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         let program = fake_hearsay(scratch_dir.path(), &plan, "echo no sandbox here >&2; exit 70");
         let real = RealProcesses::new(program, (1, 1), None, scratch_dir.path().to_owned());
@@ -316,7 +316,7 @@ mod tests {
 
     #[test]
     fn a_run_ends_with_the_budget() {
-        let plan = make_plan(&hearsay_plan::campaign::v2::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::internal::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         let program = fake_hearsay(scratch_dir.path(), &plan, "exec tail -f /dev/null");
         let until = Instant::now().checked_add(Duration::from_secs(1));

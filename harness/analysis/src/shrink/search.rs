@@ -8,13 +8,12 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use nix::time::{ClockId, clock_gettime};
 
-use super::trial::Caller;
 use super::vary::varied;
 use super::{Anomaly, Witness};
-use crate::shrink::v2::Trial;
+use crate::shrink::internal::Trial;
 
 /// The limits at which a search stops, even if the plan could shrink further.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +34,8 @@ pub fn processor_time() -> Duration {
 
 /// A search for a smaller plan.
 pub struct Search<'a> {
-    caller: Caller<'a>,
+    trial: &'a dyn Trial,
+    on_kept: &'a (dyn Fn(&Plan, u64) + Sync),
     anomaly: &'a Anomaly,
     jobs: usize,
     budget: Budget,
@@ -68,21 +68,12 @@ impl<'a> Search<'a> {
         budget: Budget,
         on_kept: &'a (dyn Fn(&Plan, u64) + Sync),
     ) -> Option<Search<'a>> {
-        Search::begin_for(Caller::Current(trial, on_kept), anomaly, plan, (jobs, seeds), budget)
-    }
-
-    pub(super) fn begin_for(
-        caller: Caller<'a>,
-        anomaly: &'a Anomaly,
-        plan: &Plan,
-        (jobs, seeds): (usize, u64),
-        budget: Budget,
-    ) -> Option<Search<'a>> {
         assert!(jobs > 0 && seeds > 0, "`jobs` and `seeds` must be positive");
         assert!(jobs == 1 || budget.processor.is_none(), "a CPU time budget requires a single job");
 
         let mut search = Search {
-            caller,
+            trial,
+            on_kept,
             anomaly,
             jobs,
             budget,
@@ -101,7 +92,7 @@ impl<'a> Search<'a> {
         match search.try_plan(plan) {
             Some(witness) => {
                 search.witness = witness;
-                caller.on_kept(&search.best, search.tried());
+                on_kept(&search.best, search.tried());
             }
             None => {
                 let others = usize::try_from(seeds - 1).expect("the number of seeds fits in a usize");
@@ -115,6 +106,17 @@ impl<'a> Search<'a> {
         // Changing the seed does not count as progress.
         search.kept = 0;
         Some(search)
+    }
+
+    /// Replaces the arguments that the search borrows, and keeps its progress.
+    #[cfg(not(without_legacy))]
+    pub(crate) fn with_arguments<'b>(
+        self,
+        trial: &'b dyn Trial,
+        anomaly: &'b Anomaly,
+        on_kept: &'b (dyn Fn(&Plan, u64) + Sync),
+    ) -> Search<'b> {
+        Search { trial, anomaly, on_kept, ..self }
     }
 
     /// Makes the search stop once `stop` is set.
@@ -139,7 +141,7 @@ impl<'a> Search<'a> {
 
     /// The maximum useful number of variations of a candidate.
     pub(super) fn variations_max(&self) -> u64 {
-        self.caller.variations_max()
+        self.trial.variations_max()
     }
 
     /// Plans tried so far.
@@ -226,7 +228,7 @@ impl<'a> Search<'a> {
         let (number, plan, witness) = earliest_success.into_inner().expect("the lock is not poisoned")?;
         (self.best, self.witness) = (plan, witness);
         self.kept += 1;
-        self.caller.on_kept(&self.best, self.tried());
+        (self.on_kept)(&self.best, self.tried());
         Some(number)
     }
 
@@ -239,7 +241,7 @@ impl<'a> Search<'a> {
             return None;
         }
         self.tried.fetch_add(1, Ordering::Relaxed);
-        let witness = self.caller.shows(candidate, self.anomaly);
+        let witness = self.trial.shows(candidate, self.anomaly);
         if witness.is_none() {
             lock().insert(hash);
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use serde::Serialize;
 
 /// The counts that describe the size of a plan.

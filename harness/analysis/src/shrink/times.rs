@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_plan::v2::{Fault, Plan};
+use hearsay_plan::internal::{Fault, Plan};
 
 /// Returns every time that occurs in the plan, including zero, in ascending order.
 pub(super) fn instants(plan: &Plan) -> Vec<u64> {

@@ -1,8 +1,8 @@
 //! Runs a candidate plan and checks whether it still reproduces the anomaly.
 
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_sim::Settings;
-use hearsay_sim::v2::simulate;
+use hearsay_sim::internal::simulate;
 
 use super::witness::{needs_report, witness_from_report, witness_with_records};
 use super::{Anomaly, Witness};
@@ -16,57 +16,6 @@ pub trait Trial: Sync {
     fn variations_max(&self) -> u64 {
         u64::MAX
     }
-}
-
-pub(super) mod released {
-    use super::{Anomaly, Witness};
-
-    /// The released form of [`v2::Trial`](super::Trial).
-    pub trait Trial: Sync {
-        /// Runs the plan and returns a witness if the anomaly occurs.
-        fn shows(&self, plan: &hearsay_plan::Plan, anomaly: &Anomaly) -> Option<Witness>;
-
-        /// The maximum useful number of variations of a candidate.
-        fn variations_max(&self) -> u64 {
-            u64::MAX
-        }
-    }
-}
-
-/// The trial of a search, and the function that receives each accepted plan. A search that began
-/// with a frozen plan passes frozen plans to both.
-#[derive(Clone, Copy)]
-pub(super) enum Caller<'a> {
-    Current(&'a dyn Trial, &'a (dyn Fn(&Plan, u64) + Sync)),
-    Released(&'a dyn released::Trial, &'a (dyn Fn(&hearsay_plan::Plan, u64) + Sync)),
-}
-
-impl Caller<'_> {
-    pub(super) fn shows(self, plan: &Plan, anomaly: &Anomaly) -> Option<Witness> {
-        match self {
-            Caller::Current(trial, _) => trial.shows(plan, anomaly),
-            Caller::Released(trial, _) => trial.shows(&freeze(plan), anomaly),
-        }
-    }
-
-    pub(super) fn variations_max(self) -> u64 {
-        match self {
-            Caller::Current(trial, _) => trial.variations_max(),
-            Caller::Released(trial, _) => trial.variations_max(),
-        }
-    }
-
-    pub(super) fn on_kept(self, plan: &Plan, tried: u64) {
-        match self {
-            Caller::Current(_, on_kept) => on_kept(plan, tried),
-            Caller::Released(_, on_kept) => on_kept(&freeze(plan), tried),
-        }
-    }
-}
-
-/// Converts a plan that was derived from a frozen plan.
-pub(super) fn freeze(plan: &Plan) -> hearsay_plan::Plan {
-    plan.clone().try_into().expect("shrinking adds no kind of fault")
 }
 
 /// A [`Trial`] that runs plans in the simulator.

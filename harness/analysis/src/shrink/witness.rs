@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use hearsay_checkers::{Case, FinalEntry, Function, Judgement, KindCount, Operation, Verdict};
 use hearsay_engine::Records;
 use hearsay_engine::facts::Facts;
+use hearsay_engine::internal::judge::{judge_run, needs_more_than_case, options_of};
+use hearsay_engine::internal::load::Load;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
-use hearsay_engine::v2::judge::{judge_run, needs_more_than_case, options_of};
-use hearsay_engine::v2::load::Load;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_plan::{FORBIDDEN_LOGS, PlannedOperation};
 use hearsay_workloads::{Action, Expectation, LIMITS, RESTARTS};
 

@@ -10,8 +10,8 @@ use std::path::Path;
 use std::sync::mpsc::Receiver;
 use std::thread;
 
-use hearsay_plan::v2::Plan;
-use hearsay_sim::v2::simulate_with;
+use hearsay_plan::internal::Plan;
+use hearsay_sim::internal::simulate_with;
 use hearsay_sim::{Events, LoggedEvent, Settings, Simulated, Watch};
 
 use super::event_file::{EventFile, EventsError, EventsHeader, write_events};

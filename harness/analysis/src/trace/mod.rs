@@ -10,7 +10,6 @@
 
 mod chart;
 mod compare;
-mod compat;
 mod context_rows;
 mod event_file;
 mod focus;
@@ -22,9 +21,10 @@ mod svg;
 mod tests;
 mod text;
 
+#[cfg(not(without_legacy))]
+pub use crate::legacy::trace::*;
 pub use chart::{Chart, Life, Row, Shape, Tone};
 pub use compare::{Difference, both_files};
-pub use compat::{record_events, run_both, words_at};
 pub use event_file::{EventFile, EventsError, EventsHeader, write_events};
 pub use focus::{Around, Focus, FocusError, counterpart, find_focus};
 pub use replay::{ReplayError, chart_of, draw};
@@ -32,7 +32,8 @@ pub use rows::tell;
 pub use svg::render_svg;
 pub use text::render_text;
 
-/// The successors of the items that take a plan. They accept every kind of fault.
-pub mod v2 {
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
     pub use super::compare::{record_events, run_both, words_at};
 }

@@ -4,12 +4,12 @@
 use std::path::{Path, PathBuf};
 
 use hearsay_checkers::{Case, Operation};
+use hearsay_engine::internal::judge::about;
+use hearsay_engine::internal::load::Load;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed, write_atomically};
-use hearsay_engine::v2::judge::about;
-use hearsay_engine::v2::load::Load;
-use hearsay_plan::v2::Plan;
-use hearsay_sim::v2::{simulate, simulate_with};
+use hearsay_plan::internal::Plan;
+use hearsay_sim::internal::{simulate, simulate_with};
 use hearsay_sim::{Settings, Simulated, Trace, Watch};
 
 use super::focus::counterpart_by;

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
 use hearsay_faults::PartitionShape;
-use hearsay_faults::v2::{Fault, FaultKind, Variant};
+use hearsay_faults::internal::{Fault, FaultKind, Variant};
 use hearsay_plan::Subject;
-use hearsay_plan::campaign::v2::Campaign;
+use hearsay_plan::campaign::internal::Campaign;
 use hearsay_workloads::stream;
 
 use super::episode::{Action, Episode, Exposure, Route};

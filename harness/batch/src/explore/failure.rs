@@ -13,7 +13,7 @@ use hearsay_engine::report::{FaultReport, ProblemKind, RunReport};
 use hearsay_engine::store::{RunDirectory, load_case};
 use hearsay_engine::{Records, stalled_writes};
 use hearsay_faults::Endpoint;
-use hearsay_faults::v2::Fault;
+use hearsay_faults::internal::Fault;
 use hearsay_workloads::RESTARTS;
 use serde::{Deserialize, Serialize};
 

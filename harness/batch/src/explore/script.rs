@@ -13,11 +13,11 @@
 use std::ops::{Range, RangeInclusive};
 
 use hearsay_core::NodeId;
-use hearsay_faults::v2::Fault;
+use hearsay_faults::internal::Fault;
 use hearsay_faults::{Endpoint, PartitionShape, Step, Target, Trigger};
 use hearsay_plan::Wait;
-use hearsay_plan::campaign::v2::Campaign;
-use hearsay_plan::v2::{Plan, PlannedFault, make_plan};
+use hearsay_plan::campaign::internal::Campaign;
+use hearsay_plan::internal::{Plan, PlannedFault, make_plan};
 use hearsay_workloads::{Expectation, OPERATIONS_MAX, RESTARTS, stream};
 use rand::seq::SliceRandom;
 use rand::{Rng, RngExt};

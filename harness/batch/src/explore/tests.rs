@@ -7,12 +7,12 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::internal::judge::judged_report;
 use hearsay_engine::sightings::Sightings;
-use hearsay_engine::v2::judge::judged_report;
 use hearsay_faults::{ActiveFaults, Event, FileOperation, Operation};
 use hearsay_plan::campaign;
-use hearsay_plan::campaign::v2::Campaign;
-use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_plan::campaign::internal::Campaign;
+use hearsay_plan::internal::{Plan, make_plan};
 
 use super::allowed::Allowed;
 use super::diagnosis::{Diagnosis, Replay};
@@ -31,7 +31,7 @@ fn campaign(nodes: u16, faults: &str) -> Campaign {
         "campaign: test\nsubject: etcd\ncluster: {{nodes: {nodes}}}\nphases: {{warmup: 1s, faults: 60s}}\n\
          workload: {{register: {{keys: 1, clients: 1, rate: 1}}}}\nfaults: {{between: 2s, {faults}}}\n"
     );
-    campaign::v2::parse("test.yaml", &text).unwrap_or_else(|errors| panic!("{errors}"))
+    campaign::internal::parse("test.yaml", &text).unwrap_or_else(|errors| panic!("{errors}"))
 }
 
 fn write(path: &str) -> Event {
@@ -357,7 +357,7 @@ fn faults_on_connections_keep_their_servers_and_callers() {
     let mut described = BTreeSet::new();
     for (_, plan) in all_plans(&campaign(3, faults)) {
         assert_eq!(plan.validate(), Vec::<String>::new());
-        described.extend(plan.faults.iter().map(|planned| hearsay_engine::v2::timeline::targets(&planned.fault)));
+        described.extend(plan.faults.iter().map(|planned| hearsay_engine::internal::timeline::targets(&planned.fault)));
     }
     assert_eq!(Vec::from_iter(described), ["n1 > clients", "n3 > n1 n2"]);
 }

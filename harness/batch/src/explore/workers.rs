@@ -10,7 +10,7 @@ use hearsay_engine::facts::Facts;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::sightings::Sightings;
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_report::batch::matrix::Matrix;
 
 use super::diagnosis::{Diagnosis, Replay};

@@ -224,7 +224,7 @@ mod tests {
             let (file, text) = (directory.path().join("a.yaml"), CAMPAIGN.replace(old, new));
             std::fs::write(&file, &text).unwrap();
             std::fs::write(directory.path().join("s.yaml"), SUBJECT.replace(old, new)).unwrap();
-            let campaign = hearsay_plan::campaign::v2::load(file.to_str().unwrap()).unwrap();
+            let campaign = hearsay_plan::campaign::internal::load(file.to_str().unwrap()).unwrap();
 
             let mut shard = part(number, 2, &["a"]);
             shard.1.campaigns.insert("a".to_owned(), text);

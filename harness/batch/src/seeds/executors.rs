@@ -10,15 +10,16 @@ use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_engine::store::load_case;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_report::batch::matrix::Operations;
-use hearsay_sim::v2::simulate;
+use hearsay_sim::internal::simulate;
 use hearsay_sim::{Settings, Simulated};
 use hearsay_workloads::Expectation;
 
 use crate::{BatchError, Children, watch_signals};
 
-pub use crate::compat::Simulations;
+#[cfg(not(without_legacy))]
+pub use crate::legacy::Simulations;
 
 /// One run to execute.
 #[derive(Clone, Debug)]

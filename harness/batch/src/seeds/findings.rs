@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use hearsay_analysis::shrink::Anomaly;
-use hearsay_analysis::shrink::v2::anomalies_of;
+use hearsay_analysis::shrink::internal::anomalies_of;
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::report::{ProblemKind, RunReport};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use serde::Serialize;
 
 /// The maximum number of seeds listed per finding.
@@ -187,9 +187,9 @@ fn matches_name(name: &str, wanted: &str) -> bool {
 mod tests {
     use super::*;
     use hearsay_plan::campaign;
-    use hearsay_plan::v2::make_plan;
+    use hearsay_plan::internal::make_plan;
     use hearsay_sim::Settings;
-    use hearsay_sim::v2::simulate;
+    use hearsay_sim::internal::simulate;
 
     #[test]
     fn a_finding_matches_its_released_name_and_its_title() {
@@ -201,7 +201,7 @@ mod tests {
 
     #[test]
     fn findings_are_counted_by_kind_with_the_shortest_plan() {
-        let plan = make_plan(&campaign::v2::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&campaign::internal::load("stale-reads").unwrap(), 4);
         let mut report = simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new());
         assert_eq!(names(&report), [""; 0], "an expected violation is not a finding");
         let expected = Shortest { faults: 3, operations: 1, seed: 4, directory: String::new() };

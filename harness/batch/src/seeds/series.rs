@@ -9,7 +9,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::overload::Overload;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, StoreError};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_report::batch::matrix::Configuration;
 use hearsay_report::batch::{CampaignTally, Retries, unavailable_clause};
 use hearsay_report::counted;
@@ -316,13 +316,13 @@ fn text(summary: &Summary, requested_runs: u64, command: &str, unavailable: &str
 mod tests {
     use super::*;
     use hearsay_plan::campaign;
-    use hearsay_plan::v2::make_plan;
+    use hearsay_plan::internal::make_plan;
     use hearsay_sim::Settings;
-    use hearsay_sim::v2::simulate;
+    use hearsay_sim::internal::simulate;
 
     #[test]
     fn stop_on_matches_expected_violations() {
-        let plan = make_plan(&campaign::v2::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&campaign::internal::load("stale-reads").unwrap(), 4);
         let report = simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new());
         for (stop_on, found) in [(Some("stale-read"), true), (Some("lost-write"), false), (None, false)] {
             assert_eq!(record_findings(&mut Findings::default(), &report, stop_on), found, "{stop_on:?}");

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::report::marks::{marks_count, marks_line, never_hit};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_report::counted;
-use hearsay_sim::v2::simulate;
+use hearsay_sim::internal::simulate;
 use hearsay_sim::{Settings, Simulated};
 use serde::Serialize;
 

@@ -2,8 +2,8 @@
 
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_plan::FORBIDDEN_LOGS;
+use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::Client;
-use hearsay_plan::v2::Plan;
 use hearsay_workloads::{END_CHECKERS, Expectation, LIMITS, MEMBERSHIP, RESTARTS};
 
 use crate::client::CORRUPT_KIND;

@@ -18,10 +18,11 @@ mod failure;
 pub(crate) mod rules;
 mod timing;
 
-pub use crate::compat::plans::Circumstances;
 pub use crate::facts::incidents::Fact;
 pub use crate::facts::legacy::reports_data_loss;
 pub use crate::facts::runtimes::{is_bug, is_crash, is_fatal_signal};
+#[cfg(not(without_legacy))]
+pub use crate::legacy::plans::Circumstances;
 pub use delays::Delays;
 pub use rules::withhold_violations;
 

@@ -1,7 +1,7 @@
 //! The table of the causes outside the system under test, and of the failures that each can explain.
 
 use hearsay_checkers::{Case, Judgement, Reason};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::Expectation;
 
 use super::delays::Delays;

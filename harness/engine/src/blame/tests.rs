@@ -5,7 +5,7 @@ use std::time::Duration;
 use hearsay_checkers::{Case, Judgement, KindCount, OpIndex, Phase, Verdict};
 use hearsay_core::NodeId;
 use hearsay_plan::campaign;
-use hearsay_plan::v2::make_plan;
+use hearsay_plan::internal::make_plan;
 use hearsay_workloads::Expectation;
 
 use super::rules::Circumstances;
@@ -59,7 +59,7 @@ fn exit(status: &str) -> Problem {
 
 /// Returns the outcome of an old run. A new run must have the same outcome, whatever its messages say.
 fn outcome(subject: &str, delays: &Delays, verdict: Option<JudgedVerdict>, mut problems: Vec<Problem>) -> Outcome {
-    let (plan, case) = (make_plan(&campaign::v2::load(subject).unwrap(), 1), case());
+    let (plan, case) = (make_plan(&campaign::internal::load(subject).unwrap(), 1), case());
     let judge = |facts: Option<&Facts>, mut verdicts: Vec<JudgedVerdict>, mut problems: Vec<Problem>| {
         let mut circumstances = Circumstances::new(Some(&plan), Some(&case), delays);
         circumstances.facts = facts;

@@ -2,7 +2,7 @@
 
 use hearsay_checkers::{Case, Verdict};
 use hearsay_plan::FORBIDDEN_LOGS;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 use super::delays::{Delays, REACTION_MAX, SECOND, TIMER_MIN};
 use super::failure::Failure;

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Endpoint};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_plan::{PlannedOperation, Zone, Zones};
 use hearsay_support::counted;
 

@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_checkers::{Case, Judgement, KindCount, OpIndex, Reason, Verdict};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::MEMBERSHIP;
 
 use crate::facts::legacy;

@@ -15,7 +15,7 @@ use hearsay_checkers::{DotLog, FinalNode, Gossip, SecondExchange};
 use hearsay_core::{ClientResponse, Conflict, NodeId, StatusReport};
 
 use crate::proof::Statuses;
-use hearsay_plan::v2::{Plan, members_at_end};
+use hearsay_plan::internal::{Plan, members_at_end};
 
 /// Returns whether any of the plan's checkers needs the end state.
 pub fn is_needed(plan: &Plan) -> bool {

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_checkers::Function;
 use hearsay_core::{Key, NodeId};
 use hearsay_plan::SMALL_CLUSTER_MAX;
-use hearsay_plan::v2::{Plan, topology_at_end};
+use hearsay_plan::internal::{Plan, topology_at_end};
 
 use crate::schedule::load::{Load, is_scanned, keys_of, reads_through_replicas, spread};
 

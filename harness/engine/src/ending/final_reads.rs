@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use hearsay_checkers::{Case, Judgement, KindCount, Reason, Verdict, has_complete_final_polls, judge, lost_writes};
 use hearsay_core::NodeId;
 use hearsay_plan::PlannedOperation;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::{Action, DataType, WorkloadSpec};
 
 pub use super::final_readers::{FinalReader, final_readers, needs_final_read};

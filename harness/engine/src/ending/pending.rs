@@ -14,7 +14,7 @@ use hearsay_support::counted;
 use crate::client::decode_value;
 use crate::convergence::{Scans, stores_hints, undelivered_hints};
 use hearsay_faults::{ActiveFaults, Requirements};
-use hearsay_plan::v2::{Plan, topology_at_end};
+use hearsay_plan::internal::{Plan, topology_at_end};
 
 use crate::proof::{Neighbourhood, Statuses, list, missing};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use hearsay_checkers::gossip::{Node, State, broadcast, membership, replicas};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 use super::{NS_PER_MS, Topic, setup};
 use crate::observation::Observation;

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_checkers::gossip::{Facts, Outage};
 use hearsay_checkers::{Case, Semantics};
 use hearsay_core::Key;
-use hearsay_faults::v2::Fault;
+use hearsay_faults::internal::Fault;
 use hearsay_faults::{ActiveFaults, Endpoint};
 use hearsay_plan::Subject;
+use hearsay_plan::internal::{Plan, topology_at_end};
 use hearsay_plan::subject::Deletes;
-use hearsay_plan::v2::{Plan, topology_at_end};
 
 use super::NS_PER_MS;
 use crate::schedule::load::{Load, keys_of};

@@ -19,13 +19,14 @@ use hearsay_checkers::gossip::{broadcast, membership, replicas};
 use hearsay_checkers::{Case, Semantics, Verdict};
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::{MEMBERSHIP, WorkloadSpec};
 
 pub use self::curves::Curve;
 pub(crate) use self::facts::facts_of;
 pub(crate) use self::polled_keys::PolledKeys;
-pub use crate::compat::plans::{curves, verdicts, verdicts_with};
+#[cfg(not(without_legacy))]
+pub use crate::legacy::plans::{curves, verdicts, verdicts_with};
 pub use crate::observation::{Faults, Observation, Reply, load_observations};
 pub use hearsay_checkers::gossip::Item;
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::Action;
 
 use super::NS_PER_MS;

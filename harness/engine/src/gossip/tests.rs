@@ -2,13 +2,13 @@
 
 use hearsay_checkers::Judgement;
 use hearsay_plan::campaign;
-use hearsay_plan::v2::make_plan;
+use hearsay_plan::internal::make_plan;
 
 use super::*;
 
 fn plan() -> Plan {
     let text = "campaign: c\ncluster: {nodes: 2}\nworkload: {membership: {detect_within: 2s}}\nphases: {warmup: 1s}";
-    make_plan(&campaign::v2::parse("c.yaml", text).unwrap(), 1)
+    make_plan(&campaign::internal::parse("c.yaml", text).unwrap(), 1)
 }
 
 /// Returns observations in which n1 still lists n2 after three seconds of a fault.
@@ -58,7 +58,7 @@ fn only_a_corrupt_answer_is_the_fault_of_the_node() {
 #[test]
 fn a_poll_of_many_replicas_reads_the_keys_in_use_and_the_others_in_turn() {
     let text = "campaign: c\ncluster: {nodes: 3}\nworkload: {register: {keys: 10, key_life: 1s, rate: 200}}\nphases: {warmup: 60s}";
-    let plan = make_plan(&campaign::v2::parse("c.yaml", text).unwrap(), 1);
+    let plan = make_plan(&campaign::internal::parse("c.yaml", text).unwrap(), 1);
     let (keys, now, mut cursor) = (PolledKeys::of(&plan), 60_000 * NS_PER_MS, 0);
     assert_eq!(keys.some(0, 0, &mut cursor), None);
 
@@ -75,7 +75,7 @@ fn replicas_may_collect_tombstones_early_if_a_clock_is_wrong() {
              faults: {{between: 100ms, kinds: [clock: {{nodes: one, offset: {offset}, for: 2s}}]}}\nexpect: {{convergence: any}}"
         );
         crate::outcome::tombstones_collected(
-            &make_plan(&campaign::v2::parse("c.yaml", &text).unwrap(), 1),
+            &make_plan(&campaign::internal::parse("c.yaml", &text).unwrap(), 1),
             5_000 * NS_PER_MS,
         )
     };

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_checkers::Verdict;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_support::counted;
 use hearsay_workloads::{ASSERTIONS, Expectation};
 

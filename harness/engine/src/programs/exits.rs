@@ -5,7 +5,7 @@
 //! examined the result.
 
 use hearsay_checkers::{Case, Verdict};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_support::counted;
 use hearsay_workloads::{ASSERTIONS, COMMAND, CommandSpec, Expectation};
 

@@ -2,8 +2,8 @@
 
 use hearsay_checkers::Judgement::{Holds, Unknown, Violated};
 use hearsay_checkers::{Case, CheckOptions, FaultWindow};
-use hearsay_plan::campaign::v2::load;
-use hearsay_plan::v2::make_plan;
+use hearsay_plan::campaign::internal::load;
+use hearsay_plan::internal::make_plan;
 use hearsay_workloads::CommandSpec;
 use serde_json::json;
 

@@ -7,7 +7,7 @@ use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::{FinalEntry, FinalNode, FinalState};
 use hearsay_core::{ClientRequest, Conflict};
 use hearsay_faults::HarnessResult;
-use hearsay_plan::v2::topology_at_end;
+use hearsay_plan::internal::topology_at_end;
 use hearsay_workloads::{DataKind, Expectation};
 
 use super::{NS_PER_MS, Run};

@@ -35,7 +35,7 @@ use crate::observer::Observer;
 use crate::outcome::{RunOutcome, phases_until};
 use crate::report::ProblemKind;
 use hearsay_faults::{HarnessError, HarnessResult};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use nemesis::Nemesis;
 
 /// The maximum time to wait for the cluster to recover after all faults are healed. A subject

@@ -10,7 +10,7 @@ use hearsay_core::{Conflict, NodeId};
 use hearsay_workloads::{Action, Level};
 
 use crate::client::ClientSettings;
-use hearsay_plan::v2::{Plan, members_at_end};
+use hearsay_plan::internal::{Plan, members_at_end};
 use hearsay_plan::{PlannedOperation, SMALL_CLUSTER_MAX};
 
 /// The client configuration of a run.

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
 
-use hearsay_faults::v2::Fault;
-use hearsay_plan::v2::Plan;
+use hearsay_faults::internal::Fault;
+use hearsay_plan::internal::Plan;
 
 /// Returns the plan's initial members and spare nodes.
 pub fn all_nodes(plan: &Plan) -> BTreeSet<NodeId> {

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use hearsay_faults::v2::Fault;
+use hearsay_faults::internal::Fault;
 use hearsay_faults::{Endpoint, Pair, RingChange};
 use hearsay_plan::Zones;
-use hearsay_plan::v2::PlannedFault;
+use hearsay_plan::internal::PlannedFault;
 
 /// A step in the lifetime of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

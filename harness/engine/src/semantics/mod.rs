@@ -6,8 +6,8 @@ mod tests;
 mod write_order;
 
 use hearsay_checkers::{Case, CheckOptions, Judgement, Reason, Semantics, Verdict, implies, judge_with_semantics};
+use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::WriteOrder;
-use hearsay_plan::v2::Plan;
 
 pub(crate) use self::write_order::{clocks_by_node, orders_writes_by_time};
 use crate::evidence::add_note;

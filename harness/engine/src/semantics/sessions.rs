@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::record::{Datum, Process};
 use hearsay_checkers::{Case, OpIndex, Outcome, ProcessId};
+use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Client, SessionScope};
-use hearsay_plan::v2::Plan;
 
 use crate::client::{MALFORMED_MARK, NO_RESPONSE_MARK, PROGRAM_ENDED_MARK};
 use crate::facts::legacy;

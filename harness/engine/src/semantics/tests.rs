@@ -2,7 +2,7 @@
 
 use hearsay_checkers::{ReportedVersions, dsl};
 use hearsay_plan::campaign;
-use hearsay_plan::v2::make_plan;
+use hearsay_plan::internal::make_plan;
 use hearsay_workloads::Expectation;
 
 use super::*;
@@ -11,7 +11,7 @@ use crate::verdicts::judge::{judge_run, options_of};
 /// Returns a plan with 7 clients and 3 final readers, so that process 11 continues process 1.
 fn plan(faults: &str) -> Plan {
     let start = "campaign: c\ncluster: {nodes: 3}\nworkload: {register: {clients: 7, rate: 1}}\n";
-    make_plan(&campaign::v2::parse("c.yaml", &format!("{start}{faults}")).unwrap(), 1)
+    make_plan(&campaign::internal::parse("c.yaml", &format!("{start}{faults}")).unwrap(), 1)
 }
 
 fn subject_plan(client: &str, keys: &str) -> Plan {

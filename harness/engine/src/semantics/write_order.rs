@@ -6,9 +6,9 @@ use hearsay_checkers::gossip::Item;
 use hearsay_checkers::{Case, ClockFault, Function, OpIndex, Operation, Outcome, Semantics, implies};
 use hearsay_core::Conflict;
 use hearsay_faults::ActiveFaults;
-use hearsay_faults::v2::Fault;
+use hearsay_faults::internal::Fault;
+use hearsay_plan::internal::{Plan, PlannedFault};
 use hearsay_plan::subject::WriteOrder;
-use hearsay_plan::v2::{Plan, PlannedFault};
 use hearsay_workloads::DataKind;
 
 use crate::ending::final_reads;

@@ -41,7 +41,8 @@ pub use compression::{open_lines, plain_or_compressed};
 pub use jsonl::JsonLines;
 
 #[allow(deprecated)]
-pub use crate::compat::{plain_or_packed, write_whole};
+#[cfg(not(without_legacy))]
+pub use crate::legacy::names::{plain_or_packed, write_whole};
 
 /// The name of the symbolic link to the newest run.
 const LATEST: &str = "latest";

@@ -3,7 +3,7 @@
 use hearsay_checkers::{Case, Judgement, dsl};
 use hearsay_core::{ClientRequest, ClientResponse, Key, LocalEntry, NodeId, StatusReport, WallTime};
 use hearsay_plan::campaign;
-use hearsay_plan::v2::make_plan;
+use hearsay_plan::internal::make_plan;
 
 use super::toy::Toy;
 use super::{CRASH, MILLISECOND};
@@ -82,7 +82,7 @@ fn converges(replicas: Replicas) -> bool {
          workload: {{register: {{keys: 1, clients: 1, rate: 1}}}}\nfaults: {{between: 1s, kinds: [{CRASH}]}}\n\
          expect: {{convergence: holds}}"
     );
-    let plan = make_plan(&campaign::v2::parse("toy", &text).unwrap_or_else(|errors| panic!("{errors}")), 1);
+    let plan = make_plan(&campaign::internal::parse("toy", &text).unwrap_or_else(|errors| panic!("{errors}")), 1);
     let toy = Toy { replicas, ..Toy::default() };
     match toy.run(&plan).final_state {
         Some(state) => state.converged_after.is_some(),

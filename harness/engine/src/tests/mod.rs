@@ -7,7 +7,7 @@ mod triggers;
 
 use hearsay_core::NodeId;
 use hearsay_plan::campaign;
-use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_plan::internal::{Plan, make_plan};
 
 use self::toy::Toy;
 use crate::RunOutcome;
@@ -29,7 +29,7 @@ fn full_plan(kind: &str) -> Plan {
          workload: {{register: {{keys: 1, clients: 1, rate: 1, mix: {{read: 1}}, read_level: one, write_level: one}}}}\n\
          faults: {{between: 1s, kinds: [{kind}]}}\n"
     );
-    make_plan(&campaign::v2::parse("toy", &text).unwrap_or_else(|errors| panic!("{errors}")), 1)
+    make_plan(&campaign::internal::parse("toy", &text).unwrap_or_else(|errors| panic!("{errors}")), 1)
 }
 
 fn problems(outcome: &RunOutcome) -> Vec<ProblemKind> {

@@ -17,13 +17,13 @@ use hearsay_faults::{
     ClockSkew, DiskMode, Event, Evidence, HarnessError, HarnessResult, KillTime, Pair, PausedProcess, Primitives,
     Reading, Syncs, Trigger,
 };
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 use super::flapping::{self, Replicas};
 use crate::gossip::{Observation, Reply, Topic};
+use crate::internal::run;
 use crate::metrics::Sample;
 use crate::store::Observed;
-use crate::v2::run;
 use crate::{Environment, FaultLine, RunOutcome, UnstartedOperations};
 
 /// A fake cluster. Its firewall reports that it blocks traffic but drops no packets.

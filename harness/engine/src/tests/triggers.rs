@@ -2,7 +2,7 @@
 
 use hearsay_core::NodeId;
 use hearsay_faults::Step;
-use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_plan::internal::{Plan, make_plan};
 use hearsay_plan::{Wait, campaign};
 
 use super::toy::Toy;
@@ -15,7 +15,7 @@ fn plan(keys: &str) -> Plan {
          workload: {{register: {{keys: 1, clients: 1, rate: 1}}}}\n\
          faults: {{between: 1s, kinds: [crash: {{nodes: one, for: 2s, weight: 0, {keys}}}]}}\n"
     );
-    make_plan(&campaign::v2::parse("toy", &text).unwrap_or_else(|errors| panic!("{errors}")), 1)
+    make_plan(&campaign::internal::parse("toy", &text).unwrap_or_else(|errors| panic!("{errors}")), 1)
 }
 
 #[test]

@@ -17,7 +17,7 @@ use crate::report::{JudgedVerdict, Problem, ProblemKind, RunReport, operations_o
 use crate::store::{RunDirectory, load_case, open_lines, plain_or_compressed};
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::FORBIDDEN_LOGS;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 use crate::RunOutcome;
 use crate::blame::rules::Circumstances;

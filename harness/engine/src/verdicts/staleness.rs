@@ -4,7 +4,7 @@
 //! verdict does not count as a check.
 
 use hearsay_checkers::{Case, CheckOptions, STALENESS, measure_staleness};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::{DataType, Expectation, WorkloadSpec};
 
 use crate::exit::Outcome;

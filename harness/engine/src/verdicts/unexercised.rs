@@ -8,8 +8,8 @@ use std::ops::Range;
 
 use hearsay_checkers::Phase;
 use hearsay_checkers::{Case, Outcome};
-use hearsay_faults::v2::Fault;
-use hearsay_plan::v2::Plan;
+use hearsay_faults::internal::Fault;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::Expectation;
 use hearsay_workloads::{DataType, WorkloadSpec};
 

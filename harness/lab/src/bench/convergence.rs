@@ -3,8 +3,8 @@
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
+use hearsay_engine::internal::final_reads;
 use hearsay_engine::store::{Observed, RunDirectory, load_json};
-use hearsay_engine::v2::final_reads;
 
 use super::Figure;
 

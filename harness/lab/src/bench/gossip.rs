@@ -18,7 +18,7 @@ use hearsay_engine::store::RunDirectory;
 use hearsay_node::client::ClientConnection;
 use hearsay_overlay::components_of;
 use hearsay_plan::campaign;
-use hearsay_plan::v2::make_plan;
+use hearsay_plan::internal::make_plan;
 use hearsay_sandbox::Sandbox;
 use hearsay_sandbox::cluster::Cluster;
 use hearsay_sandbox::disk::DiskKind;
@@ -134,7 +134,7 @@ pub(crate) fn configuration(protocol_name: &str) -> Result<DisseminationConfig> 
     let Some((_, name)) = PROTOCOLS.iter().find(|(known, _)| *known == protocol_name) else {
         bail!("unknown protocol `{protocol_name}`\nhelp: use direct, periodic, rumor, tree or plumtree");
     };
-    let campaign = campaign::v2::load(name)?;
+    let campaign = campaign::internal::load(name)?;
     campaign.cluster.dissemination.with_context(|| format!("the campaign {name} has no `dissemination` settings"))
 }
 
@@ -371,7 +371,7 @@ pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, protocol_name: &str, 
         "campaign: gossip\ncluster: {{nodes: {nodes}, replication: 3}}\nworkload: {{register: {{keys: 1, clients: 1, rate: 1, \
          mix: {{read: 1}}, read_level: one, write_level: one}}}}\nphases: {{warmup: 1s}}\nexpect: {{convergence: any}}\n"
     );
-    let campaign = campaign::v2::parse("gossip", &text).map_err(|mistakes| anyhow!("{mistakes}"))?;
+    let campaign = campaign::internal::parse("gossip", &text).map_err(|mistakes| anyhow!("{mistakes}"))?;
     let mut plan = make_plan(&campaign, 1);
     let dissemination = configuration(protocol_name)?;
     if dissemination.membership == MembershipKind::HyParView {
@@ -547,7 +547,7 @@ mod tests {
     use hearsay_core::dissemination::{BroadcastKind, MembershipKind};
 
     use super::*;
-    use hearsay_plan::campaign::v2::Variant;
+    use hearsay_plan::campaign::internal::Variant;
 
     #[test]
     fn claim_campaigns_match_the_simulated_protocols() {
@@ -560,7 +560,7 @@ mod tests {
         assert!(configuration("carrier-pigeon").is_err());
         let world = hearsay_overlay::WorldConfig::default();
         for (_, name) in PROTOCOLS {
-            let faults = campaign::v2::load(name)
+            let faults = campaign::internal::load(name)
                 .expect("the campaign is built in")
                 .faults
                 .expect("the campaign has link faults");

@@ -4,7 +4,7 @@
 //!
 //! Entries without such a system are written `Case::of(bug, campaign, checker, seeds)`.
 
-use hearsay_core::v2::Bug;
+use hearsay_core::internal::Bug;
 
 /// A planted bug and how it is found.
 #[derive(Clone, Copy, Debug)]
@@ -466,7 +466,7 @@ mod tests {
             let cases = CASES.iter().filter(|case| case.bug == bug).count();
             assert_eq!(cases, 1, "{}", bug.name());
             let Some(&Case { campaign, checker, within, .. }) = case(bug) else { continue };
-            let campaign = hearsay_plan::campaign::v2::load(campaign).expect("the campaign is built in");
+            let campaign = hearsay_plan::campaign::internal::load(campaign).expect("the campaign is built in");
             let is_limited = checker == hearsay_workloads::LIMITS && !campaign.limits.is_empty();
             assert!(
                 is_limited || campaign.expect.contains_key(checker),

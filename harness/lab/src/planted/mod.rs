@@ -6,18 +6,19 @@
 //! simulator, so they are reproducible for a given build and campaign.
 
 mod catalogue;
-mod compat;
 mod hunt;
 mod shrink;
 pub mod shrink_survey;
 pub mod survey;
 
-pub use compat::{CASES, Case, ShrunkBug, case, hunt, planted_plan, seeds, shrink_planted};
+#[cfg(not(without_legacy))]
+pub use crate::legacy::planted::*;
 pub use hunt::{FIRST_SEED, Found, is_as_expected};
 pub use shrink::ShrinkBugError;
 
-/// The successors of the items of the same names in the parent module. They cover every planted bug.
-pub mod v2 {
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
     pub use super::catalogue::{CASES, Case, case};
     pub use super::hunt::{hunt, seeds};
     pub use super::shrink::{ShrunkBug, planted_plan, shrink_planted};

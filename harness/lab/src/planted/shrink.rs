@@ -1,15 +1,15 @@
 //! Shrinks the plan with which a hunt (a search over seeds) found a planted bug, and verifies that
 //! the result still fails only with the bug.
 
-use hearsay_analysis::shrink::v2::{Search, Trial};
+use hearsay_analysis::shrink::internal::{Search, Trial};
 use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, NothingToShrink, PlanSize, Simulator, Witness, choose};
-use hearsay_core::v2::Bug;
+use hearsay_core::internal::Bug;
 use hearsay_plan::campaign::{self, CampaignError};
-use hearsay_plan::v2::{Plan, make_plan};
-use hearsay_sim::v2::simulate;
+use hearsay_plan::internal::{Plan, make_plan};
+use hearsay_sim::internal::simulate;
 use thiserror::Error;
 
-use crate::planted::v2::Case;
+use crate::planted::internal::Case;
 
 /// A bug's failing plan, shrunk.
 #[derive(Clone, Debug, PartialEq)]
@@ -55,7 +55,7 @@ pub enum ShrinkBugError {
 /// # Errors
 /// Returns an error if the campaign cannot be loaded.
 pub fn planted_plan(case: &Case, seed: u64) -> Result<Plan, CampaignError> {
-    let mut plan = make_plan(&campaign::v2::load(case.campaign)?, seed);
+    let mut plan = make_plan(&campaign::internal::load(case.campaign)?, seed);
     plan.planted = Some(case.bug.name().to_owned());
     Ok(plan)
 }

@@ -12,9 +12,10 @@ use hearsay_plan::campaign::CampaignError;
 use serde::Serialize;
 
 use super::ShrinkBugError;
-use crate::planted::v2::{Case, ShrunkBug, hunt, shrink_planted};
+use crate::planted::internal::{Case, ShrunkBug, hunt, shrink_planted};
 
-pub use super::compat::run_shrink_survey as run;
+#[cfg(not(without_legacy))]
+pub use crate::legacy::planted::surveys::run_shrink_survey as run;
 
 /// The target maximum number of faults in a shrunk plan.
 const FAULTS_GOAL: usize = 5;

@@ -11,9 +11,10 @@ use hearsay_plan::campaign::CampaignError;
 use serde::Serialize;
 
 use super::{FIRST_SEED, Found, is_as_expected};
-use crate::planted::v2::{CASES, Case, hunt, seeds};
+use crate::planted::internal::{CASES, Case, hunt, seeds};
 
-pub use super::compat::run_survey as run;
+#[cfg(not(without_legacy))]
+pub use crate::legacy::planted::surveys::run_survey as run;
 
 /// The table, as `--json` prints it.
 #[derive(Debug, Serialize)]

@@ -6,16 +6,16 @@
 
 use std::ops::Add;
 
-use hearsay_analysis::shrink::v2::Search;
+use hearsay_analysis::shrink::internal::Search;
 use hearsay_analysis::shrink::{Anomaly, Budget, Simulator};
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{Problem, RunReport};
-use hearsay_plan::promise_trials::v2::{PromiseTrial, scenario_trials};
+use hearsay_plan::internal::{Plan, make_plan};
+use hearsay_plan::internal::{PromiseTrial, scenario_trials};
 use hearsay_plan::promises::{Promise, Scenario, Standing};
-use hearsay_plan::v2::{Plan, make_plan};
 use hearsay_sim::Settings;
-use hearsay_sim::v2::simulate;
+use hearsay_sim::internal::simulate;
 use hearsay_workloads::Expectation;
 use serde::Serialize;
 
@@ -57,7 +57,7 @@ pub struct Example {
     /// The run's plan.
     pub plan: Plan,
     /// Whether the configuration allows it, and how many operations the verdict names.
-    pub(super) rank: (bool, usize),
+    pub(crate) rank: (bool, usize),
 }
 
 /// The measurements of a configuration.

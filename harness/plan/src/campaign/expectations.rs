@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use hearsay_core::ClusterConfig;
 use hearsay_core::dissemination::log::HELD_MAX;
 use hearsay_faults::RingChange;
-use hearsay_faults::v2::{Fault, Variant};
+use hearsay_faults::internal::{Fault, Variant};
 use hearsay_workloads::{Expectation, WorkloadSpec, stream};
 
 use super::types::{Campaign, FaultSchedule, Phases};

@@ -3,7 +3,7 @@
 
 use hearsay_workloads::{Expectation, Level, WorkloadSpec};
 
-use super::v2::{Variant, load, parse};
+use super::internal::{Variant, load, parse};
 use super::*;
 use crate::PartitionShape;
 
@@ -226,7 +226,7 @@ faults: {between: 1s, kinds: [{crash: {nodes: one, for: 2s}}]}
     assert_eq!((campaign.nodes(), load.read_level, load.write_level), (3, Level::Quorum, Level::Quorum));
     assert_eq!((load.mix.read, load.mix.write, load.mix.delete), (50, 50, 0));
     assert_eq!(campaign.expect["linearizable"], Expectation::Holds);
-    assert!(!crate::v2::make_plan(&campaign, 1).faults.is_empty());
+    assert!(!crate::internal::make_plan(&campaign, 1).faults.is_empty());
 }
 
 #[test]
@@ -364,7 +364,7 @@ proptest::proptest! {
         let until = (from + length).min(BASE.len());
         let text = format!("{}{inserted}{}", &BASE[..from], &BASE[until..]);
         match parse("my.yaml", &text) {
-            Ok(campaign) => drop(crate::v2::make_plan(&campaign, 1)),
+            Ok(campaign) => drop(crate::internal::make_plan(&campaign, 1)),
             Err(mistakes) => proptest::prop_assert!(mistakes.to_string().starts_with("my.yaml:")),
         }
     }

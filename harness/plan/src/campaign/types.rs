@@ -9,8 +9,8 @@ use hearsay_workloads::{Expectation, Level, WorkloadSpec};
 use serde::{Deserialize, Serialize};
 
 use crate::subject::Subject;
+use hearsay_faults::internal::FaultKind;
 use hearsay_faults::reading::Span;
-use hearsay_faults::v2::FaultKind;
 
 /// A validated campaign, whose cluster, workload, phases and faults are consistent with each other.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -399,8 +399,8 @@ impl Audit<'_> {
 
 #[cfg(test)]
 mod tests {
-    use crate::campaign::v2::Campaign;
-    use crate::campaign::v2::parse;
+    use crate::campaign::internal::Campaign;
+    use crate::campaign::internal::parse;
 
     fn campaign(subject: &str, workload: &str, rest: &str) -> Result<Campaign, String> {
         let text = format!("campaign: c\n{subject}\nworkload: {{{workload}}}\nphases: {{faults: 9s}}\n{rest}\n");

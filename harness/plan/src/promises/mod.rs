@@ -7,7 +7,7 @@
 //! - *Agreement*: every read contacts a replica that has the value returned by an earlier read.
 //!
 //! [`Scenario::promises`] lists the consistency models that follow, with reasons.
-//! [`expected`](crate::campaign::v2::expected) turns them into the expectations of a campaign.
+//! [`expected`](crate::campaign::internal::expected) turns them into the expectations of a campaign.
 //!
 //! Sources: Gifford, *Weighted voting for replicated data*, 1979; Attiya, Bar-Noy and Dolev,
 //! *Sharing memory robustly in message-passing systems*, 1995 (a read writes back the value that it

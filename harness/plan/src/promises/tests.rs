@@ -5,8 +5,8 @@ use hearsay_core::{ClusterConfig, Conflict, Hints, NodeId, ReadRepair};
 use hearsay_workloads::{Expectation, Level};
 
 use super::*;
-use crate::campaign::v2::{expects_less, load, parse};
-use crate::promise_trials::v2::scenario_trials;
+use crate::campaign::internal::{expects_less, load, parse};
+use crate::internal::scenario_trials;
 
 fn configuration(nodes: u16, replication: u8, read: Level, write: Level) -> Configuration {
     let members = (1..=nodes).map(NodeId).collect();
@@ -100,7 +100,7 @@ fn shipped_campaigns_agree_with_the_derived_guarantees() {
         if campaign.subject.is_some() || campaign.workload.kind().is_fully_replicated() {
             continue;
         }
-        let crate::campaign::v2::Campaign { cluster, workload, faults, phases, .. } = &campaign;
+        let crate::campaign::internal::Campaign { cluster, workload, faults, phases, .. } = &campaign;
         // Hints alone repair all missing writes if no coordinator crashes, and a node that loses
         // its disk cannot restore deleted values. After the tombstone grace period, deleted values
         // may reappear. `time-jumps` allows this and requires only that they reappear on all
@@ -160,7 +160,7 @@ fn trials_check_every_guaranteed_model() {
             }
             let churn = Scenario { ring_changes: true, returning_nodes: true, deletes: false, ..configuration.into() };
             for trial in trials.into_iter().chain(scenario_trials(&churn)) {
-                assert_eq!(crate::v2::make_plan(&trial.campaign, 1).validate(), [""; 0]);
+                assert_eq!(crate::internal::make_plan(&trial.campaign, 1).validate(), [""; 0]);
             }
         }
     }
@@ -185,7 +185,7 @@ fn a_sloppy_quorum_is_strict_only_until_a_node_joins_that_is_no_replica() {
              workload: {{register: {{keys: 1, clients: 1, rate: 1, mix: {{read: 1, write: 1}}, read_level: quorum, write_level: quorum}}}}\n\
              faults: {{between: 1s, {faults}}}\n"
         );
-        let campaign = crate::campaign::v2::parse("grows", &text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
+        let campaign = crate::campaign::internal::parse("grows", &text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
         assert_eq!(campaign.expect["linearizable"], expected, "{faults}");
     }
 }

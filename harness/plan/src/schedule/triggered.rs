@@ -1,12 +1,12 @@
 //! Plans the faults that have a `when`: their triggers, and the crashes that provoke their events.
 
-use hearsay_faults::v2::{FaultKind, Variant};
+use hearsay_faults::internal::{FaultKind, Variant};
 use hearsay_faults::{Provocation, Trigger};
 use rand::{Rng, RngExt};
 
-use crate::campaign::v2::FaultSchedule;
+use crate::campaign::internal::FaultSchedule;
+use crate::internal::Fault;
 use crate::targets::Cluster;
-use crate::v2::Fault;
 
 /// The trigger of a sampled fault.
 #[derive(Clone)]

@@ -319,7 +319,7 @@ pub(super) fn without_source_lines(message: &str, source: &str) -> String {
 mod tests {
     use super::super::load;
     use crate::campaign;
-    use crate::v2::{Plan, make_plan};
+    use crate::internal::{Plan, make_plan};
 
     const SUBJECT: &str = "subject: mine\n\
                            start: [server, --requirepass, s3cret, 'echo ${password}']\n\
@@ -344,7 +344,7 @@ mod tests {
                         workload: {register: {keys: 1, clients: 1, rate: 1}}\n\
                         forbidden_logs: [auth s3cret]\nphases: {warmup: 1s}\nexpect: {linearizable: holds}\n";
         std::fs::write(&campaign_file, campaign).unwrap();
-        let plan = make_plan(&campaign::v2::load(campaign_file.to_str().unwrap()).unwrap(), 1);
+        let plan = make_plan(&campaign::internal::load(campaign_file.to_str().unwrap()).unwrap(), 1);
         let stored = plan.to_yaml();
         assert!(!format!("{stored}{plan:?}").contains("s3cret"), "{stored}");
 

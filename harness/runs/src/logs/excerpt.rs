@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_engine::internal::judge::shell_word;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
-use hearsay_engine::v2::judge::shell_word;
 use hearsay_report::logs::{EntryKind, LogEntry, LogExcerpt};
 use hearsay_report::page::is_allowed;
 

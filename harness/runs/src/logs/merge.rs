@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::{fs, iter};
 
+use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_engine::report::{FaultReport, RunReport};
 use hearsay_engine::store::log_times::{LogClock, times_path};
 use hearsay_engine::store::{RunDirectory, StoreError, load_json, plain_or_compressed};
-use hearsay_engine::v2::non_members::all_nodes;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_report::logs::LogEntry;
 use regex::Regex;
 

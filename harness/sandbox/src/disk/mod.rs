@@ -24,7 +24,6 @@
 
 pub(crate) mod connection;
 pub(crate) mod damage;
-mod deprecated;
 mod extents;
 mod filesystem;
 mod handle;
@@ -39,7 +38,8 @@ mod tree;
 mod volume;
 
 #[expect(deprecated, reason = "the old name stays available")]
-pub use deprecated::SyncTimes;
+#[cfg(not(without_legacy))]
+pub use crate::legacy::disk::SyncTimes;
 pub(crate) use handle::Snapshot;
 pub use handle::{Cut, Disk, DiskError, DiskKind, unavailable};
 pub use options::DiskOptions;

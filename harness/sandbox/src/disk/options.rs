@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hearsay_faults::kinds::FailureMode;
 use hearsay_plan::disk::{DiskSettings, Semantics};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 /// The configuration of a [`Disk`](super::Disk).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

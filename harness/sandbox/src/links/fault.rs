@@ -16,7 +16,7 @@ use anyhow::{anyhow, ensure};
 use hearsay_core::NodeId;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{Disruption, Evidence, Pair};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 use super::accepted::accepted_connections;
 use super::{Emulator, LinkError, Probes};

@@ -19,6 +19,7 @@ pub(crate) mod server;
 mod supervisor;
 mod terminal;
 
-pub use crate::compat::plans::serve;
+#[cfg(not(without_legacy))]
+pub use crate::legacy::plans::serve;
 pub use protocol::{Failure, FaultState, NodeState, Reply, Request, is_inside, send};
 pub use supervisor::supervise;

@@ -30,13 +30,13 @@ use crate::settings::{MICROSECOND, MILLISECOND, SECOND};
 use crate::world::{ClientEvent, Event, Step, Wake, World};
 use hearsay_engine::client::Failover;
 use hearsay_engine::gossip::Observation;
+use hearsay_engine::internal::final_reads::{FinalReader, final_readers, reads};
+use hearsay_engine::internal::load::{Load, operations_by_client};
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::store::Observed;
-use hearsay_engine::v2::final_reads::{FinalReader, final_readers, reads};
-use hearsay_engine::v2::load::{Load, operations_by_client};
 use hearsay_engine::{Environment, FaultLine, UnstartedOperations};
 use hearsay_faults::{HarnessResult, Primitives};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 /// The timeout for all nodes to become ready at the start.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);

@@ -18,6 +18,7 @@ use crate::settings::{SECOND, Settings};
 use crate::world::{LogLine, World};
 use hearsay_engine::facts::{Exit, Facts};
 use hearsay_engine::gossip::Observation;
+use hearsay_engine::internal::judge::build_report;
 use hearsay_engine::metrics::sampled_counters;
 use hearsay_engine::report::marks::by_name;
 use hearsay_engine::report::{ProblemKind, RunReport, Simulation as Summary};
@@ -25,10 +26,9 @@ use hearsay_engine::store::log_times::LogClock;
 use hearsay_engine::store::{
     Observed, RunDirectory, StoreError, needs_recording, recording_of, write_atomically, write_json,
 };
-use hearsay_engine::v2::judge::build_report;
 use hearsay_engine::{Records, RunOutcome};
 use hearsay_faults::RingChange;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 /// The result of a simulated run.
 #[derive(Debug)]
@@ -152,7 +152,7 @@ fn run_plan(plan: &Plan, settings: Settings, watch: Watch, inspector: Option<Sha
     }
 
     let simulation = Simulation::new(plan, world);
-    let ran = simulation.drive(hearsay_engine::v2::run(plan, &simulation));
+    let ran = simulation.drive(hearsay_engine::internal::run(plan, &simulation));
     let mut simulated = collect_results(simulation.state.into_inner(), ran);
     if !plan.limits.is_empty() {
         simulated.ran.counted = sampled_counters(simulated.metrics.as_slice());

@@ -2,10 +2,10 @@
 
 use hearsay_checkers::{Case, FinalEntry, Function, Judgement, Outcome, Verdict};
 use hearsay_plan::campaign;
-use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_plan::internal::{Plan, make_plan};
 
 use crate::Settings;
-use crate::v2::simulate;
+use crate::internal::simulate;
 
 const PARTITION: &str = "kinds: [partition: {shapes: isolate-one, for: 2500ms}]";
 const MODELS: [&str; 2] = ["convergence", "acknowledged-writes"];
@@ -18,7 +18,7 @@ fn plan(cluster: &str, workload: &str, faults: &str) -> Plan {
          phases: {{warmup: 1s, faults: 6s, healed: 1s}}\nfaults: {{between: 200ms, {faults}}}\n\
          expect: {{convergence: holds, acknowledged-writes: holds}}"
     );
-    make_plan(&campaign::v2::parse("replicas.yaml", &text).unwrap_or_else(|error| panic!("{error}")), 1)
+    make_plan(&campaign::internal::parse("replicas.yaml", &text).unwrap_or_else(|error| panic!("{error}")), 1)
 }
 
 fn verdicts(plan: &Plan, edit: impl Fn(&mut Case)) -> [Verdict; 2] {

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::v2::simulate;
+use crate::internal::simulate;
 use hearsay_engine::report::marks::never_hit;
 use hearsay_plan::campaign;
-use hearsay_plan::v2::make_plan;
+use hearsay_plan::internal::make_plan;
 
 fn marks(campaign: &str, seed: u64) -> BTreeMap<String, u64> {
-    simulate(&make_plan(&campaign::v2::load(campaign).unwrap(), seed), Settings::default()).ran.marks
+    simulate(&make_plan(&campaign::internal::load(campaign).unwrap(), seed), Settings::default()).ran.marks
 }
 
 #[test]

@@ -5,11 +5,11 @@ use hearsay_core::message::PeerMessage;
 
 use super::links::{NUMBERS, received, send};
 use super::*;
+use crate::internal::simulate;
 use crate::settings::MILLISECOND;
-use crate::v2::simulate;
 use hearsay_plan::LinkConditions;
 use hearsay_plan::campaign;
-use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_plan::internal::{Plan, make_plan};
 
 const NARROW: LinkConditions = LinkConditions {
     latency_ms: 0,
@@ -120,7 +120,7 @@ fn a_long_frame_yields_to_lanes_with_higher_priority() {
 /// requests.
 #[test]
 fn removing_an_operation_leaves_the_timing_of_most_others_unchanged() {
-    let mut plan = make_plan(&campaign::v2::load("quickstart").unwrap(), 5);
+    let mut plan = make_plan(&campaign::internal::load("quickstart").unwrap(), 5);
     plan.faults.clear();
     plan.operations.retain(|operation| operation.at_ms < 12_000);
     let ended = |plan: &Plan| {

@@ -5,7 +5,7 @@ use hearsay_core::Lane;
 use super::links::{NUMBERS, received, send};
 use super::*;
 use crate::settings::{IDLE_TIMEOUT, MILLISECOND};
-use hearsay_plan::v2::{Fault, PlannedFault};
+use hearsay_plan::internal::{Fault, PlannedFault};
 use hearsay_plan::{LinkConditions, LinkScope};
 
 fn link_fault(id: &str, impaired: &[Pair], conditions: LinkConditions) -> PlannedFault {

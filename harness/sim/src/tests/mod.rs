@@ -22,7 +22,7 @@ use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, CoverageProbe, 
 use hearsay_engine::settled::unsettled;
 use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Injector, Requirements, phases_after};
 use hearsay_plan::Endpoint;
-use hearsay_plan::v2::{Fault, Plan, PlannedFault, make_plan};
+use hearsay_plan::internal::{Fault, Plan, PlannedFault, make_plan};
 
 use crate::connection::{ConnectionId, Party, Side};
 use crate::observe::run_hash::Watch;
@@ -129,7 +129,7 @@ fn empty_world() -> World {
 fn any_plan() -> Plan {
     let text = "campaign: any\ncluster: {nodes: 1}\nworkload: {register: {keys: 1, clients: 1, rate: 1, mix: {read: 1}, \
                 read_level: one, write_level: one}}\nphases: {warmup: 1s}\nexpect: {convergence: any}\n";
-    make_plan(&hearsay_plan::campaign::v2::parse("any", text).expect("a campaign"), 1)
+    make_plan(&hearsay_plan::campaign::internal::parse("any", text).expect("a campaign"), 1)
 }
 
 fn fault(id: &str, fault: Fault) -> PlannedFault {

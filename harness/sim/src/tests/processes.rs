@@ -14,7 +14,7 @@ use crate::world::ClientEvent;
 use crate::world::node::Process;
 use hearsay_engine::client::{ClientSettings, encode_value};
 use hearsay_plan::PlannedOperation;
-use hearsay_plan::v2::Fault;
+use hearsay_plan::internal::Fault;
 
 #[test]
 fn heartbeats_go_out_at_their_interval() {

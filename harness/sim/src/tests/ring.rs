@@ -3,13 +3,13 @@
 use hearsay_core::ring::topology::Phase;
 
 use super::*;
-use crate::v2::simulate;
+use crate::internal::simulate;
 use crate::world::node::Process;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::ProblemKind;
 use hearsay_faults::RingChange;
 use hearsay_plan::campaign;
-use hearsay_plan::v2::{Fault, make_plan};
+use hearsay_plan::internal::{Fault, make_plan};
 use hearsay_report::render;
 
 /// Returns a world with four members that have run for two seconds, and one spare node.
@@ -41,7 +41,7 @@ fn ring_changes_is_as_expected() {
     let mut completed = 0;
     let seeds = soak::seeds(6);
     for seed in 1..=seeds {
-        let plan = make_plan(&campaign::v2::load("ring-changes").unwrap(), seed);
+        let plan = make_plan(&campaign::internal::load("ring-changes").unwrap(), seed);
         let report = simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new());
         assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
         let is_valid = |fault: &hearsay_engine::report::FaultReport| fault.left_out || (fault.bit && fault.healed);
@@ -55,7 +55,7 @@ fn ring_changes_is_as_expected() {
 /// The join's planned duration ends before any node can have learned of it.
 #[test]
 fn a_ring_change_takes_effect_if_nodes_learn_of_it_before_verification_times_out() {
-    let mut plan = make_plan(&campaign::v2::load("ring-changes").unwrap(), 1);
+    let mut plan = make_plan(&campaign::internal::load("ring-changes").unwrap(), 1);
     plan.operations.clear();
     plan.faults.retain(|planned| planned.fault.kind() == "join");
     (plan.faults[0].at_ms, plan.faults[0].duration_ms) = (3_000, 1);

@@ -2,17 +2,17 @@
 //! bugs.
 
 use super::*;
+use crate::internal::{simulate, simulate_with};
 use crate::settings::MILLISECOND;
-use crate::v2::{simulate, simulate_with};
 use crate::{MessageRef, Simulated, Trace, What};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{FaultReport, RunReport};
 use hearsay_plan::campaign;
-use hearsay_plan::v2::{Fault, Plan, make_plan};
+use hearsay_plan::internal::{Fault, Plan, make_plan};
 use hearsay_report::render;
 
 fn plan(campaign: &str, seed: u64) -> Plan {
-    make_plan(&campaign::v2::load(campaign).unwrap(), seed)
+    make_plan(&campaign::internal::load(campaign).unwrap(), seed)
 }
 
 fn report(plan: &Plan, settings: Settings) -> RunReport {
@@ -58,7 +58,7 @@ fn reads_of_null_are_explained_under_clock_skew() {
 /// In this run, a coordinator still suspects the only replica of a key when the final reads begin.
 #[test]
 fn a_key_missing_from_a_fallback_replica_is_not_reported_as_lost() {
-    let plan = hearsay_plan::v2::make_swarm_plan(&campaign::v2::load("sibling-shapes").unwrap(), 291);
+    let plan = hearsay_plan::internal::make_swarm_plan(&campaign::internal::load("sibling-shapes").unwrap(), 291);
     assert!(plan.cluster.sloppy && plan.cluster.replication == 1);
     let report = report(&plan, Settings::default());
     assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
@@ -184,7 +184,7 @@ fn overlapping_probes(seed: u64) -> Plan {
         workload: {register: {keys: 1, clients: 2, rate: 20, mix: {read: 1, write: 1}, read_level: one, write_level: one}}\n\
         faults: {between: 100ms, at_once: 3, kinds: [partition: {shapes: [clients], for: [100ms, 300ms]}, \
         links: {between: clients, latency: 150ms, for: 4s}]}\n";
-    make_plan(&campaign::v2::parse("overlapping", text).unwrap_or_else(|errors| panic!("{errors}")), seed)
+    make_plan(&campaign::internal::parse("overlapping", text).unwrap_or_else(|errors| panic!("{errors}")), seed)
 }
 
 #[test]

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use hearsay_core::{ClientResponse, Key, Level};
 
 use super::*;
-use crate::v2::simulate;
+use crate::internal::simulate;
 use crate::world::ClientEvent;
 use hearsay_engine::exit::Outcome;
 use hearsay_plan::campaign;
-use hearsay_plan::v2::make_plan;
+use hearsay_plan::internal::make_plan;
 use hearsay_report::render;
 
 /// Returns a world of `nodes` nodes that have run for five seconds.
@@ -107,7 +107,7 @@ fn a_small_cluster_keeps_a_full_mesh() {
 
 #[test]
 fn the_large_campaign_is_as_expected_at_a_size_for_tests() {
-    let mut campaign = campaign::v2::load("ten-thousand").unwrap();
+    let mut campaign = campaign::internal::load("ten-thousand").unwrap();
     campaign.cluster.members = (1..=300).map(NodeId).collect();
     let mut plan = make_plan(&campaign, 3);
     // The final reads query every node, so use fewer keys.

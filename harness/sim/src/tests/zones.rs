@@ -6,11 +6,11 @@ use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_plan::campaign;
-use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_plan::internal::{Plan, make_plan};
 use hearsay_report::render;
 
 use crate::Settings;
-use crate::v2::simulate;
+use crate::internal::simulate;
 
 const LOCAL: &str = "read_level: local-quorum, write_level: local-quorum";
 const OUTAGE: &str = "kinds: [crash: {target: east, nodes: all, for: 6s}]";
@@ -24,7 +24,7 @@ fn text(nodes: u16, zones: &str, load: &str, faults: &str) -> String {
 }
 
 fn plan(nodes: u16, zones: &str, load: &str, faults: &str) -> Plan {
-    let campaign = campaign::v2::parse("zones.yaml", &text(nodes, zones, load, faults));
+    let campaign = campaign::internal::parse("zones.yaml", &text(nodes, zones, load, faults));
     make_plan(&campaign.unwrap_or_else(|error| panic!("{error}")), 1)
 }
 
@@ -51,7 +51,7 @@ fn operations_take_the_round_trips_of_their_level_and_of_a_failover() {
 
 #[test]
 fn local_reads_go_back_in_time_only_after_a_failover() {
-    let mut plan = make_plan(&campaign::v2::load("zone-failover").unwrap(), 1);
+    let mut plan = make_plan(&campaign::internal::load("zone-failover").unwrap(), 1);
     assert!(passes(&plan).notes.concat().contains("operations from east to west"));
 
     plan.zones.failover_ms = None;
@@ -127,7 +127,7 @@ fn a_campaign_with_invalid_zones_is_refused() {
         ("", "", "target: [zone, n1]", "part of a list"),
     ] {
         let text = text(6, zones, load, &format!("kinds: [partition: {{{fault}, for: 1s}}]"));
-        let error = campaign::v2::parse("zones.yaml", &text).expect_err(message).to_string();
+        let error = campaign::internal::parse("zones.yaml", &text).expect_err(message).to_string();
         assert!(error.contains(message), "{error}");
     }
 }

@@ -24,7 +24,7 @@ pub(crate) mod wire;
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use hearsay_core::v2::Planted;
+use hearsay_core::internal::Planted;
 use hearsay_core::{
     ClientRequest, ClientResponse, Cluster, ClusterConfig, ConfigError, CoverageCounts, Input, Joining, MessageKind,
     NodeId, Output, Replica, RequestId, Send, planted,

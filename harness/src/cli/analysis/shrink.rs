@@ -8,17 +8,17 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use hearsay_analysis::shrink::v2::{Search, Trial, choose, render};
+use hearsay_analysis::shrink::internal::{Search, Trial, choose, render};
 use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, PlanSize, Shrunk, Simulator};
 use hearsay_batch::watch_signals;
 use hearsay_engine::facts::Facts;
+use hearsay_engine::internal::judge::shell_word;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, load_json, write_atomically, write_json};
-use hearsay_engine::v2::judge::shell_word;
 use hearsay_node::cli::parse_time;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_report::escape;
-use hearsay_sim::v2::simulate;
+use hearsay_sim::internal::simulate;
 use hearsay_workloads::RESTARTS;
 use indicatif::{ProgressBar, ProgressStyle};
 

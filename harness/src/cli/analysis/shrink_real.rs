@@ -9,12 +9,12 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use hearsay_analysis::shrink::v2::{Search, Trial, with_more_time};
+use hearsay_analysis::shrink::internal::{Search, Trial, with_more_time};
 use hearsay_analysis::shrink::{Budget, RealProcesses, Simulator};
 use hearsay_engine::facts::Facts;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 
 use super::shrink::{Found, Progress, ShrinkArgs, ShrinkTarget, report_result};
 use crate::cli::output::{failed, report_unknown, report_usage_error};
@@ -229,5 +229,5 @@ fn store_final_runs(
 }
 
 fn replay(file: &Path) -> String {
-    format!("hearsay run --plan {}", hearsay_engine::v2::judge::shell_word(file))
+    format!("hearsay run --plan {}", hearsay_engine::internal::judge::shell_word(file))
 }

@@ -18,9 +18,9 @@ use hearsay_checkers::{
     linearizations, strongest_by,
 };
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::internal::judge::shell_word;
 use hearsay_engine::report::{JudgedVerdict, Problem, required_outcome};
 use hearsay_engine::store::{RunDirectory, plain_or_compressed};
-use hearsay_engine::v2::judge::shell_word;
 use hearsay_inputs::model_program::{ProgramLimits, judge_by_program};
 use hearsay_report::{Layout, render_digest, render_verdicts, worst_of};
 use hearsay_runs::write_history_page;

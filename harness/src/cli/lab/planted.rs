@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use clap::Args;
 use hearsay_batch::watch_signals;
-use hearsay_core::v2::Bug;
-use hearsay_lab::planted::v2::{CASES, Case, case};
+use hearsay_core::internal::Bug;
+use hearsay_lab::planted::internal::{CASES, Case, case};
 use hearsay_lab::planted::{shrink_survey, survey};
 use hearsay_node::cli::parse_time;
 use indicatif::ProgressStyle;

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use hearsay_faults::KindDoc;
-use hearsay_faults::v2::KINDS;
-use hearsay_plan::campaign::v2::parse;
+use hearsay_faults::internal::KINDS;
+use hearsay_plan::campaign::internal::parse;
 use hearsay_plan::{LinkScope, PartitionShape, subject};
 use hearsay_workloads::WorkloadSpec;
 use serde::Serialize;

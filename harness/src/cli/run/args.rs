@@ -8,12 +8,12 @@ use hearsay_batch::campaigns::Chosen;
 use hearsay_batch::reports::OutputPaths;
 use hearsay_batch::seeds::SeedLoop;
 use hearsay_batch::{Recorder, Seeds, Shard};
-use hearsay_engine::v2::judge::shell_word;
+use hearsay_engine::internal::judge::shell_word;
 use hearsay_node::cli::parse_time;
+use hearsay_plan::campaign::internal::Campaign;
+use hearsay_plan::campaign::internal::load_with;
 use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError};
-use hearsay_plan::campaign::v2::Campaign;
-use hearsay_plan::campaign::v2::load_with;
-use hearsay_plan::v2::{Plan, make_plan, make_swarm_plan};
+use hearsay_plan::internal::{Plan, make_plan, make_swarm_plan};
 use hearsay_report::counted;
 
 use crate::cli::paths;

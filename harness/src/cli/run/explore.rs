@@ -10,10 +10,10 @@ use hearsay_batch::explore::{Coverage, Explorer, Options, Progress, ReportedFind
 use hearsay_batch::reports::{Outputs, ResultsFile};
 use hearsay_batch::seeds::executors::{Job, Processes};
 use hearsay_batch::{BatchError, Shard};
-use hearsay_engine::v2::judge::shell_word;
+use hearsay_engine::internal::judge::shell_word;
 use hearsay_node::cli::parse_time;
 use hearsay_plan::campaign::overrides::Override;
-use hearsay_plan::v2::make_plan;
+use hearsay_plan::internal::make_plan;
 use hearsay_report::batch::Retries;
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::batch::unavailable_clause;

@@ -101,7 +101,7 @@ fn every_complete_campaign_is_valid() {
             path = directory.path().join("campaign.yaml");
             fs::write(&path, text).unwrap();
         }
-        hearsay_plan::campaign::v2::load(path.to_str().unwrap())
+        hearsay_plan::campaign::internal::load(path.to_str().unwrap())
             .unwrap_or_else(|error| panic!("{}: {error}", page.display()));
     }
 }

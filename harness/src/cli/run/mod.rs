@@ -17,8 +17,8 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::process::ExitCode;
 
 use hearsay_engine::report::RunReport;
-use hearsay_plan::campaign::v2::{Campaign, expects_less};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::campaign::internal::{Campaign, expects_less};
+use hearsay_plan::internal::Plan;
 
 use super::output::{Verbosity, exit_after, failed, print_json, print_report, report_usage_error, verbosity, warn};
 use super::paths;

@@ -10,7 +10,7 @@ use hearsay_batch::runner::{Entry, Finished, run_pooled};
 use hearsay_batch::seeds::executors::{Executor, Job, Processes, SimulatedJobs};
 use hearsay_batch::seeds::pool::Pool;
 use hearsay_engine::report::RunReport;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_report::counted;
 use hearsay_sim::Simulated;
 

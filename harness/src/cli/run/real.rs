@@ -8,18 +8,18 @@ use hearsay_batch::seeds::pool::Pool;
 use hearsay_batch::seeds::series::Series;
 use hearsay_checkers::CheckOptions;
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::internal::judge::{about, report_with};
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
 use hearsay_engine::unavailable::require_faults;
-use hearsay_engine::v2::judge::{about, report_with};
 use hearsay_inputs::model_program;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_report::header;
-use hearsay_runs::v2::make_directory;
+use hearsay_runs::internal::make_directory;
 use hearsay_sandbox::Sandbox;
 use hearsay_sandbox::doctor::{Check, examine_plan};
+use hearsay_sandbox::internal::execute;
 use hearsay_sandbox::progress::Progress;
-use hearsay_sandbox::v2::execute;
 
 use super::args::RunArgs;
 use super::progress::Display;
@@ -42,7 +42,7 @@ pub(super) fn check_plan(plan: &Plan) -> Result<(), String> {
     }
     check_process_count(plan).map_err(|error| error.to_string())?;
     model_program::verify_model(&plan.workload).map_err(|error| error.to_string())?;
-    hearsay_subjects::v2::prepare(plan, |message| announce_wrapped(&format!("{message}\n")))
+    hearsay_subjects::internal::prepare(plan, |message| announce_wrapped(&format!("{message}\n")))
         .map_err(|error| error.to_string())
 }
 
@@ -108,7 +108,8 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     let mut outcome = runtime.block_on(async {
         match plan.subject {
             Some(_) => {
-                hearsay_subjects::v2::execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await
+                hearsay_subjects::internal::execute(plan, &directory, args.firewall, args.disks, sandbox, &progress)
+                    .await
             }
             None => execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
         }

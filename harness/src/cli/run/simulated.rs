@@ -7,20 +7,20 @@ use std::process::ExitCode;
 use std::thread;
 
 use hearsay_analysis::trace::EventsHeader;
-use hearsay_analysis::trace::v2::{record_events, run_both};
+use hearsay_analysis::trace::internal::{record_events, run_both};
 use hearsay_batch::seeds::executors::record_store_failure;
 use hearsay_batch::seeds::simulated::{Progress, Workers};
 use hearsay_batch::{BatchError, block_signals};
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::internal::judge::{about, shell_word};
 use hearsay_engine::report::marks::never_hit;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::RunDirectory;
-use hearsay_engine::v2::judge::{about, shell_word};
-use hearsay_plan::campaign::v2::Campaign;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::campaign::internal::Campaign;
+use hearsay_plan::internal::Plan;
 use hearsay_report::simulated_header;
-use hearsay_runs::v2::make_directory;
-use hearsay_sim::v2::simulate;
+use hearsay_runs::internal::make_directory;
+use hearsay_sim::internal::simulate;
 use hearsay_sim::{Settings, Simulated};
 use serde::Serialize;
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::Args;
 use hearsay_faults::KindDoc;
-use hearsay_faults::v2::KINDS;
+use hearsay_faults::internal::KINDS;
 use hearsay_node::cli::parse_time;
-use hearsay_plan::v2::ManualFault;
+use hearsay_plan::internal::ManualFault;
 use hearsay_sandbox::shell::{self, Reply, Request};
 
 use crate::cli::output::{announce, failed, print, print_error, print_json, report_usage_error, warn};

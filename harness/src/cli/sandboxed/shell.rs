@@ -14,10 +14,10 @@ use clap::Args;
 use hearsay_batch::campaigns::check_process_count;
 use hearsay_engine::store::RunDirectory;
 use hearsay_node::cli::parse_time;
+use hearsay_plan::campaign::internal::Campaign;
+use hearsay_plan::campaign::internal::load_with;
 use hearsay_plan::campaign::overrides::Override;
-use hearsay_plan::campaign::v2::Campaign;
-use hearsay_plan::campaign::v2::load_with;
-use hearsay_plan::v2::{Fault, Plan, PlannedFault, make_plan};
+use hearsay_plan::internal::{Fault, Plan, PlannedFault, make_plan};
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::doctor::examine_plan;
 use hearsay_sandbox::{FirewallKind, Sandbox, shell};
@@ -143,7 +143,7 @@ fn prepare(plan: &Plan) -> Result<(), String> {
         return Err(missing);
     }
     check_process_count(plan).map_err(|error| error.to_string())?;
-    hearsay_subjects::v2::prepare(plan, inform).map_err(|error| error.to_string())
+    hearsay_subjects::internal::prepare(plan, inform).map_err(|error| error.to_string())
 }
 
 /// Starts the cluster in the sandbox, and serves it until the sandbox ends.
@@ -155,10 +155,12 @@ fn serve(args: &ShellArgs, plan: &Plan, sandbox: &Sandbox) -> Result<Infallible,
     let served = tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
         if plan.subject.is_some() {
             let started = hearsay_subjects::Cluster::launch(plan, &directory, sandbox, args.disks)?;
-            hearsay_sandbox::v2::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit).await
+            hearsay_sandbox::internal::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit)
+                .await
         } else {
             let started = hearsay_sandbox::cluster::Cluster::launch(plan, &directory, sandbox, args.disks)?;
-            hearsay_sandbox::v2::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit).await
+            hearsay_sandbox::internal::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit)
+                .await
         }
     });
     served.map_err(|error| format!("{error:#}").into())

@@ -9,9 +9,9 @@ use clap::{Args, Subcommand};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::store::RunDirectory;
 use hearsay_node::cli::parse_time;
+use hearsay_plan::campaign::internal::load_with;
 use hearsay_plan::campaign::overrides::Override;
-use hearsay_plan::campaign::v2::load_with;
-use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_plan::internal::{Plan, make_plan};
 use hearsay_sandbox::Sandbox;
 use hearsay_workloads::WorkloadSpec;
 
@@ -60,7 +60,8 @@ pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
         return report_usage_error(&missing);
     }
     if inside.is_none()
-        && let Err(error) = hearsay_subjects::v2::prepare(&plan, |message| announce_wrapped(&format!("{message}\n")))
+        && let Err(error) =
+            hearsay_subjects::internal::prepare(&plan, |message| announce_wrapped(&format!("{message}\n")))
     {
         return report_usage_error(&error);
     }
@@ -86,7 +87,7 @@ fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCod
         Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
     };
 
-    match runtime.block_on(hearsay_subjects::v2::check(plan, &directory, sandbox, wait)) {
+    match runtime.block_on(hearsay_subjects::internal::check(plan, &directory, sandbox, wait)) {
         Ok(startup_time) => {
             let version =
                 hearsay_subjects::version(subject).map_or_else(String::new, |version| format!(" ({version})"));

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::Args;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, StoreError, write_atomically};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_runs::{RunsError, page_of};
 
 use crate::cli::output::{failed, print, report_usage_error, warn};
@@ -54,7 +54,7 @@ pub(crate) fn run(args: &ReportArgs) -> ExitCode {
 /// Writes the reports of a run and compresses its large files. A failed compression is only a
 /// warning.
 pub(crate) fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Result<(), StoreError> {
-    let written = hearsay_runs::v2::write_reports(run, plan, report);
+    let written = hearsay_runs::internal::write_reports(run, plan, report);
     if let Err(error) = run.pack()
         && written.is_ok()
     {

@@ -8,13 +8,13 @@ use std::time::Duration;
 use hearsay_checkers::{Case, Phase};
 use hearsay_engine::RunOutcome;
 use hearsay_engine::client::Next;
+use hearsay_engine::internal::judge::judged_report;
+use hearsay_engine::internal::load::{Load, operations_by_client};
 use hearsay_engine::report::RunReport;
-use hearsay_engine::v2::judge::judged_report;
-use hearsay_engine::v2::load::{Load, operations_by_client};
 use hearsay_plan::campaign;
-use hearsay_plan::campaign::v2::Campaign;
-use hearsay_plan::v2::{Plan, make_plan};
-use hearsay_sandbox::v2::read_final_state;
+use hearsay_plan::campaign::internal::Campaign;
+use hearsay_plan::internal::{Plan, make_plan};
+use hearsay_sandbox::internal::read_final_state;
 use hearsay_sandbox::{Client, LiveHistory};
 use tokio::task::JoinSet;
 
@@ -53,7 +53,7 @@ pub(super) fn campaign(workload: &str, model: &str, subject_keys: &str) -> Campa
     fs::write(directory.path().join("subject.yaml"), subject).unwrap();
     fs::write(&path, campaign).unwrap();
 
-    campaign::v2::load(path.to_str().unwrap()).unwrap_or_else(|error| panic!("{error}"))
+    campaign::internal::load(path.to_str().unwrap()).unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// Runs a campaign with every seed.

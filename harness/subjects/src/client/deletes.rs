@@ -8,8 +8,8 @@
 use std::time::Duration;
 
 use hearsay_core::NodeId;
+use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::Deletes;
-use hearsay_plan::v2::Plan;
 use hearsay_workloads::{Action, WorkloadSpec};
 use serde_json::Value;
 

@@ -8,8 +8,8 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_engine::client::{ClientSettings, Next, Schedule};
 use hearsay_plan::PlannedOperation;
+use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Client, TransactionShapes};
-use hearsay_plan::v2::Plan;
 use hearsay_sandbox::recorder::Line;
 use hearsay_workloads::{Action, DataType, WorkloadSpec, single_append_steps};
 

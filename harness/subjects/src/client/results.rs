@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use hearsay_checkers::EventType;
 use hearsay_checkers::record::{Datum, Record};
 use hearsay_core::NodeId;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::{DataSpec, DataType, MaelstromWorkload, WorkloadSpec};
 use serde_json::{Value, json};
 

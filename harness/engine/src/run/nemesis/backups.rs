@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::HarnessResult;
-use hearsay_plan::v2::PlannedFault;
+use hearsay_plan::internal::PlannedFault;
 
 use super::{MILLISECOND, Nemesis, Obstacle};
 use crate::environment::unless_ended;
@@ -109,7 +109,7 @@ impl Nemesis<'_> {
 
 #[cfg(test)]
 mod tests {
-    use hearsay_faults::v2::Fault;
+    use hearsay_faults::internal::Fault;
 
     use super::*;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
 use hearsay_faults::Evidence;
-use hearsay_faults::v2::Fault;
+use hearsay_faults::internal::Fault;
 
 use super::{MILLISECOND, Nemesis};
 use crate::RunOutcome;

@@ -38,10 +38,10 @@ use crate::report::FaultReport;
 use crate::schedule::non_members::left_before;
 use crate::schedule::timeline::{FaultStep, targets_in_zones, timeline};
 use gaps::Obstacle;
-use hearsay_faults::v2::Fault;
+use hearsay_faults::internal::Fault;
 use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, RingChange, Step};
 use hearsay_plan::Zones;
-use hearsay_plan::v2::{Plan, PlannedFault};
+use hearsay_plan::internal::{Plan, PlannedFault};
 use triggers::Triggers;
 
 /// The maximum time to wait for all other nodes to be ready before a disk is emptied.

@@ -16,7 +16,7 @@ use futures::future::{Either, select};
 use hearsay_core::NodeId;
 use hearsay_faults::{Event, HarnessResult, PartitionShape, Step, Trigger};
 use hearsay_plan::Wait;
-use hearsay_plan::v2::{Fault, Plan};
+use hearsay_plan::internal::{Fault, Plan};
 
 use super::{MILLISECOND, Nemesis, Obstacle, new_report};
 use crate::RunOutcome;

@@ -116,7 +116,7 @@ macro_rules! dispatch {
 /// is invalid.
 ///
 /// # Panics
-/// Panics if `name` is not in [`KINDS`](crate::v2::KINDS).
+/// Panics if `name` is not in [`KINDS`](crate::internal::KINDS).
 pub fn read_kind(name: &str, parameters: &Node, nodes: Option<u16>, reader: &mut Reader) -> Option<FaultKind> {
     match name {
         Partition::NAME => read::<Partition>(parameters, nodes, Variant::Partition, reader),

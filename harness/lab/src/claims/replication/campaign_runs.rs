@@ -14,9 +14,9 @@ use hearsay_core::ClusterConfig;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::load_case;
 use hearsay_plan::campaign;
-use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_plan::internal::{Plan, make_plan};
 use hearsay_sim::Settings;
-use hearsay_sim::v2::simulate;
+use hearsay_sim::internal::simulate;
 use hearsay_workloads::Expectation;
 
 use crate::claims::{Figure, Options};
@@ -104,7 +104,7 @@ pub(super) fn run_variants<T: Send>(
     variants: &[Variant],
     measure: impl Fn(&Run) -> T + Sync,
 ) -> Result<Vec<Measurements<T>>, String> {
-    let campaign = campaign::v2::load(campaign).map_err(|error| error.to_string())?;
+    let campaign = campaign::internal::load(campaign).map_err(|error| error.to_string())?;
     let plan = |variant: &Variant, seed: u64| {
         let mut plan = make_plan(&campaign, seed);
         (variant.change)(&mut plan.cluster);

@@ -51,7 +51,7 @@ enum Backend {
 
 /// Returns a campaign's cluster settings, which a claim's scenarios share.
 pub(super) fn cluster_of(campaign: &str) -> Result<ClusterConfig, String> {
-    campaign::v2::load(campaign).map(|campaign| campaign.cluster).map_err(|error| error.to_string())
+    campaign::internal::load(campaign).map(|campaign| campaign.cluster).map_err(|error| error.to_string())
 }
 
 /// The summed counters of all running nodes. A restart resets a node's counters, so a difference

@@ -5,9 +5,9 @@ use hearsay_faults::reading::{Key, Mistake, Mistakes, Node, Place, Value};
 use super::key_history::{FIRST_RELEASE, added_in};
 use super::paths::{Paths, Step, assign, dotted, entry, switched_workload};
 use crate::campaign::CampaignError;
+use crate::campaign::internal::Campaign;
 use crate::campaign::load::{Source, find, load};
 use crate::campaign::parse::parse_tree;
-use crate::campaign::v2::Campaign;
 
 use super::{Override, OverrideError};
 
@@ -15,7 +15,7 @@ use super::{Override, OverrideError};
 const FIRST_LINE: u64 = 1 << 32;
 
 /// Loads a campaign like [`load`](load()), and applies the overrides. `is_swarm` states
-/// whether plans will be generated with [`make_swarm_plan`](crate::v2::make_swarm_plan).
+/// whether plans will be generated with [`make_swarm_plan`](crate::internal::make_swarm_plan).
 ///
 /// The order of the overrides does not matter: a section is replaced before the keys in it.
 ///

@@ -13,7 +13,8 @@ mod tests;
 
 use super::CampaignError;
 
-pub use super::compat::load_with;
+#[cfg(not(without_legacy))]
+pub use crate::legacy::campaign::overrides_items::load_with;
 pub use arguments::{Axis, COMBINATIONS_MAX, Override, combinations};
 
 /// A campaign could not be loaded with its overrides.

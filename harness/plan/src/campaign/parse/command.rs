@@ -75,8 +75,8 @@ fn read_assumptions(node: &Node, spec: &mut CommandSpec, reader: &mut Reader) ->
 mod tests {
     use std::path::Path;
 
-    use crate::campaign::v2::{Campaign, parse};
-    use crate::v2::{Plan, make_plan};
+    use crate::campaign::internal::{Campaign, parse};
+    use crate::internal::{Plan, make_plan};
 
     fn campaign(workload: &str) -> Result<Campaign, String> {
         let directory = tempfile::tempdir().unwrap();

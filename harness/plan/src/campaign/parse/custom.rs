@@ -178,9 +178,9 @@ pub(super) fn read_constant(node: &Node, reader: &mut Reader) -> Option<serde_js
 mod tests {
     use std::path::Path;
 
-    use crate::campaign::v2::Campaign;
-    use crate::campaign::v2::parse;
-    use crate::v2::{Plan, make_plan};
+    use crate::campaign::internal::Campaign;
+    use crate::campaign::internal::parse;
+    use crate::internal::{Plan, make_plan};
 
     fn campaign(operations: &str) -> Result<Campaign, String> {
         let directory = tempfile::tempdir().unwrap();

@@ -9,9 +9,9 @@ use crate::bounds::FAULTS_MAX;
 use crate::campaign::keys::FAULTS_KEYS;
 use crate::campaign::types::FaultSchedule;
 use crate::targets::{Cluster, count, has_random_zone};
+use hearsay_faults::internal::FAULT_KINDS;
+use hearsay_faults::internal::{FaultKind, Variant};
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Place, Reader, show_ms};
-use hearsay_faults::v2::FAULT_KINDS;
-use hearsay_faults::v2::{FaultKind, Variant};
 use hearsay_faults::{PartitionShape, Target};
 
 const KINDS_EXAMPLE: &str = "a list such as [{crash: {nodes: one, for: 2s}}, {wipe: {for: 2s}}]";
@@ -117,7 +117,7 @@ fn read_kind(item: &Node, cluster: &Cluster<'_>, reader: &mut Reader) -> Option<
     }
     let (key, parameters) = reader.choice(item, "fault", FAULT_KINDS)?;
     let errors_before = reader.mistakes.len();
-    let kind = hearsay_faults::v2::read_kind(&key.name, parameters, nodes, reader)?;
+    let kind = hearsay_faults::internal::read_kind(&key.name, parameters, nodes, reader)?;
     let Some(nodes) = nodes.filter(|_| reader.mistakes.len() == errors_before) else { return Some(kind) };
 
     let mut entry = Entry { name: &key.name, parameters, kind, cluster: cluster.clone() };

@@ -5,8 +5,8 @@ use hearsay_core::ClusterConfig;
 
 use crate::Zones;
 use crate::campaign::types::FaultSchedule;
+use hearsay_faults::internal::Variant;
 use hearsay_faults::reading::{Mistake, Node, Reader, Value};
-use hearsay_faults::v2::Variant;
 
 /// Returns the number of required faults whose kind has a variant that matches `is_counted`.
 fn count_required(schedule: &FaultSchedule, is_counted: impl Fn(&Variant) -> bool) -> u64 {

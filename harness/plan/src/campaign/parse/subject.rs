@@ -12,8 +12,8 @@ use crate::campaign::keys::cluster::SUBJECT_CLUSTER_KEYS;
 use crate::campaign::types::FaultSchedule;
 use crate::diagnostic::Diagnostic;
 use crate::subject::{self, Deletes, Subject};
+use hearsay_faults::internal::{FaultKind, Variant};
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value, join};
-use hearsay_faults::v2::{FaultKind, Variant};
 
 /// Reads `subject`. The path of a subject file is relative to `directory`.
 pub(super) fn read_subject(node: &Node, directory: &Path, reader: &mut Reader) -> Option<Subject> {

@@ -1,7 +1,7 @@
 //! The reference pages for campaigns, subjects, faults and node settings, from their key tables.
 
+use hearsay_faults::internal::FAULT_SPECS;
 use hearsay_faults::reading::{KeySpec, Omitted, Shape};
-use hearsay_faults::v2::FAULT_SPECS;
 use hearsay_faults::{PartitionShape, TRIGGER_KEYS};
 use hearsay_plan::campaign::CAMPAIGN_KEYS;
 use hearsay_plan::subject::{PLACEHOLDERS, SUBJECT_KEYS};
@@ -233,5 +233,6 @@ fn key_table(keys: &[KeySpec]) -> String {
 
 #[test]
 fn the_example_campaign_is_valid() {
-    hearsay_plan::campaign::v2::parse("example.yaml", CAMPAIGN_EXAMPLE).unwrap_or_else(|errors| panic!("{errors}"));
+    hearsay_plan::campaign::internal::parse("example.yaml", CAMPAIGN_EXAMPLE)
+        .unwrap_or_else(|errors| panic!("{errors}"));
 }

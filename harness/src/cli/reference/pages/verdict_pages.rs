@@ -59,7 +59,7 @@ fn workload_rows() -> Vec<[String; 3]> {
              workload: {{{name}: {{clients: 1, rate: 1, {keys}}}}}\nexpect: {{hints-drained: any}}\n"
         );
         let campaign =
-            hearsay_plan::campaign::v2::parse("example.yaml", &yaml).unwrap_or_else(|error| panic!("{error}"));
+            hearsay_plan::campaign::internal::parse("example.yaml", &yaml).unwrap_or_else(|error| panic!("{error}"));
         let on_request = campaign.workload.checkers_on_demand().into_iter().filter(|name| !END_CHECKERS.contains(name));
         [label.to_owned(), code_list(campaign.workload.checkers()), code_list(on_request)]
     });

@@ -66,7 +66,7 @@ faults: {between: 1s, kinds: [{crash: {nodes: one, for: 2s}}]}
         ("small", "small\nexpect: {linearisable: holds}", false),
     ] {
         let yaml = BASE.replacen(from, to, 1);
-        let (validated, parsed) = (validate(&yaml), hearsay_plan::campaign::v2::parse("small.yaml", &yaml));
+        let (validated, parsed) = (validate(&yaml), hearsay_plan::campaign::internal::parse("small.yaml", &yaml));
         assert_eq!(validated.is_ok(), is_valid, "the schema on `{to}`: {validated:?}");
         assert_eq!(parsed.is_ok(), is_valid, "the parser on `{to}`: {parsed:?}");
     }

@@ -8,8 +8,8 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use hearsay_batch::campaigns::{self, Chosen, Variation};
 use hearsay_batch::reports::OutputPaths;
 use hearsay_kubernetes::Batch;
-use hearsay_plan::campaign::v2::Campaign;
-use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_plan::campaign::internal::Campaign;
+use hearsay_plan::internal::{Plan, make_plan};
 
 use super::KubernetesArgs;
 use crate::cli::output::warn;

@@ -10,14 +10,14 @@ use futures::future::{join, join_all};
 use hearsay_checkers::{Case, FaultWindow, Phase};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::gossip::{Faults, Item, Observation};
+use hearsay_engine::internal::judge::build_report;
+use hearsay_engine::internal::load::{Load, operations_by_client};
 use hearsay_engine::report::RunReport;
-use hearsay_engine::v2::judge::build_report;
-use hearsay_engine::v2::load::{Load, operations_by_client};
 use hearsay_engine::{Records, RunOutcome};
 use hearsay_plan::campaign;
-use hearsay_plan::v2::{Plan, PlannedFault, make_plan};
+use hearsay_plan::internal::{Plan, PlannedFault, make_plan};
 use hearsay_sandbox::LiveHistory;
-use hearsay_sandbox::v2::read_final_state;
+use hearsay_sandbox::internal::read_final_state;
 
 use self::store::{Bug, Driver, Store};
 use super::history::History;
@@ -37,7 +37,7 @@ async fn run(bug: Option<Bug>, seed: u64) -> RunReport {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("subject.yaml");
     std::fs::write(&path, SUBJECT).unwrap();
-    let mut plan = make_plan(&campaign::v2::load(path.to_str().unwrap()).unwrap(), seed);
+    let mut plan = make_plan(&campaign::internal::load(path.to_str().unwrap()).unwrap(), seed);
     plan.phases.converge_within_ms = WAIT_MS;
 
     let store = Arc::new(Mutex::new(Store::new(bug, &plan.cluster.members)));

@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hearsay_engine::gossip::Item;
 use hearsay_faults::{ActiveFaults, Endpoint};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use serde_json::json;
 use tokio::time::Instant;
 

@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 
 use hearsay_core::ClusterConfig;
-use hearsay_faults::FaultKind;
+pub use hearsay_faults::kinds::{FAULT_KINDS, FaultKind, Variant};
 use hearsay_faults::reading::{Mistake, Mistakes, Place, Span};
 use hearsay_workloads::{Expectation, WorkloadSpec};
 
-use super::load::{CampaignError, find};
-use super::overrides::{Override, OverrideError};
-use super::{Phases, Swarm, v2};
-use crate::conversions::conversions;
+use super::conversions::conversions;
+use crate::campaign::load::{CampaignError, find};
+use crate::campaign::overrides::{Override, OverrideError};
+use crate::campaign::{Phases, Swarm};
 use crate::promises::Promise;
 use crate::subject::Subject;
 
@@ -121,14 +121,6 @@ pub fn load(name_or_path: &str) -> Result<Campaign, CampaignError> {
     })
 }
 
-/// The released form of [`v2::load_with`].
-///
-/// # Errors
-/// Returns the error of that function, or an error if the campaign needs [`v2::Campaign`].
-pub fn load_with(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Result<Campaign, OverrideError> {
-    v2::load_with(name_or_path, overrides, is_swarm)?.try_into().map_err(OverrideError::Invalid)
-}
-
 /// The released form of [`v2::expected`].
 pub fn expected(
     cluster: &ClusterConfig,
@@ -142,4 +134,24 @@ pub fn expected(
 /// The released form of [`v2::expects_less`].
 pub fn expects_less(campaign: &Campaign) -> Vec<Promise> {
     v2::expects_less(&campaign.into())
+}
+
+/// The released items of [`crate::campaign::overrides`].
+pub(crate) mod overrides_items {
+    use super::*;
+
+    /// The released form of [`v2::load_with`].
+    ///
+    /// # Errors
+    /// Returns the error of that function, or an error if the campaign needs [`v2::Campaign`].
+    pub fn load_with(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Result<Campaign, OverrideError> {
+        v2::load_with(name_or_path, overrides, is_swarm)?.try_into().map_err(OverrideError::Invalid)
+    }
+}
+
+/// The successors of the items of the same names in the parent module. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::campaign::internal::{
+        Campaign, FAULT_KINDS, FaultKind, FaultSchedule, Variant, expected, expects_less, load, load_with, parse,
+    };
 }

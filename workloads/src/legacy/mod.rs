@@ -1,5 +1,9 @@
 //! Deprecated aliases that keep programs written for earlier releases compiling.
 
+mod campaigns;
+
+pub use campaigns::campaigns;
+
 use crate::{DataKind, PublishSpec};
 
 /// The name of [`PublishSpec`] in earlier releases.

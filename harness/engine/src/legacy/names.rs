@@ -1,8 +1,5 @@
 //! Deprecated names that keep programs written for earlier releases compiling.
 
-pub(crate) mod modules;
-pub(crate) mod plans;
-
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 

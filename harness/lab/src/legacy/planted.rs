@@ -11,8 +11,8 @@ use hearsay_core::Bug;
 use hearsay_plan::Plan;
 use hearsay_plan::campaign::{self, CampaignError};
 
-use super::shrink_survey::{self, Summary, SurveyError};
-use super::{Found, ShrinkBugError, survey, v2};
+use crate::planted::shrink_survey::{self, Summary, SurveyError};
+use crate::planted::{Found, ShrinkBugError, survey};
 
 /// The frozen form of [`v2::Case`].
 #[derive(Clone, Copy, Debug)]
@@ -98,30 +98,40 @@ pub fn shrink_planted(case: &Case, seed: u64, jobs: usize, budget: Budget) -> Re
     Ok(ShrunkBug { anomaly, before, after, ended, tried, plan, replays, needs_bug })
 }
 
-fn successors(cases: &[&Case]) -> Vec<v2::Case> {
-    cases.iter().map(|&case| case.into()).collect()
+/// The released functions of [`survey`] and [`shrink_survey`].
+pub(crate) mod surveys {
+    use super::*;
+
+    fn successors(cases: &[&Case]) -> Vec<v2::Case> {
+        cases.iter().map(|&case| case.into()).collect()
+    }
+
+    /// The released form of [`survey::run_cases`].
+    ///
+    /// # Errors
+    /// Returns the error of that function.
+    pub fn run_survey(cases: &[&'static Case], jobs: usize) -> Result<survey::Summary, CampaignError> {
+        survey::run_cases(&successors(cases), jobs)
+    }
+
+    /// The released form of [`shrink_survey::run_cases`].
+    ///
+    /// # Errors
+    /// Returns the error of that function.
+    pub fn run_shrink_survey(
+        cases: &[&'static Case],
+        jobs: usize,
+        budget: Duration,
+        out: Option<&Path>,
+        interrupted: &AtomicBool,
+        on_start: impl Fn(&'static str) + Sync,
+        on_end: impl Fn() + Sync,
+    ) -> Result<Summary, SurveyError> {
+        shrink_survey::run_cases(&successors(cases), jobs, budget, out, interrupted, on_start, on_end)
+    }
 }
 
-/// The released form of [`survey::run_cases`].
-///
-/// # Errors
-/// Returns the error of that function.
-pub fn run_survey(cases: &[&'static Case], jobs: usize) -> Result<survey::Summary, CampaignError> {
-    survey::run_cases(&successors(cases), jobs)
-}
-
-/// The released form of [`shrink_survey::run_cases`].
-///
-/// # Errors
-/// Returns the error of that function.
-pub fn run_shrink_survey(
-    cases: &[&'static Case],
-    jobs: usize,
-    budget: Duration,
-    out: Option<&Path>,
-    interrupted: &AtomicBool,
-    on_start: impl Fn(&'static str) + Sync,
-    on_end: impl Fn() + Sync,
-) -> Result<Summary, SurveyError> {
-    shrink_survey::run_cases(&successors(cases), jobs, budget, out, interrupted, on_start, on_end)
+/// The successors of the items of the same names in the parent module. They cover every planted bug.
+pub mod v2 {
+    pub use crate::planted::internal::{CASES, Case, ShrunkBug, case, hunt, planted_plan, seeds, shrink_planted};
 }

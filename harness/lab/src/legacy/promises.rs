@@ -8,7 +8,7 @@ use hearsay_plan::Plan;
 use hearsay_plan::promises::{Configuration, Promise, Scenario};
 use serde::Serialize;
 
-use super::{Tally, v2};
+use crate::promises::Tally;
 
 /// The frozen form of [`v2::Example`].
 #[derive(Clone, Debug)]
@@ -110,4 +110,9 @@ pub fn measure_scenario(
 /// The released form of [`v2::shrink`].
 pub fn shrink(example: &Example, jobs: usize, budget: Budget) -> Plan {
     v2::shrink(&example.clone().into(), jobs, budget).try_into().expect("shrinking adds no kind of fault")
+}
+
+/// The successors of the items of the same names in the parent module. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::promises::internal::{Example, Measured, Measurement, measure_scenario, shrink};
 }

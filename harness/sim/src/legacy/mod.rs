@@ -4,7 +4,7 @@ use hearsay_engine::report::RunReport;
 use hearsay_plan::Plan;
 
 use crate::observe::trace::{DropReason, MessageRef, Trace};
-use crate::{Settings, Simulated, Watch, v2};
+use crate::{Settings, Simulated, Watch};
 
 /// The former name of [`Trace`].
 #[deprecated(note = "use `Trace`")]
@@ -34,3 +34,11 @@ impl Simulated {
         self.to_report(&plan.into(), directory, replay)
     }
 }
+
+/// The successors of the functions of the same names in the crate's root. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::internal::{simulate, simulate_with};
+}
+
+/// The former name of `benchmark_queue`.
+pub use crate::world::event_queue::benchmark_queue as turn_bare_queue;

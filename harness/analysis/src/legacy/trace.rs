@@ -6,7 +6,7 @@ use std::path::Path;
 use hearsay_plan::Plan;
 use hearsay_sim::{LoggedEvent, Settings, Simulated};
 
-use super::{Difference, EventsError, EventsHeader, v2};
+use crate::trace::{Difference, EventsError, EventsHeader};
 
 /// The released form of [`v2::run_both`].
 pub fn run_both(first: (&Plan, Settings), second: (&Plan, Settings)) -> ([Simulated; 2], Option<Difference>) {
@@ -29,4 +29,9 @@ pub fn record_events(
 /// The released form of [`v2::words_at`].
 pub fn words_at(plan: &Plan, settings: Settings, position: u64) -> Option<LoggedEvent> {
     v2::words_at(&plan.into(), settings, position)
+}
+
+/// The successors of the items that take a plan. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::trace::internal::{record_events, run_both, words_at};
 }

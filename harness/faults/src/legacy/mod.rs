@@ -1,14 +1,14 @@
 //! The frozen types and deprecated names that keep programs written for earlier releases compiling.
 
-mod fault;
-mod variant;
+pub(crate) mod fault;
+pub(crate) mod variant;
 
 use hearsay_core::NodeId;
 
 use crate::{Evidence, RingChange};
 
-pub use fault::{FAULT_KINDS, FAULT_SPECS, Fault, KINDS};
-pub use variant::{FaultKind, Variant, read_kind};
+pub use fault::{Fault, KINDS};
+pub use variant::{FaultKind, Variant};
 
 impl Fault {
     /// The former name of [`Fault::is_background`].
@@ -71,3 +71,12 @@ impl<R: rand::Rng> crate::link::Line<R> {
         self.on_resume(now_ns)
     }
 }
+
+/// The successors of the types that hold a fault of any kind. They gain a variant for each new kind,
+/// whereas the types of the same names in the crate's root hold only the kinds of release 0.1.0.
+pub mod v2 {
+    pub use crate::internal::{FAULT_KINDS, FAULT_SPECS, Fault, FaultKind, KINDS, Variant, read_kind};
+}
+
+/// The former name of `HarnessResult`.
+pub use crate::primitives::HarnessResult as Done;

@@ -1,8 +1,6 @@
 //! Generates campaigns that test the guarantees of a configuration. The items of this module hold a
 //! frozen [`Campaign`], and [`v2`] has their successors.
 
-pub mod v2;
-
 use crate::campaign::Campaign;
 use crate::promises::{Configuration, Scenario};
 
@@ -32,4 +30,9 @@ pub fn scenario_trials(scenario: &Scenario) -> Vec<PromiseTrial> {
         clocks_off,
     };
     v2::scenario_trials(scenario).into_iter().map(freeze).collect()
+}
+
+/// The items of the parent module, for every kind of fault.
+pub mod v2 {
+    pub use crate::internal::{PromiseTrial, scenario_trials};
 }

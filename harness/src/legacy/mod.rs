@@ -1,27 +1,7 @@
-//! The module paths that earlier releases published, as re-exports of the crates that contain the
-//! code. Hearsay itself imports those crates directly.
+//! The former paths of items that have moved to other crates.
 
-pub use hearsay_analysis::{shrink, trace};
-pub use hearsay_engine::{self as engine, COMMIT, exit, store};
-#[cfg(not(sandbox))]
-pub use hearsay_faults as faults;
-pub use hearsay_faults::reading;
-pub use hearsay_inputs::{history_file, model_program};
-pub use hearsay_lab::overlay::snapshots as overlay_moments;
-#[cfg(feature = "planted-bugs")]
-pub use hearsay_lab::planted;
-pub use hearsay_lab::promises;
-pub use hearsay_plan::{self as plan, campaign};
-pub use hearsay_sim as sim;
 #[cfg(sandbox)]
 pub use with_sandbox::*;
-
-/// The result of a run, as data ([`RunReport`](report::RunReport), the content of `verdict.json`)
-/// and rendered for people.
-pub mod report {
-    pub use hearsay_engine::report::*;
-    pub use hearsay_report::*;
-}
 
 /// The former location of the functions that read input files.
 #[deprecated(note = "use `hearsay::reading`")]
@@ -32,10 +12,6 @@ pub mod input {
 /// The paths that exist only in builds with the sandbox.
 #[cfg(sandbox)]
 mod with_sandbox {
-    pub use hearsay_lab::{bench, claims};
-    pub use hearsay_sandbox::{self as sandbox, disk, progress, recorder};
-    pub use hearsay_subjects as subjects;
-
     /// Faults and the primitives that inject them.
     pub mod faults {
         pub use hearsay_faults::*;

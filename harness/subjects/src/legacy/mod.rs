@@ -11,7 +11,7 @@ use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::{FirewallKind, NodeDied, Sandbox};
 use tokio::sync::mpsc;
 
-use crate::{Cluster, Trouble, v2};
+use crate::{Cluster, Trouble};
 
 /// The released form of [`v2::check`].
 ///
@@ -59,4 +59,9 @@ impl Cluster {
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
         Self::launch(&plan.into(), directory, sandbox, disks)
     }
+}
+
+/// The successors of the items that take a plan. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::internal::{check, execute, prepare};
 }

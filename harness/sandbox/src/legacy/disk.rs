@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hearsay_faults::{DiskMode, Syncs};
 
-use super::Disk;
+use crate::disk::Disk;
 
 /// Statistics about the syncs of a disk.
 #[deprecated(note = "use `hearsay_faults::Syncs`")]

@@ -1,7 +1,10 @@
 //! Deprecated methods that keep programs written for earlier releases compiling. The harness does
 //! not use them.
 
+pub(crate) mod disk;
 pub(crate) mod plans;
+
+pub use plans::{execute, execute_on, read_final_state};
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -128,4 +131,9 @@ impl crate::Sandbox {
     pub fn forgets(&self, path: &std::path::Path) -> bool {
         self.is_ephemeral(path)
     }
+}
+
+/// The successors of the items that take a plan. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::internal::{execute, execute_on, read_final_state, serve};
 }

@@ -9,9 +9,9 @@ use hearsay_core::{ClusterConfig, NodeId, Planted};
 use hearsay_faults::{Fault, KindDoc, Trigger};
 use serde::{Deserialize, Serialize};
 
+use super::conversions::conversions;
 use crate::campaign::{Campaign, Phases};
-use crate::conversions::conversions;
-use crate::{LogPatterns, PlanError, PlannedOperation, v2};
+use crate::{LogPatterns, PlanError, PlannedOperation};
 
 /// The frozen form of [`v2::Plan`]. It holds only the faults of release 0.1.0.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -255,4 +255,12 @@ impl<'a> ManualFault<'a> {
             .generate(number, members, leader, &active)?
             .try_into()
     }
+}
+
+/// The successors of the items of the same names in the crate's root. They accept every kind of fault.
+pub mod v2 {
+    pub use crate::internal::{
+        ManualFault, Plan, PlannedFault, make_plan, make_swarm_plan, members_at_end, topology_at_end,
+    };
+    pub use hearsay_faults::v2::*;
 }

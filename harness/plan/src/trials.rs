@@ -9,7 +9,7 @@ use hearsay_core::Conflict;
 use hearsay_faults::PartitionShape;
 use hearsay_workloads::Expectation;
 
-use crate::campaign::v2::{Campaign, parse};
+use crate::campaign::internal::{Campaign, parse};
 use crate::promises::{ClientZones, Configuration, Scenario, Standing};
 
 /// The names and settings of the workloads that check the models of last-write-wins.
