@@ -10,8 +10,8 @@ inputs:
     default: ""
   archive:
     description: >-
-      The URL or path of a release archive, whose `.sha256` file must be next to it. If this input is
-      empty, the action builds Hearsay from source and caches the binary.
+      The URL or path of an archive that you have built with `.ci/release`. Its `.sha256` file must be
+      next to it. If this input is empty, the action builds Hearsay from source and caches the binary.
     required: false
     default: ""
   known:

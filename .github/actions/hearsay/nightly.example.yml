@@ -2,7 +2,7 @@
 #
 # Copy this file to .github/workflows/nightly.yml in your repository. Then replace
 # `./.github/actions/hearsay` with the location of the action, such as
-# OWNER/hearsay/.github/actions/hearsay@main. To skip its build, set its input `archive`.
+# OWNER/hearsay/.github/actions/hearsay@main.
 name: nightly
 on:
   schedule:
