@@ -19,5 +19,10 @@ jobs:
         with:
           # The compatibility checks build earlier releases.
           fetch-depth: 0
+      # The scripts install Compose and other tools from conda-forge.
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          micromamba-version: 2.9.0-0
+          init-shell: none
       - run: bash .ci/prepare-runner
       - run: bash .ci/nightly

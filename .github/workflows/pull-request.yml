@@ -16,5 +16,10 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
+      # The scripts install Compose and other tools from conda-forge.
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          micromamba-version: 2.9.0-0
+          init-shell: none
       - run: bash .ci/prepare-runner
       - run: bash .ci/run
