@@ -185,12 +185,12 @@ its name and its alias.
 
 const CLUSTER_OPTIONS: &str = "## Cluster options
 
-With `settings.dissemination`, [`hearsay kv option`](commands.md#hearsay-kv-option) changes an option
-on all nodes of a running cluster. The new value survives restarts.
+With `settings.dissemination`, [`hearsay kv option`](commands.md#hearsay-kv-option) changes an
+option on all nodes of a running cluster. The new value survives restarts.
 
-The option `broadcast_retention_kib` limits the broadcasts that each node keeps for peers that missed
-them. With the value N, a node keeps at most N KiB and at most N broadcasts. N ranges from 1 to 65536,
-and the default is 4096.
+The option `broadcast_retention_kib` limits the broadcasts that each node keeps for peers that
+missed them. With the value N, a node keeps at most N KiB and at most N broadcasts. N ranges from 1
+to 65536, and the default is 4096.
 
 These options override the `settings` of the same names: `hint_replay_per_s`, `hint_window_ms`,
 `merkle_interval_ms`, `read_repair`, `repair_timeout_ms`, `request_timeout_ms` and
