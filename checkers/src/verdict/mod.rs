@@ -83,7 +83,8 @@ pub struct Verdict {
 
 impl Verdict {
     /// Creates an unknown verdict without evidence or a reason.
-    pub(crate) fn new(checker: &str) -> Verdict {
+    #[doc(hidden)]
+    pub fn new(checker: &str) -> Verdict {
         Verdict {
             checker: checker.to_owned(),
             judgement: Judgement::Unknown,
@@ -162,7 +163,8 @@ impl Verdict {
     }
 
     /// Completes the verdict as unknown, with a reason and an explanation.
-    pub(crate) fn unknown(mut self, reason: Reason, sentence: impl Into<String>) -> Verdict {
+    #[doc(hidden)]
+    pub fn unknown(mut self, reason: Reason, sentence: impl Into<String>) -> Verdict {
         self.judgement = Judgement::Unknown;
         forget_reason(&mut self.evidence);
         self.count(reason.name(), 1);

@@ -180,7 +180,7 @@ impl Findings {
     }
 
     fn verdict(&self, logs: u64, describe_time: impl Fn(Duration) -> String) -> Verdict {
-        let mut verdict = empty_verdict();
+        let mut verdict = Verdict::new(FORBIDDEN_LOGS);
         let redact = |text: &str| self.password.as_ref().map_or_else(|| text.to_owned(), |secret| secret.redact(text));
 
         let mut matches: Vec<_> = self.matches.iter().collect();
@@ -239,7 +239,7 @@ pub fn judge_logs(expectation: Expectation, verdict: Option<Verdict>) -> JudgedV
     let verdict = verdict.unwrap_or_else(|| Verdict {
         explanation: vec!["The logs are checked only by a real run that has `forbidden_logs` and finishes.".to_owned()],
         evidence: [(Reason::NotObserved.name().to_owned(), 1.0)].into(),
-        ..empty_verdict()
+        ..Verdict::new(FORBIDDEN_LOGS)
     });
     JudgedVerdict { expectation, outcome: required_outcome(expectation, &verdict), verdict }
 }
@@ -254,20 +254,6 @@ pub fn first_match_line(verdict: &Verdict) -> Option<(&str, u64)> {
 /// Returns the time of the first forbidden line in nanoseconds, or 0 if it preceded the workload.
 pub fn first_match_time(verdict: &Verdict) -> Option<u64> {
     verdict.evidence.get(MATCH_TIMES[0]).map(|time_ms| (time_ms * 1e6) as u64)
-}
-
-fn empty_verdict() -> Verdict {
-    Verdict {
-        checker: FORBIDDEN_LOGS.to_owned(),
-        judgement: Judgement::Unknown,
-        liveness: false,
-        explanation: Vec::new(),
-        operations: Vec::new(),
-        violations: 0,
-        evidence: BTreeMap::new(),
-        kinds: Vec::new(),
-        assumptions: Vec::new(),
-    }
 }
 
 /// Removes a terminal's escape sequences (ECMA-48), such as colors and hyperlinks, from a line.

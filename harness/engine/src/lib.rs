@@ -51,6 +51,7 @@ pub mod sightings;
 mod spans;
 pub mod store;
 pub mod unavailable;
+mod units;
 mod verdicts;
 mod version;
 

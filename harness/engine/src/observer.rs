@@ -17,9 +17,10 @@ use hearsay_plan::internal::Plan;
 use hearsay_workloads::WorkloadSpec;
 
 use crate::convergence::watch_time;
-use crate::gossip::{Faults, Item, NS_PER_MS, Observation, PolledKeys, Reply, Topic, facts_of, polled_nodes, setup};
+use crate::gossip::{Faults, Item, Observation, PolledKeys, Reply, Topic, facts_of, polled_nodes, setup};
 use crate::records::Records;
 use crate::semantics::semantics_of;
+use crate::units::NS_PER_MS;
 use crate::{ClusterProbe, Environment};
 
 /// The pause between two polls of a node, unless the workload sets it.

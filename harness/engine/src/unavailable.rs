@@ -32,18 +32,13 @@ pub fn save(plan: &Plan, run: &RunDirectory, mut reasons: BTreeMap<&str, String>
 pub(crate) fn load_verdict(plan: &Plan, run: &RunDirectory) -> Result<Option<JudgedVerdict>, StoreError> {
     let Some(reasons) = load_json::<BTreeMap<String, String>>(&path(run))? else { return Ok(None) };
     let verdict = Verdict {
-        checker: FAULT_INJECTION.to_owned(),
-        judgement: Judgement::Unknown,
-        liveness: false,
         explanation: reasons
             .iter()
             .map(|(kind, reason)| format!("`{kind}` could not be injected: {reason}."))
             .collect(),
-        operations: Vec::new(),
-        violations: 0,
         evidence: [(Reason::NotObserved.name().to_owned(), 1.0)].into(),
         kinds: reasons.into_keys().map(|kind| KindCount { count: count_faults(plan, &kind), kind }).collect(),
-        assumptions: Vec::new(),
+        ..Verdict::new(FAULT_INJECTION)
     };
     Ok(Some(JudgedVerdict { expectation: Expectation::Any, outcome: Outcome::AsExpected, verdict }))
 }

@@ -13,10 +13,10 @@ use super::*;
 use crate::exit::Outcome::{self, AsExpected, HarnessFailed, NotConverged, Unknown, Violation};
 use crate::facts::Facts;
 use crate::forbidden_logs::MATCH_TIMES;
-use crate::gossip::NS_PER_MS;
 use crate::overload::Overload;
 use crate::report::{JudgedVerdict, Problem, ProblemKind, outcome_of, required_outcome};
 use crate::store::{RunDirectory, recording_of};
+use crate::units::NS_PER_MS;
 
 /// Returns a violation that occurred 20 s into the run.
 fn violated(checker: &str, kind: &str) -> JudgedVerdict {

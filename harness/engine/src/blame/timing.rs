@@ -11,8 +11,7 @@ use crate::facts::runtimes::Severity;
 use crate::forbidden_logs::MATCH_TIMES;
 use crate::schedule::load::availability;
 use crate::spans::{Span, spans};
-
-const NS_PER_MS: u64 = SECOND / 1_000;
+use crate::units::NS_PER_MS;
 
 /// Returns whether the delays can cause this failure in a correct system.
 pub(super) fn explains(delays: &Delays, plan: &Plan, case: Option<&Case>, failure: Failure<'_>) -> bool {

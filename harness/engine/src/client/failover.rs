@@ -14,8 +14,6 @@ use hearsay_plan::internal::Plan;
 use hearsay_plan::{PlannedOperation, Zone, Zones};
 use hearsay_support::counted;
 
-const NS_PER_MS: u64 = 1_000_000;
-
 /// The routes of the clients of one run. Clones share their state. Times are in nanoseconds since the start
 /// of the run.
 #[derive(Clone, Debug)]

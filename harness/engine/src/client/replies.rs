@@ -101,16 +101,6 @@ impl Marked {
     }
 
     fn verdict(&self, checker: &str, judgement: Judgement, sentence: String) -> Verdict {
-        Verdict {
-            checker: checker.to_owned(),
-            judgement,
-            liveness: false,
-            explanation: vec![sentence],
-            operations: vec![self.first],
-            violations: 0,
-            evidence: BTreeMap::new(),
-            kinds: Vec::new(),
-            assumptions: Vec::new(),
-        }
+        Verdict { judgement, explanation: vec![sentence], operations: vec![self.first], ..Verdict::new(checker) }
     }
 }

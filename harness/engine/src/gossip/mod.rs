@@ -33,8 +33,7 @@ pub use hearsay_checkers::gossip::Item;
 use crate::blame::Delays;
 use crate::observation::checked_nodes;
 use crate::schedule::non_members::{NonMembers, all_nodes};
-
-pub(crate) const NS_PER_MS: u64 = 1_000_000;
+use crate::units::NS_PER_MS;
 
 /// The local state for which a run polls its nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -37,17 +37,7 @@ pub fn failure_time(verdict: &Verdict) -> Option<u64> {
 }
 
 fn holds(checker: &str, explanation: Vec<String>) -> Verdict {
-    Verdict {
-        checker: checker.to_owned(),
-        judgement: Judgement::Holds,
-        liveness: false,
-        explanation,
-        operations: Vec::new(),
-        violations: 0,
-        evidence: BTreeMap::new(),
-        kinds: Vec::new(),
-        assumptions: Vec::new(),
-    }
+    Verdict { judgement: Judgement::Holds, explanation, ..Verdict::new(checker) }
 }
 
 fn unknown(checker: &str, explanation: Vec<String>) -> Verdict {

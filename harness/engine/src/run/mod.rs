@@ -34,6 +34,7 @@ use crate::metrics::Sample;
 use crate::observer::Observer;
 use crate::outcome::{RunOutcome, phases_until};
 use crate::report::ProblemKind;
+use crate::units::NS_PER_MS;
 use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::internal::Plan;
 use nemesis::Nemesis;
@@ -45,8 +46,6 @@ const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 const SAMPLED_AT_ONCE: usize = 256;
 /// The number of samples of a node's counters above which a long run samples less often.
 const SAMPLES_MAX: u64 = 10_800;
-/// The number of nanoseconds in a millisecond.
-const NS_PER_MS: u64 = 1_000_000;
 
 /// Executes a plan. Failures are reported in [`RunOutcome::problems`].
 pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFuture<'a, RunOutcome> {

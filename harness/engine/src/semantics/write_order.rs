@@ -13,8 +13,8 @@ use hearsay_workloads::DataKind;
 
 use crate::ending::final_reads;
 use crate::observation::Observation;
+use crate::units::NS_PER_MS;
 
-const NS_PER_MS: u64 = 1_000_000;
 /// The longest injection of a clock fault. The recorded fault begins once the skew is confirmed.
 const INJECTION_MAX: u64 = 10_000 * NS_PER_MS;
 /// The time that a running node on a busy machine may need to notice that its clock was restored.

@@ -163,17 +163,7 @@ fn judge_each(
 }
 
 fn not_checked(checker: &str) -> Verdict {
-    Verdict {
-        checker: checker.to_owned(),
-        judgement: Judgement::Unknown,
-        liveness: false,
-        explanation: vec!["This model needs a complete run of its own workload.".to_owned()],
-        operations: Vec::new(),
-        violations: 0,
-        evidence: [(Reason::NotObserved.name().to_owned(), 1.0)].into(),
-        kinds: Vec::new(),
-        assumptions: Vec::new(),
-    }
+    Verdict::new(checker).unknown(Reason::NotObserved, "This model needs a complete run of its own workload.")
 }
 
 /// Returns whether a checker of this plan needs more than the run's [`Case`].

@@ -37,17 +37,8 @@ pub(super) fn judge_limits(limits: &BTreeMap<String, (u64, u64)>, totals: &BTree
         (true, false) => (Judgement::Unknown, missing),
         (true, true) => (Judgement::Holds, satisfied),
     };
-    let verdict = Verdict {
-        checker: LIMITS.to_owned(),
-        judgement,
-        liveness: false,
-        explanation,
-        operations: Vec::new(),
-        violations: kinds.len() as u64,
-        evidence,
-        kinds,
-        assumptions: Vec::new(),
-    };
+    let verdict =
+        Verdict { judgement, explanation, violations: kinds.len() as u64, evidence, kinds, ..Verdict::new(LIMITS) };
     JudgedVerdict { expectation: Expectation::Holds, outcome: required_outcome(Expectation::Holds, &verdict), verdict }
 }
 

@@ -17,18 +17,15 @@ pub(super) fn judge_restarts(expectation: Expectation, problems: &mut Vec<Proble
     }
     let count = exits.len() as u64;
     let verdict = Verdict {
-        checker: RESTARTS.to_owned(),
         judgement: if exits.is_empty() { Judgement::Holds } else { Judgement::Violated },
-        liveness: false,
         explanation: match exits.is_empty() {
             true => vec!["No node exited unexpectedly.".to_owned()],
             false => exits.into_iter().map(|problem| problem.message).collect(),
         },
-        operations: Vec::new(),
         violations: count,
         evidence: [("ended_by_itself".to_owned(), count as f64)].into(),
         kinds: (count > 0).then(|| KindCount { kind: "ended-by-itself".to_owned(), count }).into_iter().collect(),
-        assumptions: Vec::new(),
+        ..Verdict::new(RESTARTS)
     };
     JudgedVerdict { expectation, outcome: required_outcome(expectation, &verdict), verdict }
 }

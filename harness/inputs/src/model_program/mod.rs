@@ -121,15 +121,5 @@ fn check_with_process(
 }
 
 fn unknown(reason: String) -> Verdict {
-    Verdict {
-        checker: NAME.to_owned(),
-        judgement: Judgement::Unknown,
-        liveness: false,
-        explanation: vec![reason],
-        operations: Vec::new(),
-        violations: 0,
-        evidence: std::collections::BTreeMap::new(),
-        kinds: Vec::new(),
-        assumptions: Vec::new(),
-    }
+    Verdict { explanation: vec![reason], ..Verdict::new(NAME) }
 }
