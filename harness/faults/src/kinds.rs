@@ -1,4 +1,4 @@
-//! The kinds of faults. Each kind is a struct in its own file, and `registry` lists them all.
+//! The kinds of faults. Each kind is a struct in its own file, and one table lists them all.
 
 mod bit_rot;
 mod clock;
@@ -50,6 +50,45 @@ pub use slow_disk::SlowDisk;
 pub use upgrade::Upgrade;
 pub use wipe::Wipe;
 
+/// Passes the table of kinds to a macro of `registry`. A new kind goes last, because the table
+/// defines the order of `Variant`.
+///
+/// A row has the name and the fields of the kind's struct, and the first field holds the targets. The
+/// brackets list the kind's variants in a campaign, each with its value as a `Kind::Variant`.
+macro_rules! with_kinds {
+    ($generate:ident) => {
+        $generate! {
+            Partition { blocked: Vec<Pair>, shape: PartitionShape } => [Partition(shape: PartitionShape) = shape],
+            Crash { nodes: Vec<NodeId> } => [Crash(size: Size) = size],
+            Pause { nodes: Vec<NodeId> } => [Pause(size: Size) = size],
+            Wipe { node: NodeId } => [Wipe = ()],
+            PowerCut { nodes: Vec<NodeId>, hold_ms: u64, torn: bool, seed: u64 }
+                => [PowerCut(size: Size) = (size, true), UntornPowerCut(size: Size) = (size, false)],
+            SlowDisk { nodes: Vec<NodeId>, sync_ms: u64 } => [SlowDisk(size: Size, sync: Span) = (size, sync)],
+            FailingDisk { nodes: Vec<NodeId> } => [FailingDisk(size: Size) = size],
+            FullDisk { nodes: Vec<NodeId> } => [FullDisk(size: Size) = size],
+            BitRot { node: NodeId, seed: u64 } => [BitRot = ()],
+            Links { impaired: Vec<Pair>, scope: LinkScope, conditions: LinkConditions }
+                => [Links(scope: LinkScope, ranges: LinkRanges) = (scope, ranges)],
+            Clock { clocks: Vec<ClockSkew> }
+                => [Clock { size: Size, offset_ns: (i64, i64), drift_ppb: (i64, i64) } = (size, offset_ns, drift_ppb)],
+            Leave { nodes: Vec<NodeId>, join: Disk } => [Leave(size: Size, join: Disk) = (size, join)],
+            Join { node: NodeId } => [Join = ()],
+            Retire { node: NodeId } => [Retire = ()],
+            Replace { node: NodeId, by: NodeId } => [Replace = ()],
+            Custom { nodes: Vec<NodeId>, name: FaultName } => [Custom(name: FaultName, size: Size) = (name, size)],
+            Upgrade { nodes: Vec<NodeId>, gap_ms: u64, recover_within_ms: u64 }
+                => [Upgrade { size: Size, gap_ms: u64, recover_within_ms: u64 } = (size, gap_ms, recover_within_ms)],
+            ReplaceAndReturn { node: NodeId, by: NodeId } => [ReplaceAndReturn = ()],
+            Restore { node: NodeId, age_ms: u64 } => [Restore(age: Span) = age],
+            LostReplies { pairs: Vec<Pair>, percent: u8 } => [LostReplies(size: Size, percent: u8) = (size, percent)],
+            ConnectionReset { pairs: Vec<Pair>, percent: u8 }
+                => [ConnectionReset(size: Size, percent: u8) = (size, percent)],
+        }
+    };
+}
+use with_kinds;
+
 #[cfg(test)]
 mod tests {
     use super::registry::{KINDS, read_kind};
@@ -68,7 +107,6 @@ mod tests {
         assert_eq!(names, registered);
     }
 
-    /// The compiler cannot check that `read_kind` has an arm for every name.
     #[test]
     fn every_registered_kind_can_be_read() {
         let empty = crate::reading::Node::parse("{}").expect("an empty map is valid YAML");

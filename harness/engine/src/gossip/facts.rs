@@ -58,12 +58,10 @@ fn reveals_conflicts(subject: &Subject) -> bool {
 
 fn outage(plan: &Plan, fault: &Fault) -> Outage {
     let (mut outage, active) = (Outage::default(), ActiveFaults::combined([fault]));
-    if matches!(fault, Fault::Crash { .. } | Fault::PowerCut { .. } | Fault::Leave { .. } | Fault::Restore { .. }) {
+    if fault.is_down_throughout() {
         outage.down = active.down.iter().map(|node| node.0).collect();
     }
-    if matches!(fault, Fault::Wipe { .. } | Fault::Leave { .. }) {
-        outage.emptied = fault.empties().iter().map(|node| node.0).collect();
-    }
+    outage.emptied = fault.erased_nodes().iter().map(|node| node.0).collect();
     outage.joined = fault.ring_change().and_then(|change| change.joining_node()).map(|node| node.0);
     // A subject's client or node may route a request around a partition.
     for pair in active.blocked.iter().filter(|_| plan.subject.is_none()) {

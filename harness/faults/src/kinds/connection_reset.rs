@@ -32,6 +32,7 @@ impl Kind for ConnectionReset {
     const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const ACTS_DURING_INJECTION: bool = true;
+    const DISRUPTS_CONNECTIONS: bool = true;
     const OF_PAIRS: Option<Pairs<'static>> = connections::OF_PAIRS;
     /// The number of servers and the percentage of replies.
     type Variant = (Size, u8);

@@ -30,6 +30,7 @@ impl Kind for Crash {
     const PARAMETERS: &'static [KeySpec] = NODES_PARAMETERS;
     /// The targets count as down while the fault is active.
     const TAKES_DOWN: bool = true;
+    const IS_DOWN_THROUGHOUT: bool = true;
     /// The number of nodes that the fault affects, as configured in a campaign.
     type Variant = Size;
     /// Whether the fault took effect.

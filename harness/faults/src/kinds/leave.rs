@@ -98,6 +98,8 @@ impl Kind for Leave {
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     /// The targets count as down while the fault is active.
     const TAKES_DOWN: bool = true;
+    const ERASES_DISK: bool = true;
+    const IS_DOWN_THROUGHOUT: bool = true;
     type Variant = (Size, Disk);
     /// Whether the fault took effect.
     type State = bool;

@@ -64,6 +64,7 @@ impl Kind for PowerCut {
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     /// The targets count as down while the fault is active.
     const TAKES_DOWN: bool = true;
+    const IS_DOWN_THROUGHOUT: bool = true;
     /// The number of nodes, and whether the cut may be torn.
     type Variant = (Size, bool);
     /// Whether the fault took effect.

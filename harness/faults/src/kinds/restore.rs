@@ -48,6 +48,7 @@ impl Kind for Restore {
     const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const TAKES_DOWN: bool = true;
+    const IS_DOWN_THROUGHOUT: bool = true;
     /// The ages of the backups.
     type Variant = Span;
     /// Whether the node was killed, and the number of files or entries that it changed.

@@ -38,6 +38,7 @@ impl Kind for Wipe {
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     /// The targets count as down while the fault is active.
     const TAKES_DOWN: bool = true;
+    const ERASES_DISK: bool = true;
     /// A variant is one configuration of a fault in a campaign. This fault has only one.
     type Variant = ();
     /// Whether the fault took effect.

@@ -48,9 +48,7 @@ macro_rules! frozen_faults {
             fn try_from(fault: v2::Fault) -> Result<Fault, String> {
                 match fault {
                     $(v2::Fault::$Kind { $targets $(, $field)* } => Ok(Fault::$Kind { $targets $(, $field)* }),)*
-                    v2::Fault::Restore { .. } | v2::Fault::LostReplies { .. } | v2::Fault::ConnectionReset { .. } => {
-                        Err(format!("the `{}` fault needs `v2::Fault`", fault.kind()))
-                    }
+                    _ => Err(format!("the `{}` fault needs `v2::Fault`", fault.kind())),
                 }
             }
         }

@@ -31,9 +31,7 @@ macro_rules! frozen_variants {
             fn try_from(variant: v2::Variant) -> Result<Variant, String> {
                 match variant {
                     $(v2::Variant::$Name $(($($item),*))? $({ $($field),* })? => Ok(Variant::$Name $(($($item),*))? $({ $($field),* })?),)*
-                    v2::Variant::Restore(_) => Err("the `restore` fault needs `v2::Variant`".to_owned()),
-                    v2::Variant::LostReplies(..) => Err("the `lost-replies` fault needs `v2::Variant`".to_owned()),
-                    v2::Variant::ConnectionReset(..) => Err("the `connection-reset` fault needs `v2::Variant`".to_owned()),
+                    _ => Err(format!("the `{}` fault needs `v2::Variant`", variant.constants().name)),
                 }
             }
         }

@@ -16,13 +16,16 @@ use crate::{ActiveFaults, Evidence, HarnessResult, Requirements, RingChange};
 pub(crate) type State = Box<dyn Any + Send>;
 
 /// The associated constants of a [`Kind`].
-pub(super) struct Constants {
-    pub(super) name: &'static str,
+pub(crate) struct Constants {
+    pub(crate) name: &'static str,
     pub(super) is_background: bool,
     pub(super) needs_disks: bool,
     pub(super) takes_down: bool,
     pub(super) acts_during_injection: bool,
     pub(super) is_procedure: bool,
+    pub(super) is_down_throughout: bool,
+    pub(super) erases_disk: bool,
+    pub(super) disrupts_connections: bool,
     pub(super) of_pairs: Option<Pairs<'static>>,
 }
 
@@ -35,6 +38,9 @@ impl Constants {
             takes_down: K::TAKES_DOWN,
             acts_during_injection: K::ACTS_DURING_INJECTION,
             is_procedure: K::IS_PROCEDURE,
+            is_down_throughout: K::IS_DOWN_THROUGHOUT,
+            erases_disk: K::ERASES_DISK,
+            disrupts_connections: K::DISRUPTS_CONNECTIONS,
             of_pairs: K::OF_PAIRS,
         }
     }

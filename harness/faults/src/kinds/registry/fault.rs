@@ -10,27 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::dynamic::{Constants, DynKind, State};
 use crate::kind::{FaultContext, Kind, Pairs};
-use crate::kinds::bit_rot::BitRot;
-use crate::kinds::clock::Clock;
-use crate::kinds::connection_reset::ConnectionReset;
-use crate::kinds::crash::Crash;
-use crate::kinds::custom::Custom;
-use crate::kinds::failing_disk::FailingDisk;
-use crate::kinds::full_disk::FullDisk;
-use crate::kinds::join::Join;
-use crate::kinds::leave::Leave;
-use crate::kinds::links::Links;
-use crate::kinds::lost_replies::LostReplies;
-use crate::kinds::partition::Partition;
-use crate::kinds::pause::Pause;
-use crate::kinds::power_cut::PowerCut;
-use crate::kinds::replace::Replace;
-use crate::kinds::replace_and_return::ReplaceAndReturn;
-use crate::kinds::restore::Restore;
-use crate::kinds::retire::Retire;
-use crate::kinds::slow_disk::SlowDisk;
-use crate::kinds::upgrade::Upgrade;
-use crate::kinds::wipe::Wipe;
+use crate::kinds::*;
 use crate::link::{LinkConditions, LinkScope};
 use crate::reading::{KeyDoc, KeySpec};
 use crate::targets::Targets;
@@ -40,7 +20,7 @@ use crate::{
 
 /// Defines [`Fault`] from its variants, with the conversions to and from the struct of each kind.
 macro_rules! faults {
-    ($($Kind:ident { $targets:ident: $Targets:ty $(, $field:ident: $Field:ty)* },)*) => {
+    ($($Kind:ident { $targets:ident: $Targets:ty $(, $field:ident: $Field:ty)* } => $variants:tt,)*) => {
         /// A fault in a plan.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[serde(from = "Stored", into = "Stored")]
@@ -82,30 +62,7 @@ macro_rules! faults {
     };
 }
 
-// Each variant has the name and the fields of its kind's struct. The first field holds the targets.
-faults! {
-    Partition { blocked: Vec<Pair>, shape: PartitionShape },
-    Crash { nodes: Vec<NodeId> },
-    Pause { nodes: Vec<NodeId> },
-    Wipe { node: NodeId },
-    Restore { node: NodeId, age_ms: u64 },
-    PowerCut { nodes: Vec<NodeId>, hold_ms: u64, torn: bool, seed: u64 },
-    SlowDisk { nodes: Vec<NodeId>, sync_ms: u64 },
-    FailingDisk { nodes: Vec<NodeId> },
-    FullDisk { nodes: Vec<NodeId> },
-    BitRot { node: NodeId, seed: u64 },
-    Links { impaired: Vec<Pair>, scope: LinkScope, conditions: LinkConditions },
-    LostReplies { pairs: Vec<Pair>, percent: u8 },
-    ConnectionReset { pairs: Vec<Pair>, percent: u8 },
-    Clock { clocks: Vec<ClockSkew> },
-    Leave { nodes: Vec<NodeId>, join: Disk },
-    Join { node: NodeId },
-    Retire { node: NodeId },
-    Replace { node: NodeId, by: NodeId },
-    Custom { nodes: Vec<NodeId>, name: FaultName },
-    Upgrade { nodes: Vec<NodeId>, gap_ms: u64, recover_within_ms: u64 },
-    ReplaceAndReturn { node: NodeId, by: NodeId },
-}
+with_kinds!(faults);
 
 /// The documentation of a fault kind.
 #[derive(Clone, Copy, Debug)]
@@ -159,7 +116,19 @@ impl Fault {
 
     /// Whether the fault acts on TCP connections. Its pairs are then (server, caller).
     pub fn disrupts_connections(&self) -> bool {
-        matches!(self, Fault::LostReplies { .. } | Fault::ConnectionReset { .. })
+        self.constants().disrupts_connections
+    }
+
+    /// Whether the targets certainly have no process from the injection to the heal.
+    #[doc(hidden)]
+    pub fn is_down_throughout(&self) -> bool {
+        self.constants().is_down_throughout
+    }
+
+    /// The nodes whose disks are certainly empty when the fault is healed.
+    #[doc(hidden)]
+    pub fn erased_nodes(&self) -> &[NodeId] {
+        if self.constants().erases_disk { self.empties() } else { &[] }
     }
 
     /// Whether the fault already disturbs the cluster while it is being injected.

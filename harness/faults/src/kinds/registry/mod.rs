@@ -1,6 +1,6 @@
 //! The types that hold a fault of any kind.
 //!
-//! To register a kind, add it to the list in `fault.rs`, and add its variant in `variant.rs`.
+//! Macros generate them from the table in `kinds.rs`.
 
 mod dynamic;
 mod fault;
