@@ -1,5 +1,7 @@
 //! Tests the released forms of the Rust API, which current code does not use.
 
+mod without_records;
+
 use std::path::Path;
 
 use hearsay::{campaign, plan, sim};

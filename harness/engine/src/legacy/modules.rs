@@ -66,9 +66,10 @@ pub mod judge {
     use hearsay_checkers::{Case, CheckOptions, Verdict};
     use hearsay_plan::Plan;
 
+    use crate::RunOutcome;
+    use crate::legacy::without_records;
     use crate::report::RunReport;
     use crate::store::RunDirectory;
-    use crate::{Records, RunOutcome};
 
     use crate::v2;
     pub use crate::v2::judge::*;
@@ -100,13 +101,14 @@ pub mod judge {
     }
 
     /// The released form of [`v2::judge::judged_report`].
+    #[deprecated(note = "use `build_report`, which has the run's records")]
     pub fn judged_report(
         plan: &Plan,
         case: Option<Result<&Case, &String>>,
         (directory, replay): (String, String),
         run_outcome: RunOutcome,
     ) -> RunReport {
-        v2::judge::judged_report(&plan.into(), case, (directory, replay), run_outcome)
+        without_records::report(&plan.into(), case, (directory, replay), run_outcome, &[])
     }
 
     /// The released form of [`v2::judge::about`].
@@ -115,6 +117,7 @@ pub mod judge {
     }
 
     /// Builds a report like [`judged_report`], with the `given` verdicts of [`judge_case_with`].
+    #[deprecated(note = "use `build_report`, which has the run's records")]
     pub fn judged_report_with(
         plan: &Plan,
         case: Option<Result<&Case, &String>>,
@@ -122,7 +125,7 @@ pub mod judge {
         run_outcome: RunOutcome,
         given: &[Verdict],
     ) -> RunReport {
-        v2::judge::build_report(&plan.into(), case, (directory, replay), run_outcome, given, &Records::default())
+        without_records::report(&plan.into(), case, (directory, replay), run_outcome, given)
     }
 }
 

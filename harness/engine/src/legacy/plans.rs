@@ -49,7 +49,13 @@ pub fn verdicts(plan: &Plan, case: &Case, observations: &[Observation]) -> Vec<V
 /// Returns the verdicts like [`verdicts`], with every deadline extended by the delays that overlap it.
 pub fn verdicts_with(plan: &Plan, case: &Case, observations: &[Observation], delays: &Delays) -> Vec<Verdict> {
     let plan = &plan.into();
-    run_verdicts(plan, case, observations, delays, &semantics_of(plan, case, &Records::default()))
+    super::without_records::noted(run_verdicts(
+        plan,
+        case,
+        observations,
+        delays,
+        &semantics_of(plan, case, &Records::default()),
+    ))
 }
 
 impl<'a> ClusterProbe<'a> {

@@ -17,9 +17,10 @@ pub mod final_reads {
 /// The items of [`crate::judge`], for every kind of fault.
 pub mod judge {
     pub use crate::internal::judge::{
-        about, build_report, judge_case, judge_case_with, judge_run, judged_report, needs_more_than_case, options_of,
-        report_of, report_with, shell_word,
+        about, build_report, judge_run, needs_more_than_case, options_of, report_of, report_with, shell_word,
     };
+    #[expect(deprecated, reason = "the released functions stay available")]
+    pub use crate::legacy::without_records::{judge_case, judge_case_with, judged_report};
 }
 
 /// The items of [`crate::load`], for every kind of fault.

@@ -14,7 +14,7 @@ use crate::evidence::add_note;
 use crate::records::Records;
 
 /// The models that compare the versions of a key in the system's own order of writes.
-const USE_WRITE_ORDER: [&str; 5] =
+pub(crate) const USE_WRITE_ORDER: [&str; 5] =
     ["monotonic-reads", "monotonic-quorum-reads", "read-your-writes", "monotonic-writes", "writes-follow-reads"];
 
 /// Returns the sessions of a run and the knowledge about its order of writes.

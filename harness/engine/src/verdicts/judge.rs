@@ -34,43 +34,44 @@ use crate::records::Records;
 use crate::schedule::load::availability;
 use crate::semantics::{orders_writes_by_time, qualify_pass, semantics_of};
 use crate::verdicts::limits::judge_limits;
+use crate::verdicts::missing_evidence::MissingEvidence;
 use crate::verdicts::restarts::judge_restarts;
 use crate::verdicts::staleness;
 use crate::verdicts::unexercised::{
     stuck_node, unexercised_faults, unexercised_operations, unexercised_upgrades, unfinished_phases,
 };
 
-/// Runs the checkers in `expect` and compares each verdict with its expectation.
-///
-/// `options` returns the options for a checker's name. The checkers `restarts`, `assertions` and
-/// `forbidden-logs` are skipped, because they do not read the history.
+/// Returns the verdicts of a history, or of a run whose plan is missing. The verdicts of such a run
+/// name the missing evidence.
 ///
 /// # Errors
 /// Returns an error if a name is not a checker.
-pub fn judge_case(
+pub fn judge_without_plan(
     case: &Case,
     expect: &BTreeMap<String, Expectation>,
-    options: impl Fn(&str) -> CheckOptions,
-) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
-    judge_case_with(case, expect, options, &[])
-}
-
-/// Runs the checkers like [`judge_case`]. `given` holds the verdicts of checkers that need more than
-/// the case, such as the polls of the nodes or a model program.
-///
-/// # Errors
-/// Returns an error if a name is not a checker.
-pub fn judge_case_with(
-    case: &Case,
-    expect: &BTreeMap<String, Expectation>,
-    options: impl Fn(&str) -> CheckOptions,
+    options: &dyn Fn(&str) -> CheckOptions,
     given: &[Verdict],
 ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
-    judge_each(case, expect, given, |name| Ok(judge(case, &[name], &options(name))?.remove(0)))
+    let is_run = !case.phases.is_empty();
+    let missing = MissingEvidence::new(case, options, NO_PLAN);
+    judge_each(case, expect, given, |name| {
+        let mut verdict = judge(case, &[name], &options(name))?.remove(0);
+        if is_run {
+            missing.qualify(&mut verdict);
+        }
+        Ok(verdict)
+    })
 }
 
-/// Returns the verdicts of a run of `plan`. Unlike [`judge_case_with`], it uses the run's sessions,
-/// clock faults and records, and it requires evidence for a pass.
+const NO_PLAN: &str = "The check lacks the run's plan and records, which give the sessions and the order of writes. \
+    Check the run's directory with its plan.yaml, or call `judge_run`.";
+
+/// Returns the verdicts of a run of `plan`. It uses the run's sessions, clock faults and records, and
+/// it requires evidence for a pass.
+///
+/// `options` returns the options for a checker's name. `given` holds the verdicts of checkers that ran
+/// elsewhere, such as a model program. The checkers `restarts` and `forbidden-logs` are skipped, because
+/// they do not read the history.
 ///
 /// # Errors
 /// Returns an error if a name is not a checker.
@@ -238,16 +239,6 @@ pub fn report_with(
 
 /// Builds the report of a run from its case, or from the error of loading it. `directory` is the
 /// location of the evidence, and `replay` is the command that repeats the run.
-pub fn judged_report(
-    plan: &Plan,
-    case: Option<Result<&Case, &String>>,
-    (directory, replay): (String, String),
-    run_outcome: RunOutcome,
-) -> RunReport {
-    build_report(plan, case, (directory, replay), run_outcome, &[], &Records::default())
-}
-
-/// Builds a report like [`judged_report`], with the `given` verdicts and all records of the run.
 pub fn build_report(
     plan: &Plan,
     case: Option<Result<&Case, &String>>,

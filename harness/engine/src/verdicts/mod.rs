@@ -2,6 +2,7 @@
 
 pub mod judge;
 pub(crate) mod limits;
+pub(crate) mod missing_evidence;
 pub(crate) mod restarts;
 mod staleness;
 pub(crate) mod unexercised;

@@ -12,7 +12,7 @@ use hearsay_engine::blame::reports_data_loss;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::forbidden_logs::judge_logs;
 use hearsay_engine::internal::Circumstances;
-use hearsay_engine::internal::judge::{judge_case, judge_run, options_of};
+use hearsay_engine::internal::judge::{judge_run, judge_without_plan, options_of};
 use hearsay_engine::programs::expectations_of;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
@@ -155,7 +155,7 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
             }
             judge_run((plan, &case, &records), &expect, &options, &given)
         }
-        None => judge_case(&case, &expect, options),
+        None => judge_without_plan(&case, &expect, &options, &[]),
     };
     let mut verdicts = verdicts.map_err(|error| error.to_string())?;
     if let Some(svg) = &args.models.svg {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use hearsay_checkers::{Case, Phase};
 use hearsay_engine::RunOutcome;
 use hearsay_engine::client::Next;
-use hearsay_engine::internal::judge::judged_report;
+use hearsay_engine::internal::judge::build_report;
 use hearsay_engine::internal::load::{Load, operations_by_client};
 use hearsay_engine::report::RunReport;
 use hearsay_plan::campaign;
@@ -81,7 +81,7 @@ pub(super) fn run_through(campaign: &Campaign, flaw: Option<Flaw>, seed: u64, pr
     let case = runtime.block_on(execute(&plan, flaw, directory.path(), proxy));
 
     let outcome = RunOutcome { phases: case.phases.clone(), ..RunOutcome::default() };
-    judged_report(&plan, Some(Ok(&case)), Default::default(), outcome)
+    build_report(&plan, Some(Ok(&case)), Default::default(), outcome, &[], &Default::default())
 }
 
 /// Runs the workload and the final reads.

@@ -1,0 +1,95 @@
+//! The released functions that check a run without its records. Their verdicts say so.
+
+use std::collections::BTreeMap;
+
+use hearsay_checkers::{Case, CheckOptions, Judgement, UnknownChecker, Verdict};
+use hearsay_plan::v2::Plan;
+use hearsay_workloads::Expectation;
+
+use crate::evidence::add_note;
+use crate::report::{JudgedVerdict, RunReport, outcome_of, required_outcome};
+use crate::verdicts::judge::{build_report, judge_without_plan, options_of};
+use crate::verdicts::missing_evidence::MissingEvidence;
+use crate::{Records, RunOutcome};
+
+const NO_RECORDS: &str = "The check lacks the run's records, such as the versions of writes and failed assertions. \
+    Call `build_report` with them.";
+
+/// Runs the checkers in `expect` and compares each verdict with its expectation.
+///
+/// `options` returns the options for a checker's name. The checkers `restarts`, `assertions` and
+/// `forbidden-logs` are skipped, because they do not read the history. If the case is a run, a session
+/// model holds only if the history is linearizable. Otherwise it is violated or `unknown`.
+///
+/// # Errors
+/// Returns an error if a name is not a checker.
+#[deprecated(note = "use `judge_run`, which has the run's plan and records")]
+pub fn judge_case(
+    case: &Case,
+    expect: &BTreeMap<String, Expectation>,
+    options: impl Fn(&str) -> CheckOptions,
+) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
+    judge_without_plan(case, expect, &options, &[])
+}
+
+/// Runs the checkers like [`judge_case`]. `given` holds the verdicts of checkers that need more than
+/// the case, such as the polls of the nodes or a model program.
+///
+/// # Errors
+/// Returns an error if a name is not a checker.
+#[deprecated(note = "use `judge_run`, which has the run's plan and records")]
+pub fn judge_case_with(
+    case: &Case,
+    expect: &BTreeMap<String, Expectation>,
+    options: impl Fn(&str) -> CheckOptions,
+    given: &[Verdict],
+) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
+    judge_without_plan(case, expect, &options, given)
+}
+
+/// Builds a report like [`build_report`], but without the run's records.
+#[deprecated(note = "use `build_report`, which has the run's records")]
+pub fn judged_report(
+    plan: &Plan,
+    case: Option<Result<&Case, &String>>,
+    location: (String, String),
+    run_outcome: RunOutcome,
+) -> RunReport {
+    report(plan, case, location, run_outcome, &[])
+}
+
+pub(super) fn report(
+    plan: &Plan,
+    case: Option<Result<&Case, &String>>,
+    location: (String, String),
+    run_outcome: RunOutcome,
+    given: &[Verdict],
+) -> RunReport {
+    let mut report = build_report(plan, case, location, run_outcome, given, &Records::default());
+    let Some(Ok(case)) = case else { return report };
+
+    let ended = report.phases.last().map_or(0, |phase| phase.to);
+    let options = |checker: &str| options_of(plan, ended, checker);
+    let missing = MissingEvidence::new(case, &options, NO_RECORDS);
+    let is_own_pass = |judged: &JudgedVerdict| {
+        judged.verdict.judgement == Judgement::Holds && !judged.is_measurement() && !given.contains(&judged.verdict)
+    };
+    for judged in report.verdicts.iter_mut().filter(|judged| is_own_pass(judged)) {
+        missing.qualify(&mut judged.verdict);
+        if judged.verdict.judgement != Judgement::Holds {
+            judged.outcome = required_outcome(judged.expectation, &judged.verdict);
+        }
+    }
+
+    report.outcome = outcome_of(&report.verdicts, &report.problems);
+    report.exit_code = report.outcome.exit_code();
+    report
+}
+
+/// Names the missing records in each pass.
+pub(super) fn noted(mut verdicts: Vec<Verdict>) -> Vec<Verdict> {
+    for verdict in verdicts.iter_mut().filter(|verdict| verdict.judgement == Judgement::Holds) {
+        add_note(verdict, NO_RECORDS);
+    }
+    verdicts
+}

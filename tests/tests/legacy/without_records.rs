@@ -1,0 +1,79 @@
+//! Tests the checks of a run that lack its plan or its records.
+
+#![expect(deprecated, reason = "these tests cover the deprecated functions")]
+
+use std::fs;
+
+use hearsay::engine::report::JudgedVerdict;
+use hearsay::engine::v2::judge::{judge_case, judged_report, options_of};
+use hearsay::{campaign, plan, sim};
+use hearsay_checkers::{Judgement, Verdict, judge};
+use hearsay_tests::TestDirectory;
+
+const MODEL: &str = "monotonic-reads";
+
+/// Returns a campaign with many concurrent writes, whose order only their versions show.
+fn campaign_text(level: &str) -> String {
+    format!(
+        "campaign: concurrent\n\
+         cluster: {{nodes: 3, read_repair: blocking}}\n\
+         workload: {{register: {{keys: 1, clients: 4, rate: 40, mix: {{read: 50, write: 30, delete: 20}}, \
+         read_level: {level}, write_level: {level}}}}}\n\
+         phases: {{warmup: 500ms, faults: 2s, healed: 500ms}}\n\
+         faults: {{between: 300ms, kinds: [partition: {{shapes: [halves], for: 300ms, weight: 0}}]}}\n\
+         expect: {{{MODEL}: holds}}\n"
+    )
+}
+
+/// The verdicts on one simulated run.
+struct Verdicts {
+    complete: Judgement,
+    history_alone: Judgement,
+    released: [Verdict; 2],
+}
+
+fn check(level: &str, seed: u64) -> Verdicts {
+    let plan = plan::v2::make_plan(&campaign::v2::parse("c", &campaign_text(level)).unwrap(), seed);
+    let run = sim::v2::simulate(&plan, sim::Settings::default());
+    let case = run.case.as_ref().unwrap().as_ref().unwrap();
+    let options = |checker: &str| options_of(&plan, 0, checker);
+    let find = |all: Vec<JudgedVerdict>| all.into_iter().find(|it| it.verdict.checker == MODEL).unwrap().verdict;
+
+    Verdicts {
+        complete: find(run.to_report(&plan, String::new(), String::new()).verdicts).judgement,
+        history_alone: judge(case, &[MODEL], &options(MODEL)).unwrap()[0].judgement,
+        released: [
+            find(judge_case(case, &plan.expect, options).unwrap()),
+            find(judged_report(&plan, Some(Ok(case)), Default::default(), run.ran.clone()).verdicts),
+        ],
+    }
+}
+
+#[test]
+fn a_violation_that_only_the_records_show_is_not_a_pass() {
+    let is_hidden = |run: &Verdicts| run.complete == Judgement::Violated && run.history_alone == Judgement::Holds;
+    let hidden: Vec<Verdicts> = (1..=300).map(|seed| check("one", seed)).filter(is_hidden).take(3).collect();
+
+    assert!(!hidden.is_empty());
+    for verdict in hidden.iter().flat_map(|run| &run.released) {
+        assert_ne!(verdict.judgement, Judgement::Holds, "{verdict:?}");
+    }
+}
+
+#[test]
+fn a_linearizable_run_passes_and_names_the_missing_records() {
+    for verdict in check("quorum", 1).released {
+        assert_eq!(verdict.judgement, Judgement::Holds, "{verdict:?}");
+        assert!(verdict.explanation[0].contains("The check lacks the run's"), "{verdict:?}");
+    }
+}
+
+#[test]
+fn the_check_of_a_run_names_its_missing_plan() {
+    let place = TestDirectory::new();
+    place.file("c.yaml", &campaign_text("quorum"));
+    place.run(&["run", "c.yaml", "--sim", "--seed", "1"]).expect_code(0);
+    fs::remove_file(place.latest().join("plan.yaml")).unwrap();
+
+    place.run(&["check", "store/latest", "--model", MODEL]).expect_code(0).expect_output("with its plan.yaml");
+}
