@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
+use hearsay_checkers::{KindCount, Reason, Verdict};
 use hearsay_plan::internal::Plan;
 use hearsay_workloads::Expectation;
 

@@ -22,7 +22,7 @@ use hearsay::sim::internal::simulate;
 use hearsay::sim::{Settings, Simulated, simulate_inspected};
 use hearsay::store::RunDirectory;
 use hearsay_checkers::{Judgement, ReportedVersions};
-use hearsay_core::Bug;
+use hearsay_core::internal::Bug;
 use hearsay_tests::{TestDirectory, require};
 
 use crate::conventions::{read, top};
@@ -147,7 +147,7 @@ fn plans(selection: &str) -> impl Iterator<Item = Plan> {
         let campaign = campaign::internal::load(&path.to_string_lossy()).unwrap_or_else(|error| panic!("{error}"));
         let text = read(&path);
         let planted = text.split_once("--plant ").map(|(_, rest)| {
-            let bug = Bug::ALL.into_iter().find(|bug| rest.split('.').next() == Some(bug.name()));
+            let bug = Bug::ALL.iter().copied().find(|bug| rest.split('.').next() == Some(bug.name()));
             bug.expect("the campaign names a planted bug").name().to_owned()
         });
         make_plan(&campaign, seed).changed(|plan| plan.planted = planted)

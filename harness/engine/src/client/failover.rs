@@ -14,6 +14,8 @@ use hearsay_plan::internal::Plan;
 use hearsay_plan::{PlannedOperation, Zone, Zones};
 use hearsay_support::counted;
 
+use crate::units::NS_PER_MS;
+
 /// The routes of the clients of one run. Clones share their state. Times are in nanoseconds since the start
 /// of the run.
 #[derive(Clone, Debug)]

@@ -6,8 +6,6 @@
 //!
 //! A mark is a prefix of the operation's error text, so a stored history keeps it.
 
-use std::collections::BTreeMap;
-
 use hearsay_checkers::{Case, Judgement, KindCount, OpIndex, Reason, Verdict};
 use hearsay_plan::internal::Plan;
 use hearsay_workloads::MEMBERSHIP;

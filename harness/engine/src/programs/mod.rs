@@ -13,8 +13,6 @@ pub(crate) mod history;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-
 use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
 
 pub use assertions::{GOAL_PREFIX, expectations_of, goals};

@@ -44,7 +44,7 @@ mod workload;
 use std::time::Duration;
 
 use hearsay_checkers::model::{AnyOf, judge_model};
-use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, shared_verdict};
+use hearsay_checkers::{Case, CheckOptions, Verdict, shared_verdict};
 
 use answers::ProgramModel;
 use process::ModelProcess;

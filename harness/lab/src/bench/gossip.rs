@@ -558,7 +558,7 @@ mod tests {
             assert_eq!(small, protocol_name.protocol == BroadcastKind::Plumtree, "{}", protocol_name.name);
         }
         assert!(configuration("carrier-pigeon").is_err());
-        let world = hearsay_overlay::WorldConfig::default();
+        let world = hearsay_overlay::internal::WorldConfig::default();
         for (_, name) in PROTOCOLS {
             let faults = campaign::internal::load(name)
                 .expect("the campaign is built in")

@@ -64,17 +64,17 @@ pub fn load(name_or_path: &str) -> Result<Campaign, CampaignError> {
 }
 
 /// The text of a campaign.
-pub(super) struct Source {
+pub(crate) struct Source {
     /// The name to show in errors.
-    pub(super) file: String,
-    pub(super) text: String,
+    pub(crate) file: String,
+    pub(crate) text: String,
     /// The directory to which the path of a subject file is relative.
     pub(super) directory: PathBuf,
 }
 
 /// Returns the text of the campaign that [`load`] parses. `nodes` replaces the subject's number of
 /// nodes, on which the faults of a standard campaign depend.
-pub(super) fn find(name_or_path: &str, nodes: Option<u16>) -> Result<Source, CampaignError> {
+pub(crate) fn find(name_or_path: &str, nodes: Option<u16>) -> Result<Source, CampaignError> {
     if let Some(text) = hearsay_workloads::campaign(name_or_path) {
         return Ok(Source { file: format!("{name_or_path}.yaml"), text: text.to_owned(), directory: PathBuf::new() });
     }

@@ -1,10 +1,11 @@
 //! The names and signatures that keep programs written for earlier releases compiling.
 
+use hearsay_core::{ClusterConfig, Planted};
 use hearsay_engine::report::RunReport;
 use hearsay_plan::Plan;
 
 use crate::observe::trace::{DropReason, MessageRef, Trace};
-use crate::{Settings, Simulated, Watch};
+use crate::{Settings, Simulated, SimulatedCluster, Watch};
 
 /// The former name of [`Trace`].
 #[deprecated(note = "use `Trace`")]
@@ -26,6 +27,16 @@ pub fn simulate(plan: &Plan, settings: Settings) -> Simulated {
 /// The released form of [`v2::simulate_with`].
 pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated {
     v2::simulate_with(&plan.into(), settings, watch)
+}
+
+impl SimulatedCluster {
+    /// The released form of [`Self::with_bug`].
+    ///
+    /// # Errors
+    /// Returns the error of that function.
+    pub fn new(config: &ClusterConfig, seed: u64, planted: Planted) -> Result<SimulatedCluster, String> {
+        Self::with_bug(config, seed, planted.into())
+    }
 }
 
 impl Simulated {

@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hearsay_core::anti_entropy::{AntiEntropy, SyncHost};
-use hearsay_core::causal::{CausalConfig, CausalContent, CausalMessage, CausalStore, Exchanges};
+use hearsay_core::causal::{CausalContent, CausalMessage, CausalStore, Exchanges};
+use hearsay_core::internal::{CausalConfig, Planted};
 use hearsay_core::message::{PeerMessage, SyncMessage};
 use hearsay_core::ring::Ring;
 use hearsay_core::table::Table;
-use hearsay_core::{ClusterConfig, Key, NodeId, Planted, Time, Value, Version, WallTime, WriteBatch, codec};
+use hearsay_core::{ClusterConfig, Key, NodeId, Time, Value, Version, WallTime, WriteBatch, codec};
 use nix::time::{ClockId, clock_gettime};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
@@ -206,7 +207,7 @@ impl VectorPair {
         let incarnation = |node: NodeId| 0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(node.0.into());
         let open = |node| {
             let content = CausalContent::default();
-            CausalStore::open(node, incarnation(node), Arc::new(ring()), config, content, &mut WriteBatch::default())
+            CausalStore::load(node, incarnation(node), Arc::new(ring()), config, content, &mut WriteBatch::default())
         };
         let mut pair = VectorPair { stores: NODES.map(open), exchanges: NODES.map(incarnation).map(Exchanges::new) };
         // The first exchange asks for a full comparison, which empty stores do not need.
