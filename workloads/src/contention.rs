@@ -8,6 +8,7 @@
 use rand::RngExt;
 
 use crate::register::{key_name, key_number};
+use crate::settings::Setting;
 use crate::{Action, GeneratedOperation, RegisterSpec, stream};
 
 /// The maximum number of clients in a burst. Larger bursts would mostly test the server's backlog.
@@ -21,7 +22,7 @@ const OPERATIONS_PER_ROUND: u64 = 2;
 /// The clients form groups, and each group divides time into rounds. In a round that is a burst, all
 /// operations are due when the round starts. Two of three bursts also use a single key.
 pub(crate) fn form_bursts(load: &RegisterSpec, seed: u64, operations: &mut [GeneratedOperation]) {
-    let Some(percent @ 1..) = load.settings.number("bursts") else { return };
+    let Some(percent @ 1..) = load.settings.get(Setting::Bursts) else { return };
     let round_ms = (OPERATIONS_PER_ROUND * u64::from(load.clients) * 1_000 / u64::from(load.rate_per_s)).max(1);
     let groups = u64::from(load.clients.div_ceil(BURST_CLIENTS_MAX));
     let popularity = load.weighted_keys();
@@ -80,7 +81,7 @@ impl KeyPool {
         KeyPool {
             slots: vec![Slot::default(); load.keys as usize],
             life_ms: load.key_life_ms,
-            writes_max: load.settings.number("writes_per_key").unwrap_or(0),
+            writes_max: load.settings.get(Setting::WritesPerKey).unwrap_or(0),
         }
     }
 

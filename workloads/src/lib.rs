@@ -53,3 +53,9 @@ pub use settings::Settings;
 pub use stream::stream;
 pub use subjects::{subject, subjects};
 pub use workload::{DataKind, END_CHECKERS, GeneratedOperation, OPERATIONS_MAX, WorkloadSpec};
+
+/// The items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::settings::Setting;
+}

@@ -12,6 +12,7 @@ use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 
 use crate::contention::{KeyPool, by_time, form_bursts, slot_of};
+use crate::settings::Setting;
 use crate::{Action, GeneratedOperation, Level, OPERATIONS_MAX, Settings, stream};
 
 /// The shortest gap between a client's operations that microseconds represent to within 2%.
@@ -150,7 +151,7 @@ impl RegisterSpec {
     /// Adds `cold_keys` keys whose last changes are spread over the run. Each of their operations takes
     /// the time, the client and the node of an existing one.
     fn add_cold_keys(&self, operations: &mut Vec<GeneratedOperation>) {
-        let Some(count @ 1..) = self.settings.number("cold_keys") else { return };
+        let Some(count @ 1..) = self.settings.get(Setting::ColdKeys) else { return };
         let Some(last_key) = operations.iter().map(|operation| key_number(operation.action.key())).max() else {
             return;
         };
@@ -175,7 +176,7 @@ impl RegisterSpec {
 
     /// Replaces each key with a fresh one after `writes_per_key` writes.
     fn retire_keys(&self, operations: &mut [GeneratedOperation]) {
-        let Some(1..) = self.settings.number("writes_per_key") else { return };
+        let Some(1..) = self.settings.get(Setting::WritesPerKey) else { return };
         let mut pool = KeyPool::new(self);
         for operation in by_time(operations) {
             let slot = slot_of(&operation.action, self);

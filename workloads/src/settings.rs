@@ -14,16 +14,62 @@ use crate::keys::{MAX_STALE_READS, MAX_STALENESS};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 #[non_exhaustive]
-pub struct Settings(BTreeMap<String, Setting>);
+pub struct Settings(BTreeMap<String, Value>);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged, expecting = "expected a number or a word")]
-enum Setting {
+enum Value {
     Number(u64),
     Word(String),
 }
 
+/// A setting whose value is an integer or a duration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Setting {
+    /// The percentage of operations that occur in bursts.
+    Bursts,
+    /// The number of keys that are rarely used.
+    ColdKeys,
+    /// The time for which a client holds a lock.
+    Hold,
+    /// The time after which a lock expires.
+    Lease,
+    /// The maximum number of sessions of each client.
+    Sessions,
+    /// The maximum number of steps in a transaction.
+    TxnLength,
+    /// The number of writes after which a key is replaced.
+    WritesPerKey,
+}
+
+impl Setting {
+    /// Returns the key in campaigns and plans.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Setting::Bursts => "bursts",
+            Setting::ColdKeys => "cold_keys",
+            Setting::Hold => "hold",
+            Setting::Lease => "lease",
+            Setting::Sessions => "sessions",
+            Setting::TxnLength => "txn_length",
+            Setting::WritesPerKey => "writes_per_key",
+        }
+    }
+}
+
 impl Settings {
+    /// Returns the value of a setting.
+    #[doc(hidden)]
+    pub fn get(&self, setting: Setting) -> Option<u64> {
+        self.stored_number(setting.name())
+    }
+
+    /// Sets the value of a setting.
+    #[doc(hidden)]
+    pub fn set(&mut self, setting: Setting, number: u64) {
+        self.set_number(setting.name(), number);
+    }
+
     /// Returns whether there are no settings.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -31,25 +77,24 @@ impl Settings {
 
     /// Sets an integer or a duration.
     pub fn set_number(&mut self, name: &str, number: u64) {
-        self.0.insert(name.to_owned(), Setting::Number(number));
+        self.0.insert(name.to_owned(), Value::Number(number));
     }
 
     /// Sets one word out of several.
     pub fn set_word(&mut self, name: &str, word: &str) {
-        self.0.insert(name.to_owned(), Setting::Word(word.to_owned()));
+        self.0.insert(name.to_owned(), Value::Word(word.to_owned()));
     }
 
-    /// Returns an integer or a duration.
-    pub fn number(&self, name: &str) -> Option<u64> {
+    pub(crate) fn stored_number(&self, name: &str) -> Option<u64> {
         match self.0.get(name)? {
-            Setting::Number(number) => Some(*number),
-            Setting::Word(_) => None,
+            Value::Number(number) => Some(*number),
+            Value::Word(_) => None,
         }
     }
 
     /// Returns the lease of a lock, in milliseconds.
     pub fn lease_ms(&self) -> Option<u64> {
-        self.number("lease")
+        self.get(Setting::Lease)
     }
 
     /// Returns the isolation level that transactions ask for.
@@ -64,7 +109,7 @@ impl Settings {
 
     /// Returns the maximum number of sessions of each client.
     pub fn sessions(&self) -> u64 {
-        self.number("sessions").unwrap_or(1)
+        self.get(Setting::Sessions).unwrap_or(1)
     }
 
     /// Returns whether reads replace the deletes of a subject that cannot delete.
@@ -74,7 +119,7 @@ impl Settings {
 
     /// Returns the bound on the staleness of a read, in milliseconds.
     pub fn staleness_ms_max(&self) -> Option<u64> {
-        self.number(MAX_STALENESS.name)
+        self.stored_number(MAX_STALENESS.name)
     }
 
     /// Returns the maximum number of stale reads per million.
@@ -89,23 +134,23 @@ impl Settings {
 
     fn word(&self, name: &str) -> Option<&str> {
         match self.0.get(name)? {
-            Setting::Word(word) => Some(word),
-            Setting::Number(_) => None,
+            Value::Word(word) => Some(word),
+            Value::Number(_) => None,
         }
     }
 
     /// Returns one message for each setting that `keys` does not allow.
     pub fn problems(&self, keys: &[KeySpec]) -> Vec<String> {
-        let problem = |(name, value): (&String, &Setting)| {
+        let problem = |(name, value): (&String, &Value)| {
             let Some(key) = keys.iter().find(|key| key.name == name) else {
                 return Some(format!("the workload has no setting {name:?}; remove it"));
             };
             let is_valid = match (key.shape, value) {
-                (Shape::Integer(min, max) | Shape::Duration(min, max), Setting::Number(number)) => {
+                (Shape::Integer(min, max) | Shape::Duration(min, max), Value::Number(number)) => {
                     (min..=max).contains(number)
                 }
-                (Shape::Word(words), Setting::Word(word)) => words.contains(&word.as_str()),
-                (_, Setting::Word(word)) if name == MAX_STALE_READS.name => per_million(word).is_some(),
+                (Shape::Word(words), Value::Word(word)) => words.contains(&word.as_str()),
+                (_, Value::Word(word)) if name == MAX_STALE_READS.name => per_million(word).is_some(),
                 _ => false,
             };
             (!is_valid).then(|| format!("invalid workload setting `{name}`; allowed: {}", key.shape))

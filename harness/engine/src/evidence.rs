@@ -7,6 +7,7 @@ use hearsay_checkers::{
     Case, EventType, Judgement, Opportunity, Reason, Verdict, export, implies, judge, lost_writes, opportunities,
 };
 use hearsay_plan::internal::Plan;
+use hearsay_workloads::internal::Setting;
 use hearsay_workloads::{DataType, WorkloadSpec, single_append_steps};
 use serde_json::Value;
 
@@ -111,7 +112,7 @@ fn require_subject_evidence(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerd
 /// Describes a bug that the plan's workload cannot reveal to a model.
 fn blind_spot(plan: &Plan, model: &str) -> Option<&'static str> {
     let settings = &plan.workload.load().settings;
-    if plan.faults.is_empty() && settings.number("lease") >= Some(settings.number("hold").unwrap_or(0)) {
+    if plan.faults.is_empty() && settings.get(Setting::Lease) >= Some(settings.get(Setting::Hold).unwrap_or(0)) {
         return Some("Lease expiry was not tested: add faults, or set `hold` above `lease`.");
     }
 

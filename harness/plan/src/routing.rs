@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_core::{Key, NodeId};
+use hearsay_workloads::internal::Setting;
 use hearsay_workloads::{Action, stream};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -35,8 +36,8 @@ pub(crate) fn set_large_cluster_defaults(plan: &mut Plan) {
         load.settings.set_word("routing", "replicas");
     }
     // A campaign with one client may rely on the absence of concurrency.
-    if load.settings.number("sessions").is_none() && load.clients > 1 {
-        load.settings.set_number("sessions", SESSIONS);
+    if load.settings.get(Setting::Sessions).is_none() && load.clients > 1 {
+        load.settings.set(Setting::Sessions, SESSIONS);
     }
 }
 

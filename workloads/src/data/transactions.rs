@@ -17,6 +17,7 @@ use crate::contention::{KeyPool, by_time, slot_of};
 use crate::keys::writes_per_key;
 use crate::keys::{ISOLATION, TXN_LENGTH, VALUE_BYTES, WEIGHT, ZIPF_KEYS};
 use crate::register::{Weighted, key_name};
+use crate::settings::Setting;
 use crate::{Action, Call, GeneratedOperation, mix_key, stream, workload_keys};
 
 pub(super) const LIST_APPEND: Definition = Definition {
@@ -90,11 +91,11 @@ fn generate(spec: &DataSpec, operations: &mut [GeneratedOperation], seed: u64) {
         DataType::Maelstrom(maelstrom) => maelstrom,
         _ => super::MaelstromSpec::DEFAULT,
     };
-    let length_max = spec.load.settings.number("txn_length").unwrap_or(default.txn_length_max.into()).max(1);
+    let length_max = spec.load.settings.get(Setting::TxnLength).unwrap_or(default.txn_length_max.into()).max(1);
     let (mut random, popularity) = (stream(seed, "transaction", 0), spec.load.weighted_keys());
     let (mut pool, mut values) = (KeyPool::new(&spec.load), 1_u64..);
 
-    let has_pairs = spec.load.keys > 1 && length_max > 1 && spec.load.settings.number("bursts") > Some(0);
+    let has_pairs = spec.load.keys > 1 && length_max > 1 && spec.load.settings.get(Setting::Bursts) > Some(0);
     let is_together = |first: &&mut GeneratedOperation, second: &&mut GeneratedOperation| {
         first.at_ms == second.at_ms && slot_of(&first.action, &spec.load) == slot_of(&second.action, &spec.load)
     };

@@ -17,3 +17,10 @@ impl DataKind {
         self.is_fully_replicated()
     }
 }
+
+impl crate::Settings {
+    /// Returns an integer or a duration.
+    pub fn number(&self, name: &str) -> Option<u64> {
+        self.stored_number(name)
+    }
+}

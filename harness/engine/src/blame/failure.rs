@@ -4,6 +4,7 @@ use hearsay_checkers::{Judgement, Verdict};
 use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::Client;
+use hearsay_workloads::internal::Setting;
 use hearsay_workloads::{END_CHECKERS, Expectation, LIMITS, MEMBERSHIP, RESTARTS};
 
 use crate::client::CORRUPT_KIND;
@@ -122,5 +123,5 @@ fn locks_can_expire(plan: &Plan) -> bool {
         Some(Client::Configured(client)) => client.name.as_str(),
         _ => return true,
     };
-    !CLIENTS_WITHOUT_EXPIRY.contains(&client) || plan.workload.load().settings.number("lease").is_some()
+    !CLIENTS_WITHOUT_EXPIRY.contains(&client) || plan.workload.load().settings.get(Setting::Lease).is_some()
 }

@@ -3,6 +3,7 @@
 use hearsay_checkers::{Case, Verdict};
 use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_plan::internal::Plan;
+use hearsay_workloads::internal::Setting;
 
 use super::delays::{Delays, REACTION_MAX, SECOND, TIMER_MIN};
 use super::failure::Failure;
@@ -84,7 +85,8 @@ fn explains_expiry(delays: &Delays, plan: &Plan, case: &Case, verdict: &Verdict)
 
     // The requests of the holder use a part of the lease too, so half of its margin is enough.
     let settings = &plan.workload.load().settings;
-    let margin_ms = settings.number("lease").map(|lease| lease.saturating_sub(settings.number("hold").unwrap_or(0)));
+    let margin_ms =
+        settings.get(Setting::Lease).map(|lease| lease.saturating_sub(settings.get(Setting::Hold).unwrap_or(0)));
     let needed = margin_ms.map_or(TIMER_MIN, |margin_ms| margin_ms * NS_PER_MS / 2);
     delays.lost(from.saturating_sub(REACTION_MAX)..to) > needed
 }

@@ -11,6 +11,7 @@ use hearsay_checkers::{Case, Outcome};
 use hearsay_faults::internal::Fault;
 use hearsay_plan::internal::Plan;
 use hearsay_workloads::Expectation;
+use hearsay_workloads::internal::Setting;
 use hearsay_workloads::{DataType, WorkloadSpec};
 
 use crate::ending::final_reads;
@@ -60,7 +61,7 @@ pub(crate) fn unexercised_operations(plan: &Plan, case: &Case) -> Vec<Problem> {
         && plan.workload.data_type() != Some(DataType::Lock);
 
     let mut tally = Tally::of(case, needs_many_successes.then_some(plan.operations.len() as u64));
-    if plan.workload.load().settings.number("lease").is_some() {
+    if plan.workload.load().settings.get(Setting::Lease).is_some() {
         // A correct system refuses to release a lock whose lease has expired.
         tally.kinds.remove(&("release", false));
     }

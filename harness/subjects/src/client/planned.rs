@@ -10,6 +10,7 @@ use hearsay_core::NodeId;
 use hearsay_engine::client::{Due, NO_RESPONSE_MARK, Next, Schedule};
 use hearsay_plan::PlannedOperation;
 use hearsay_sandbox::recorder::Line;
+use hearsay_workloads::internal::Setting;
 use hearsay_workloads::{Action, WorkloadSpec};
 use serde_json::Value;
 use tokio::time::Instant;
@@ -76,7 +77,7 @@ impl PlannedClient {
             self.holds_until = None;
             return false;
         }
-        let hold_ms = self.workload.load().settings.number("hold").unwrap_or(0);
+        let hold_ms = self.workload.load().settings.get(Setting::Hold).unwrap_or(0);
         now < *self.holds_until.get_or_insert(now + hold_ms * 1_000_000)
     }
 

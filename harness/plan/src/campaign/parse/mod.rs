@@ -25,6 +25,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use hearsay_core::ClusterConfig;
+use hearsay_workloads::internal::Setting;
 use hearsay_workloads::{ASSERTIONS, Expectation, OPERATIONS_MAX, RESTARTS, WorkloadSpec};
 
 use self::cluster::read_cluster;
@@ -354,7 +355,7 @@ fn check_operation_count(workload: &WorkloadSpec, rate: Place, phases: &Phases, 
         let message = format!("a run of {} at this rate has too many operations: {operations}", show_ms(load_ms));
         let diagnostic = Mistake::new(rate, message).allowed(format!("up to {OPERATIONS_MAX} operations per run"));
         reader.note(diagnostic.help("lower `rate`, or shorten the phases"));
-    } else if let Some(length) = workload.load().settings.number("txn_length")
+    } else if let Some(length) = workload.load().settings.get(Setting::TxnLength)
         && operations * length > STEPS_MAX
     {
         let message = format!("{operations} transactions of up to {length} steps do not fit in a plan");

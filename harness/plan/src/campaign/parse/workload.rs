@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use hearsay_core::ClusterConfig;
+use hearsay_workloads::internal::Setting;
 use hearsay_workloads::{
     CounterSpec, DataSpec, DataType, Hot, KeyChoice, LEVELS_ALLOWED, Level, MaelstromSpec, MaelstromWorkload, Mix,
     RegisterSpec, ScanSpec, SetSpec, WRITE_LEVELS_ALLOWED, WorkloadSpec,
@@ -99,11 +100,11 @@ fn read_maelstrom(fields: &Fields<'_>, load: &RegisterSpec, reader: &mut Reader)
         let names: Vec<&str> = MaelstromWorkload::ALL.iter().map(|(name, ..)| *name).collect();
         reader.word(node, "workload", &names.join(", "), MaelstromWorkload::named)
     });
-    let txn_length_max = u32::try_from(load.settings.number("txn_length")?).ok()?;
+    let txn_length_max = u32::try_from(load.settings.get(Setting::TxnLength)?).ok()?;
     let spec = MaelstromSpec { workload: workload?, txn_length_max };
 
     let has_one_object = matches!(DataType::Maelstrom(spec).underlying(), DataType::Maelstrom(_) | DataType::UniqueIds);
-    if has_one_object && let Some(1..) = load.settings.number("writes_per_key") {
+    if has_one_object && let Some(1..) = load.settings.get(Setting::WritesPerKey) {
         let message = format!("the `{}` workload has no keys to retire", spec.workload.name());
         reader.note(Mistake::new(fields.get("writes_per_key")?.place, message).help("remove `writes_per_key`"));
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_faults::reading::{Fields, KeySpec, Reader, Shape};
+use hearsay_workloads::internal::Setting;
 use hearsay_workloads::keys::MAX_STALENESS;
 use hearsay_workloads::{Expectation, Settings, WorkloadSpec};
 
@@ -21,7 +22,7 @@ pub(super) fn read_settings(
 ) -> Option<Settings> {
     let (mut settings, errors_before) = (Settings::default(), reader.mistakes.len());
     if is_subject && fields.knows("bursts") {
-        settings.set_number("bursts", SUBJECT_BURSTS_PERCENT);
+        settings.set(Setting::Bursts, SUBJECT_BURSTS_PERCENT);
     }
 
     for key in table.iter().filter(|key| is_setting(key)) {
@@ -48,8 +49,8 @@ pub(super) fn read_settings(
     }
 
     // A lock that retires before its lease expires would not test the expiry.
-    if settings.number("lease").is_some() && fields.get("writes_per_key").is_none() {
-        settings.set_number("writes_per_key", 0);
+    if settings.get(Setting::Lease).is_some() && fields.get("writes_per_key").is_none() {
+        settings.set(Setting::WritesPerKey, 0);
     }
     (reader.mistakes.len() == errors_before).then_some(settings)
 }
@@ -68,8 +69,8 @@ pub(super) fn default_cold_keys(workload: &mut WorkloadSpec, promised: &BTreeMap
     if let WorkloadSpec::Register(load) = workload
         && promised.get("convergence") == Some(&Expectation::Holds)
         && load.key_life_ms == 0
-        && load.settings.number("cold_keys").is_none()
+        && load.settings.get(Setting::ColdKeys).is_none()
     {
-        load.settings.set_number("cold_keys", COLD_KEYS);
+        load.settings.set(Setting::ColdKeys, COLD_KEYS);
     }
 }
