@@ -43,25 +43,68 @@ impl Level {
     /// More than half of the replicas in every zone.
     pub const EACH_QUORUM: Level = Level::Count(243);
 
-    /// Returns whether the level counts replicas by zone. This enum cannot gain a variant, so these levels
-    /// are counts that no cluster can meet. Code that knows no zones therefore refuses them.
+    /// Returns whether the level counts replicas by zone. This enum cannot gain a variant, so it encodes
+    /// these levels as counts that no cluster can meet.
     pub fn counts_zones(self) -> bool {
-        matches!(self, Level::LOCAL_ONE | Level::LOCAL_QUORUM | Level::EACH_QUORUM)
+        self.by_zone().is_some()
     }
 
-    /// Returns the number of replicas needed if a key has `replication` of them. A result above
-    /// `replication` means that the level cannot be met.
-    pub fn needed(self, replication: u8) -> u8 {
+    /// Decodes a level that counts replicas by zone.
+    #[doc(hidden)]
+    pub fn by_zone(self) -> Option<ZoneLevel> {
         match self {
-            Level::One => 1,
-            Level::Two => 2,
-            Level::Three => 3,
-            Level::Quorum => replication / 2 + 1,
-            Level::All => replication,
-            Level::Count(count) => count,
-            Level::Any => 1,
+            Level::LOCAL_ONE => Some(ZoneLevel::LocalOne),
+            Level::LOCAL_QUORUM => Some(ZoneLevel::LocalQuorum),
+            Level::EACH_QUORUM => Some(ZoneLevel::EachQuorum),
+            _ => None,
         }
     }
+
+    /// Returns the number of replicas needed if a key has `replication` of them, or `None` if that
+    /// number depends on the zones.
+    #[doc(hidden)]
+    pub fn replicas(self, replication: u8) -> Option<u8> {
+        match self {
+            Level::One | Level::Any => Some(1),
+            Level::Two => Some(2),
+            Level::Three => Some(3),
+            Level::Quorum => Some(majority(replication)),
+            Level::All => Some(replication),
+            Level::Count(count) => (!self.counts_zones()).then_some(count),
+        }
+    }
+
+    /// Returns the number of replicas needed if it exceeds `replication`.
+    #[doc(hidden)]
+    pub fn exceeds(self, replication: u8) -> Option<u8> {
+        self.replicas(replication).filter(|&needed| needed > replication)
+    }
+}
+
+/// A level that counts replicas by zone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ZoneLevel {
+    /// One replica in the coordinator's zone.
+    LocalOne,
+    /// More than half of the replicas in the coordinator's zone.
+    LocalQuorum,
+    /// More than half of the replicas in every zone.
+    EachQuorum,
+}
+
+impl ZoneLevel {
+    /// Returns the number of replicas needed in a zone that has `replication` of them.
+    pub fn replicas(self, replication: u8, has_coordinator: bool) -> u8 {
+        match self {
+            ZoneLevel::LocalOne | ZoneLevel::LocalQuorum if !has_coordinator => 0,
+            ZoneLevel::LocalOne => 1,
+            ZoneLevel::LocalQuorum | ZoneLevel::EachQuorum => majority(replication),
+        }
+    }
+}
+
+fn majority(replication: u8) -> u8 {
+    replication / 2 + 1
 }
 
 impl fmt::Display for Level {
@@ -141,9 +184,10 @@ mod tests {
 
     #[test]
     fn a_quorum_is_more_than_half() {
-        let quorums: Vec<u8> = (1..=6).map(|replication| Level::Quorum.needed(replication)).collect();
+        let quorums: Vec<u8> = (1..=6).filter_map(|replication| Level::Quorum.replicas(replication)).collect();
         assert_eq!(quorums, [1, 2, 2, 3, 3, 4]);
-        assert_eq!(Level::All.needed(5), 5);
-        assert_eq!(Level::Count(7).needed(5), 7);
+        assert_eq!(Level::All.replicas(5), Some(5));
+        assert_eq!(Level::Count(7).replicas(5), Some(7));
+        assert_eq!(Level::LOCAL_QUORUM.replicas(5), None);
     }
 }

@@ -57,5 +57,6 @@ pub use workload::{DataKind, END_CHECKERS, GeneratedOperation, OPERATIONS_MAX, W
 /// The items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::level::ZoneLevel;
     pub use crate::settings::Setting;
 }

@@ -94,11 +94,7 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
     let register = sampled.workload.load_mut();
     register.value_bytes = size("swarm-value", swarm.value_bytes, register.value_bytes);
     let fitting = |levels: &[Level]| -> Vec<Level> {
-        levels
-            .iter()
-            .copied()
-            .filter(|level| level.counts_zones() || level.needed(cluster.replication) <= cluster.replication)
-            .collect()
+        levels.iter().copied().filter(|level| level.exceeds(cluster.replication).is_none()).collect()
     };
     register.read_level = choose(&fitting(&swarm.read_levels), seed, "swarm-read").unwrap_or(register.read_level);
     register.write_level = choose(&fitting(&swarm.write_levels), seed, "swarm-write").unwrap_or(register.write_level);

@@ -81,12 +81,13 @@ impl Plan {
         let replication = self.cluster.replication;
         for (name, level) in [("read_level", self.workload.read_level()), ("write_level", self.workload.write_level())]
         {
-            let needed = level.needed(replication);
             if level.counts_zones() {
                 if self.subject.is_none() && self.zones.factors().is_empty() {
                     problems.add(format!("{name} {level} needs zones that have a replication"));
                 }
-            } else if needed > replication {
+            } else if let Some(needed) = level.replicas(replication)
+                && (needed > replication)
+            {
                 problems.add(format!("{name} {level} needs {needed} replicas, but the replication is {replication}"));
             }
         }

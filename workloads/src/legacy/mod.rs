@@ -24,3 +24,14 @@ impl crate::Settings {
         self.stored_number(name)
     }
 }
+
+impl crate::Level {
+    /// Returns the number of replicas needed if a key has `replication` of them. A result above
+    /// `replication` means that the level cannot be met.
+    pub fn needed(self, replication: u8) -> u8 {
+        match self {
+            Self::Count(count) => count,
+            named => named.replicas(replication).expect("only a count encodes a level of zones"),
+        }
+    }
+}

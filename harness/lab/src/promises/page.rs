@@ -43,8 +43,11 @@ fn cells(replication: u8, read_repair: ReadRepair) -> Vec<Configuration> {
 /// Returns the names of the levels that need `count` replicas.
 fn names(count: u8, replication: u8) -> String {
     let named = [Level::One, Level::Two, Level::Three, Level::Quorum, Level::All];
-    let names: Vec<String> =
-        named.into_iter().filter(|level| level.needed(replication) == count).map(|level| level.to_string()).collect();
+    let names: Vec<String> = named
+        .into_iter()
+        .filter(|level| level.replicas(replication) == Some(count))
+        .map(|level| level.to_string())
+        .collect();
     if names.is_empty() { count.to_string() } else { names.join(", ") }
 }
 

@@ -95,8 +95,11 @@ impl Configuration {
             ));
         }
         let levels = [Some(self.read), Some(self.write), self.read_primaries, self.write_primaries];
-        let level = levels.into_iter().flatten().find(|level| level.needed(replication) > replication)?;
-        let needed = level.needed(replication);
+        if let Some(level) = levels.into_iter().flatten().find(|level| level.counts_zones()) {
+            return Some(format!("the level {level} needs zones\nhelp: use a `Scenario` with zones"));
+        }
+        let (level, needed) =
+            levels.into_iter().flatten().find_map(|level| Some((level, level.exceeds(replication)?)))?;
         Some(format!(
             "the level {level} needs {needed} replicas, but each key has {replication}\nhelp: use a lower level"
         ))

@@ -118,23 +118,19 @@ impl Scenario {
 
     /// Returns the number of nodes that are certain to take part in a request at this level.
     fn node_count(&self, level: Level, primaries: Option<Level>) -> u8 {
-        if level.counts_zones() {
-            return self.zone_node_count(level);
-        }
         let replication = self.configuration.replication;
-        level.needed(replication).max(primaries.map_or(1, |level| level.needed(replication)))
+        let Some(needed) = level.replicas(replication) else { return self.zone_node_count(level) };
+        needed.max(primaries.and_then(|level| level.replicas(replication)).unwrap_or(1))
     }
 
     /// Returns how many of those nodes are certain to be primary replicas.
     pub(super) fn primary_count(&self, level: Level, primaries: Option<Level>) -> u8 {
-        if level.counts_zones() {
-            return self.zone_primary_count(level, primaries);
-        }
         let replication = self.configuration.replication;
-        let replicas = if self.may_be_hint(level) { 0 } else { level.needed(replication) };
+        let Some(needed) = level.replicas(replication) else { return self.zone_primary_count(level, primaries) };
+        let replicas = if self.may_be_hint(level) { 0 } else { needed };
         // A campaign derives its expectations before it refuses primaries that count other zones.
-        let primaries = primaries.filter(|primaries| !primaries.counts_zones());
-        replicas.saturating_sub(self.fallback_count()).max(primaries.map_or(0, |level| level.needed(replication)))
+        let primaries = primaries.and_then(|level| level.replicas(replication));
+        replicas.saturating_sub(self.fallback_count()).max(primaries.unwrap_or(0))
     }
 
     fn read_primaries(&self) -> u8 {
@@ -163,7 +159,7 @@ impl Scenario {
     /// Checks the overlap of scans, which cannot ask for more primary replicas than their level.
     pub(super) fn scan_overlap(&self) -> Answer {
         let Configuration { read, read_primaries, replication, .. } = self.configuration;
-        let lower = |primaries| std::cmp::min_by_key(primaries, read, |level: &Level| level.needed(replication));
+        let lower = |primaries| std::cmp::min_by_key(primaries, read, |level: &Level| level.replicas(replication));
         self.overlap_with(Between::AllClients, read_primaries.map(lower))
     }
 

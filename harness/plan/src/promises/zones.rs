@@ -140,15 +140,11 @@ impl Scenario {
 
     /// Returns the quorum of a request whose coordinator is in the zone `own`.
     fn quorum(&self, level: Level, primaries: Option<Level>, own: usize) -> Quorum {
-        if !level.counts_zones() {
+        let Some(level) = level.by_zone() else {
             return Quorum { total: self.primary_count(level, primaries), by_zone: vec![0; self.zones.len()] };
-        }
-        let fallbacks = if primaries.is_some() { 0 } else { self.fallback_count() };
-        let needed = |(zone, &factor): (usize, &u8)| match level {
-            Level::LOCAL_ONE | Level::LOCAL_QUORUM if zone != own => 0,
-            Level::LOCAL_ONE => 1,
-            _ => Level::Quorum.needed(factor),
         };
+        let fallbacks = if primaries.is_some() { 0 } else { self.fallback_count() };
+        let needed = |(zone, &factor): (usize, &u8)| level.replicas(factor, zone == own);
         let by_zone = Vec::from_iter(self.zones.iter().enumerate().map(|zone| needed(zone).saturating_sub(fallbacks)));
         Quorum { total: by_zone.iter().sum(), by_zone }
     }

@@ -131,3 +131,10 @@ fn a_campaign_with_invalid_zones_is_refused() {
         assert!(error.contains(message), "{error}");
     }
 }
+
+#[test]
+fn a_swarm_does_not_take_a_level_of_zones_for_a_count() {
+    let text = text(6, "", "read_level: local-one", OUTAGE) + "swarm: {replication: [3, 5]}\n";
+    let error = campaign::internal::parse("zones.yaml", &text).unwrap_err().to_string();
+    assert!(error.contains("needs `zones.replication`"), "{error}");
+}

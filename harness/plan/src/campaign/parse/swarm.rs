@@ -188,19 +188,18 @@ fn check_sizes(fields: &Fields<'_>, swarm: &Swarm, context: &SwarmContext<'_>, r
     let Some(node) = fields.get("replication") else { return };
     // Only levels that fit the replication factor are sampled, so the lowest level must always fit.
     let lowest = |levels: &[Level], configured: Level| {
-        levels.iter().copied().min_by_key(|level| level.needed(lower)).unwrap_or(configured)
+        levels.iter().copied().min_by_key(|level| (level.counts_zones(), level.replicas(lower))).unwrap_or(configured)
     };
     let read = lowest(&swarm.read_levels, context.workload.read_level());
     let write = lowest(&swarm.write_levels, context.workload.write_level());
 
-    let needed = |replication: u8| (read.needed(replication), write.needed(replication));
+    // The zones, and not `swarm.replication`, decide whether a level of zones can be met.
     let overlap = |replication: u8| {
-        let (read, write) = needed(replication);
-        u16::from(read) + u16::from(write) > u16::from(replication)
+        let needed = read.replicas(replication).zip(write.replicas(replication));
+        needed.is_some_and(|(read, write)| u16::from(read) + u16::from(write) > u16::from(replication))
     };
     for replication in lower..=upper {
-        let (needed_read, needed_write) = needed(replication);
-        if needed_read.max(needed_write) > replication {
+        if read.exceeds(replication).or(write.exceeds(replication)).is_some() {
             let message = format!("read level {read} or write level {write} needs more than {replication} replicas");
             reader.note(
                 Mistake::new(node.place, message)

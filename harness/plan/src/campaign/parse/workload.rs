@@ -283,10 +283,9 @@ fn read_level(
     let fits = |level: &Level| *level != Level::Any || key == "write_level";
     let level: Level = reader.word(node, key, allowed, |word| word.parse().ok().filter(fits))?;
     let Some(replication) = cluster.map(|cluster| cluster.replication) else { return Some(level) };
-    if !level.counts_zones() && level.needed(replication) > replication {
-        let needed = level.needed(replication);
+    if let Some(needed) = level.exceeds(replication) {
         let names =
-            [Level::One, Level::Two, Level::Three].into_iter().filter(|level| level.needed(replication) <= replication);
+            [Level::One, Level::Two, Level::Three].into_iter().filter(|level| level.exceeds(replication).is_none());
         let names = names.map(|level| format!("{level}, ")).collect::<String>();
         let message = format!("`{key}: {level}` needs {needed} replicas, but `cluster.replication` is {replication}");
         let error = Mistake::new(node.place, message);
