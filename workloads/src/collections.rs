@@ -111,28 +111,10 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::{KeyChoice, Level, Mix};
+    use crate::Mix;
 
     fn load(mix: Mix) -> RegisterSpec {
-        RegisterSpec {
-            keys: 10,
-            clients: 4,
-            rate_per_s: 200,
-            mix,
-            read_level: Level::Quorum,
-            write_level: Level::Quorum,
-            sticky_clients: 0,
-            key_choice: KeyChoice::Uniform,
-            key_life_ms: 0,
-            hot: None,
-            value_bytes: 0,
-            read_primaries: None,
-            write_primaries: None,
-            success_in_faults_percent: None,
-            client_timeout_ms: 2_000,
-            overdue_skip_ms: 1_000,
-            settings: Default::default(),
-        }
+        RegisterSpec { keys: 10, clients: 4, rate_per_s: 200, mix, client_timeout_ms: 2_000, ..RegisterSpec::minimal() }
     }
 
     #[test]

@@ -11,7 +11,7 @@ use hearsay_checkers::import::{Reading, ReadingError};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{CustomSpec, KeyChoice, Level, Mix, RegisterSpec, Settings, WorkloadSpec};
+use crate::{CustomSpec, RegisterSpec, WorkloadSpec};
 
 /// The name of the workload, and of the check on the exits of its programs.
 pub const COMMAND: &str = "command";
@@ -64,25 +64,7 @@ impl CommandSpec {
     /// Returns the workload that runs these programs in `directory`.
     pub fn into_workload(self, directory: PathBuf) -> WorkloadSpec {
         // Every workload has these parameters, but nothing is generated from them.
-        let load = RegisterSpec {
-            keys: 1,
-            clients: 1,
-            rate_per_s: 1,
-            mix: Mix { read: 1, write: 0, delete: 0 },
-            read_level: Level::Quorum,
-            write_level: Level::Quorum,
-            sticky_clients: 0,
-            key_choice: KeyChoice::Uniform,
-            key_life_ms: 0,
-            hot: None,
-            value_bytes: 0,
-            read_primaries: None,
-            write_primaries: None,
-            success_in_faults_percent: None,
-            client_timeout_ms: 1_000,
-            overdue_skip_ms: 1_000,
-            settings: Settings::default(),
-        };
+        let load = RegisterSpec::minimal();
         let custom = CustomSpec::new(load, Vec::new(), directory, Vec::new());
         WorkloadSpec::Custom(CustomSpec { command: Some(Box::new(self)), ..custom })
     }

@@ -242,27 +242,17 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{KeyChoice, Level, Mix};
+    use crate::Level;
 
     fn calls(operations: &[(&str, u32, Generator)]) -> Vec<Call> {
         let load = RegisterSpec {
             keys: 3,
             clients: 4,
             rate_per_s: 100,
-            mix: Mix { read: 1, write: 0, delete: 0 },
             read_level: Level::One,
             write_level: Level::One,
-            sticky_clients: 0,
-            key_choice: KeyChoice::Uniform,
-            key_life_ms: 0,
-            hot: None,
-            value_bytes: 0,
-            read_primaries: None,
-            write_primaries: None,
-            success_in_faults_percent: None,
             client_timeout_ms: 2_000,
-            overdue_skip_ms: 1_000,
-            settings: Default::default(),
+            ..RegisterSpec::minimal()
         };
 
         let operation = |(name, weight, value): &(&str, u32, Generator)| {

@@ -60,27 +60,17 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::{KeyChoice, Level, Mix};
+    use crate::{Level, Mix};
 
     fn spec(shared_percent: u32) -> PublishSpec {
         let load = RegisterSpec {
-            keys: 1,
             clients: 4,
             rate_per_s: 100,
             mix: Mix { read: 0, write: 1, delete: 0 },
             read_level: Level::One,
             write_level: Level::One,
-            sticky_clients: 0,
-            key_choice: KeyChoice::Uniform,
-            key_life_ms: 0,
-            hot: None,
-            value_bytes: 0,
-            read_primaries: None,
-            write_primaries: None,
-            success_in_faults_percent: None,
             client_timeout_ms: 2_000,
-            overdue_skip_ms: 1_000,
-            settings: Default::default(),
+            ..RegisterSpec::minimal()
         };
         PublishSpec { load, shared_percent, at_most: GossipBounds::default() }
     }

@@ -102,6 +102,30 @@ pub struct Hot {
 }
 
 impl RegisterSpec {
+    /// Returns the load of one client that reads one key once per second, without any option.
+    #[doc(hidden)]
+    pub fn minimal() -> RegisterSpec {
+        RegisterSpec {
+            keys: 1,
+            clients: 1,
+            rate_per_s: 1,
+            mix: Mix { read: 1, write: 0, delete: 0 },
+            read_level: Level::Quorum,
+            write_level: Level::Quorum,
+            sticky_clients: 0,
+            key_choice: KeyChoice::Uniform,
+            key_life_ms: 0,
+            hot: None,
+            value_bytes: 0,
+            read_primaries: None,
+            write_primaries: None,
+            success_in_faults_percent: None,
+            client_timeout_ms: 1_000,
+            overdue_skip_ms: 1_000,
+            settings: Default::default(),
+        }
+    }
+
     /// The checkers that always apply to registers.
     pub const CHECKERS: &'static [&'static str] = &[
         "monotonic-reads",
@@ -321,19 +345,9 @@ mod tests {
             clients: 10,
             rate_per_s: 500,
             mix: Mix { read: 50, write: 45, delete: 5 },
-            read_level: Level::Quorum,
-            write_level: Level::Quorum,
             sticky_clients: 2,
-            key_choice: KeyChoice::Uniform,
-            key_life_ms: 0,
-            hot: None,
-            value_bytes: 0,
-            read_primaries: None,
-            write_primaries: None,
-            success_in_faults_percent: None,
             client_timeout_ms: 2_000,
-            overdue_skip_ms: 1_000,
-            settings: Default::default(),
+            ..RegisterSpec::minimal()
         }
     }
 

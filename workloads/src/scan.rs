@@ -78,7 +78,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::{KeyChoice, Level, Mix};
+    use crate::Mix;
 
     #[test]
     fn the_listed_checkers_exist() {
@@ -94,19 +94,8 @@ mod tests {
             clients: 5,
             rate_per_s: 300,
             mix: Mix { read: 60, write: 30, delete: 10 },
-            read_level: Level::Quorum,
-            write_level: Level::Quorum,
-            sticky_clients: 0,
-            key_choice: KeyChoice::Uniform,
-            key_life_ms: 0,
-            hot: None,
-            value_bytes: 0,
-            read_primaries: None,
-            write_primaries: None,
-            success_in_faults_percent: None,
             client_timeout_ms: 2_000,
-            overdue_skip_ms: 1_000,
-            settings: Default::default(),
+            ..RegisterSpec::minimal()
         };
 
         let registers = load.generate(5, 20_000, 7);

@@ -19,6 +19,8 @@ use rustix::process::{Pid, getpriority_process, setpriority_pgrp};
 use tokio::sync::mpsc;
 
 use crate::disk::{Disk, DiskKind, DiskOptions};
+#[cfg(not(without_legacy))]
+pub use crate::legacy::cluster::make_disks;
 use hearsay_engine::ClusterProbe;
 use hearsay_engine::client::{ClientProcess, ClientSettings};
 use hearsay_engine::internal::non_members::all_nodes;
@@ -290,14 +292,6 @@ fn join_config(plan: &Plan, node: NodeId, address: SocketAddr) -> Option<JoinCon
     });
     let join = JoinConfig { address, replaces: replaced };
     (!plan.cluster.members.contains(&node)).then_some(join)
-}
-
-/// Calls [`make_disks_with`] with the default options.
-///
-/// # Errors
-/// Returns an error if `kind` requires FUSE disks and this machine cannot serve them.
-pub fn make_disks(members: &[NodeId], sandbox: &Sandbox, kind: DiskKind) -> anyhow::Result<(Disks, Option<String>)> {
-    make_disks_with(members, sandbox, kind, DiskOptions::default())
 }
 
 /// Creates a FUSE disk for each node, unless `kind` asks for plain directories. If `kind` allows a

@@ -1,6 +1,7 @@
 //! Deprecated methods that keep programs written for earlier releases compiling. The harness does
 //! not use them.
 
+pub(crate) mod cluster;
 pub(crate) mod disk;
 pub(crate) mod plans;
 

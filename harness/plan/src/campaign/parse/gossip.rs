@@ -4,7 +4,7 @@
 use hearsay_checkers::GossipBounds;
 use hearsay_core::ClusterConfig;
 use hearsay_core::dissemination::DisseminationConfig;
-use hearsay_workloads::{KeyChoice, Level, MembershipSpec, Mix, PublishSpec, RegisterSpec, WorkloadSpec};
+use hearsay_workloads::{Level, MembershipSpec, Mix, PublishSpec, RegisterSpec, WorkloadSpec};
 
 use super::workload::ParsedWorkload;
 use crate::campaign::keys::cluster::DISSEMINATION_KEYS;
@@ -126,23 +126,14 @@ fn read_client_timeout(fields: &Fields<'_>, cluster: Option<&ClusterConfig>, rea
 /// Returns the timing of a workload that has one key and no consistency levels.
 fn single_key_load(mix: Mix, clients: u32, rate_per_s: u32, client_timeout_ms: u64) -> RegisterSpec {
     RegisterSpec {
-        keys: 1,
         clients,
         rate_per_s,
         mix,
         read_level: Level::One,
         write_level: Level::One,
-        sticky_clients: 0,
-        key_choice: KeyChoice::Uniform,
-        key_life_ms: 0,
-        hot: None,
-        value_bytes: 0,
-        read_primaries: None,
-        write_primaries: None,
-        success_in_faults_percent: None,
         client_timeout_ms,
         overdue_skip_ms: OVERDUE_SKIP_MS,
-        settings: Default::default(),
+        ..RegisterSpec::minimal()
     }
 }
 
