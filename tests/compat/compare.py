@@ -143,7 +143,7 @@ def main(commit: str, release_docs: str, current_docs: str, *names: str) -> None
 
     if problems:
         print(*problems, sep="\n")
-        advice = 'restore or re-export the items above; see "Extend a released type" in docs/contributing.md'
+        advice = 'restore or re-export the items above; see "Change a released item" in docs/contributing.md'
         sys.exit(f"error: the public API is not compatible with {commit}\nhelp: {advice}")
     print(f"compatible with {commit}: {', '.join(names or sorted(released))}")
 

@@ -81,7 +81,7 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("harness/report", &["checkers", "engine", "support", "workloads"]),
         ("harness/overlay", &["core", "support"]),
         ("harness/inputs", &["checkers", "engine", "workloads"]),
-        ("harness/analysis", &["checkers", "core", "engine", "plan", "sim", "workloads"]),
+        ("harness/analysis", &["checkers", "core", "engine", "plan", "sim", "support", "workloads"]),
         ("harness/signals", &[]),
         ("harness/compose", &[]),
         (
@@ -92,7 +92,19 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("harness/runs", &["analysis", "checkers", "engine", "plan", "report", "workloads"]),
         (
             "harness/lab",
-            &["analysis", "checkers", "core", "engine", "node", "overlay", "plan", "sandbox", "sim", "workloads"],
+            &[
+                "analysis",
+                "checkers",
+                "core",
+                "engine",
+                "node",
+                "overlay",
+                "plan",
+                "sandbox",
+                "sim",
+                "support",
+                "workloads",
+            ],
         ),
     ];
     for (package, allowed) in rules {

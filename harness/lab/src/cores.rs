@@ -7,5 +7,5 @@ pub(crate) fn cores() -> usize {
 
 /// Applies `work` to every item in parallel on all cores, and returns the results in order.
 pub(crate) fn on_all_cores<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
-    hearsay_checkers::parallel::map(items, cores() as u64, work)
+    hearsay_support::parallel::map(items, cores() as u64, work)
 }

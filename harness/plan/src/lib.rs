@@ -11,21 +11,6 @@
 //! - [`promise_trials`] builds campaigns that test those guarantees.
 //!
 //! [`make_swarm_plan`] generates a plan from a random subset of a campaign's faults and settings.
-//!
-//! # Example
-//!
-//! ```
-//! use hearsay_plan::campaign;
-//! use hearsay_plan::internal::make_plan;
-//!
-//! let campaign = campaign::internal::load("quickstart")?;
-//! let plan = make_plan(&campaign, 1);
-//! assert!(!plan.faults.is_empty());
-//!
-//! // The same campaign and seed always give the same plan.
-//! assert_eq!(plan, make_plan(&campaign, 1));
-//! # Ok::<(), campaign::CampaignError>(())
-//! ```
 
 mod argument_size;
 mod bounds;

@@ -85,9 +85,7 @@ impl Plan {
                 if self.subject.is_none() && self.zones.factors().is_empty() {
                     problems.add(format!("{name} {level} needs zones that have a replication"));
                 }
-            } else if let Some(needed) = level.replicas(replication)
-                && (needed > replication)
-            {
+            } else if let Some(needed) = level.exceeds(replication) {
                 problems.add(format!("{name} {level} needs {needed} replicas, but the replication is {replication}"));
             }
         }

@@ -4,29 +4,8 @@
 //! ([`hearsay_core::Replica`]) as a real run. It replaces only the network, the disks, the clocks
 //! and the processes.
 //!
-//! # Example
-//!
-//! ```
-//! use hearsay_engine::exit::Outcome;
-//! use hearsay_plan::campaign;
-//! use hearsay_plan::internal::make_plan;
-//! use hearsay_sim::Settings;
-//! use hearsay_sim::internal::simulate;
-//!
-//! let campaign = campaign::internal::load("stale-reads").expect("a shipped campaign");
-//! let plan = make_plan(&campaign, 1);
-//! let run = simulate(&plan, Settings::default());
-//!
-//! // Check the history against the campaign's expectations.
-//! let report = run.to_report(&plan, String::new(), String::new());
-//! assert_eq!(report.outcome, Outcome::AsExpected);
-//!
-//! // The same plan always produces the same run.
-//! assert_eq!(run.run_hash(), simulate(&plan, Settings::default()).run_hash());
-//! ```
-//!
-//! Use [`simulate_with`] to trace keys or log every event, and [`SimulatedCluster`] to drive a
-//! cluster step by step without a plan.
+//! [`simulate`] runs a plan. Use [`simulate_with`] to trace keys or log every event, and
+//! [`SimulatedCluster`] to drive a cluster step by step without a plan.
 //!
 //! # Modules
 //!

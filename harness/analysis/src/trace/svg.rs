@@ -3,7 +3,7 @@
 //! Time runs downward and is not to scale: every event gets one row, so nothing overlaps. An arrow
 //! ends at the position of its arrival time between the rows.
 
-use hearsay_checkers::svg::{LETTER, LINE, MARGIN, Panel, SOFT, WRONG, arrow, heading, picture, px, shortened};
+use hearsay_support::svg::{LETTER, LINE, MARGIN, Panel, SOFT, WRONG, arrow, heading, picture, px, shortened};
 use maud::{Markup, html};
 
 use super::chart::{Chart, Life, Row, Shape, Tone};

@@ -94,6 +94,7 @@ impl Delays {
     }
 
     /// Returns the delays of a run of which only the summary is known.
+    #[cfg(not(without_legacy))]
     pub(crate) fn summarized(overload: Overload) -> Delays {
         Delays { overload: Some(overload), ..Delays::default() }
     }

@@ -75,9 +75,19 @@ impl Measured {
 impl Measurement {
     /// See [`v2::Measurement::outcome`].
     pub fn outcome(&self) -> Outcome {
-        let Measurement { models, problems } = self.clone();
-        v2::Measurement { models: models.into_iter().map(Into::into).collect(), problems }.outcome()
+        self.to_current().outcome()
     }
+
+    fn to_current(&self) -> v2::Measurement {
+        let Measurement { models, problems } = self.clone();
+        v2::Measurement { models: models.into_iter().map(Into::into).collect(), problems }
+    }
+}
+
+/// Returns the reference page of the guarantees, with the measurements of these configurations.
+pub fn page(measured: &[(Configuration, Measurement)], seeds: u64) -> String {
+    let current = measured.iter().map(|(configuration, measurement)| (configuration.clone(), measurement.to_current()));
+    crate::promises::internal::page(&Vec::from_iter(current), seeds)
 }
 
 /// Runs the campaigns like [`measure_scenario`], for a scenario without further faults.

@@ -1,9 +1,10 @@
 //! Shrinks the plan with which a hunt (a search over seeds) found a planted bug, and verifies that
 //! the result still fails only with the bug.
 
-use hearsay_analysis::shrink::internal::{Search, Trial};
-use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, NothingToShrink, PlanSize, Simulator, Witness, choose};
+use hearsay_analysis::shrink::internal::{Search, Trial, choose};
+use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, NothingToShrink, PlanSize, Simulator, Witness};
 use hearsay_core::internal::Bug;
+use hearsay_engine::facts::Facts;
 use hearsay_plan::campaign::{self, CampaignError};
 use hearsay_plan::internal::{Plan, make_plan};
 use hearsay_sim::internal::simulate;
@@ -85,7 +86,7 @@ pub fn shrink_planted(case: &Case, seed: u64, jobs: usize, budget: Budget) -> Re
     let report = simulate(&plan, trial.0.settings).to_report(&plan, String::new(), String::new());
     let choice = Choice { checker: Some(case.checker.to_owned()), kind: None };
     let name = format!("{} with seed {seed}", case.campaign);
-    let anomaly = choose(&name, &report, &choice)?;
+    let anomaly = choose(&name, &report, &Facts::from_old_report(&report), &choice)?;
     let mut search = Search::begin(&trial, &anomaly, &plan, (jobs, 1), budget, &|_, _| {})
         .ok_or(ShrinkBugError::AlsoWithout(name))?;
     search.run();

@@ -89,7 +89,7 @@ pub fn run_cases(
         std::fs::create_dir_all(out).map_err(|error| SurveyError::CreateDirectory(out.to_owned(), error))?;
     }
 
-    let done = hearsay_checkers::parallel::map(cases, jobs as u64, |case| {
+    let done = hearsay_support::parallel::map(cases, jobs as u64, |case| {
         (!interrupted.load(Ordering::Relaxed)).then(|| {
             on_start(case.bug.name());
             let line = shrink_one(case, budget, out);

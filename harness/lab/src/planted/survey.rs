@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use comfy_table::{Table, presets};
-use hearsay_checkers::parallel;
 use hearsay_plan::campaign::CampaignError;
+use hearsay_support::parallel;
 use serde::Serialize;
 
 use super::{FIRST_SEED, Found, is_as_expected};

@@ -8,7 +8,7 @@ use hearsay_core::{ClusterConfig, NodeId, ReadRepair};
 use hearsay_plan::promises::{Configuration, Standing, promises};
 use hearsay_workloads::Level;
 
-use super::Measurement;
+use super::measure::Measurement;
 
 /// Replicas of each key of the clusters on the page.
 const REPLICATIONS: [u8; 3] = [3, 4, 5];

@@ -211,7 +211,7 @@ fn store_final_runs(
     };
     let workers: Vec<u32> = (0..real.at_once.min(real.repeats)).collect();
     for (directory, report) in
-        hearsay_checkers::parallel::map(&workers, workers.len() as u64, work).into_iter().flatten()
+        hearsay_support::parallel::map(&workers, workers.len() as u64, work).into_iter().flatten()
     {
         let reproduces = Facts::load(&directory, &report).is_ok_and(|facts| target.anomaly.occurs_in(&report, &facts));
         count += u32::from(reproduces);

@@ -14,8 +14,8 @@ use hearsay_checkers::Judgement;
 use hearsay_core::{ClusterConfig, Conflict, Hints, NodeId, ReadRepair};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::judge::shell_word;
-use hearsay_lab::promises::internal::{Measured, Measurement, measure_scenario, shrink};
-use hearsay_lab::promises::{Tally, all_cells, measure, page};
+use hearsay_lab::promises::internal::{Measured, Measurement, measure_scenario, page, shrink};
+use hearsay_lab::promises::{Tally, all_cells};
 use hearsay_node::cli::parse_time;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::promises::{ClientZones, Configuration, Promise, Scenario, Standing};
@@ -339,7 +339,8 @@ fn run_all(args: &PromisesArgs) -> ExitCode {
     let bar = progress_bar(None);
     let mut measured = Vec::new();
     for configuration in configurations {
-        match measure(&configuration, Some("register"), (args.seed, args.seeds), &|| bar.inc(1)) {
+        match measure_scenario(&configuration.clone().into(), Some("register"), (args.seed, args.seeds), &|| bar.inc(1))
+        {
             Ok(measurement) => measured.push((configuration, measurement)),
             Err(error) => return failed(&error),
         }
