@@ -1,28 +1,12 @@
-//! The complete configuration file. [`NodeConfig`] cannot gain a field, so [`NodeFile`] adds the newer keys.
+//! Reads a complete configuration file and checks its zones.
 
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use hearsay_core::{Cluster, ClusterConfig, ConfigError, NodeId, ZoneReplication};
+use hearsay_core::{Cluster, ConfigError, NodeId, ZoneReplication};
 use serde::{Deserialize, Serialize};
 
-use crate::{CertificatePaths, JoinConfig, Member, NodeConfig, NodeConfigError, default_log, yaml_message};
-
-/// The configuration of one node, with its zones.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct NodeFile {
-    /// The keys of release 0.1.0.
-    #[serde(flatten)]
-    pub config: NodeConfig,
-    /// The zones, which must be the same on every node.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub zones: Vec<ZoneConfig>,
-    /// The number of gossip neighbors that the node chooses by round-trip time.
-    #[serde(skip_serializing_if = "is_zero")]
-    pub near_neighbors: u8,
-}
+use crate::keys::{Keys, NodeFile};
+use crate::{Member, NodeConfigError, yaml_message};
 
 /// One zone of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,39 +18,10 @@ pub struct ZoneConfig {
     nodes: Vec<Member>,
 }
 
-/// The keys of the file. With `#[serde(flatten)]`, errors would lose their positions.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Keys {
-    cluster: String,
-    node: Member,
-    listen: Option<SocketAddr>,
-    data: PathBuf,
-    certificates: CertificatePaths,
-    members: BTreeMap<Member, SocketAddr>,
-    join: Option<JoinConfig>,
-    #[serde(default)]
-    settings: ClusterConfig,
-    #[serde(default)]
-    zones: Vec<ZoneConfig>,
-    zone: Option<String>,
-    #[serde(default)]
-    near_neighbors: u8,
-    clock_correction: Option<PathBuf>,
-    #[serde(default = "default_log")]
-    log: String,
-}
-
 impl ZoneConfig {
     /// Describes a zone whose `nodes` store `replication` replicas of each key.
     pub fn new(name: &str, replication: u8, nodes: &[NodeId]) -> ZoneConfig {
         ZoneConfig { name: name.to_owned(), replication, nodes: nodes.iter().copied().map(Member).collect() }
-    }
-}
-
-impl From<NodeConfig> for NodeFile {
-    fn from(config: NodeConfig) -> NodeFile {
-        NodeFile { config, zones: Vec::new(), near_neighbors: 0 }
     }
 }
 
@@ -87,12 +42,9 @@ impl NodeFile {
     pub fn parse(text: &str, path: &Path) -> Result<NodeFile, NodeConfigError> {
         let keys: Keys =
             serde_yaml::from_str(text).map_err(|error| NodeConfigError::Yaml(path.to_owned(), yaml_message(&error)))?;
-        let Keys { cluster, node, listen, data, certificates, members, join, settings, clock_correction, log, .. } =
-            keys;
-        let config =
-            NodeConfig { cluster, node, listen, data, certificates, members, join, settings, clock_correction, log };
-        let file = NodeFile { config: config.checked(path)?, zones: keys.zones, near_neighbors: keys.near_neighbors };
-        file.check_zone(keys.zone.as_deref()).map_err(|reason| NodeConfigError::Unfit(path.to_owned(), reason))?;
+        let (mut file, zone) = keys.split();
+        file.config = file.config.checked(path)?;
+        file.check_zone(zone.as_deref()).map_err(|reason| NodeConfigError::Unfit(path.to_owned(), reason))?;
         Ok(file)
     }
 
@@ -145,8 +97,4 @@ impl NodeFile {
             }
         }
     }
-}
-
-fn is_zero(number: &u8) -> bool {
-    *number == 0
 }

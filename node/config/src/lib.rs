@@ -22,27 +22,28 @@
 //! join: { address: 127.0.0.1:7104, replaces: n2 }   # `replaces` is only for replacing a dead node
 //! ```
 //!
-//! Relative paths are resolved against the file's directory. `settings` is a [`ClusterConfig`] and
-//! must be the same on every node, except for `reconciliation`. Nodes with different settings reject
-//! each other.
+//! Relative paths are resolved against the file's directory. `settings` is a
+//! [`hearsay_core::ClusterConfig`] and must be the same on every node, except for `reconciliation`.
+//! Nodes with different settings reject each other.
 
 mod correction;
 mod file;
+mod keys;
 mod label;
 #[cfg(not(without_legacy))]
 mod legacy;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use hearsay_core::{ClusterConfig, Joining, NodeId};
+use hearsay_core::{Joining, NodeId};
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 pub use correction::Correction;
-pub use file::{NodeFile, ZoneConfig};
+pub use file::ZoneConfig;
+pub use keys::{NodeConfig, NodeFile};
 pub use label::{NameError, check_label};
 
 /// An error in reading or validating a configuration file.
@@ -119,47 +120,10 @@ pub struct JoinConfig {
     pub replaces: Option<Member>,
 }
 
-/// The configuration of one node. A file with zones needs [`NodeFile`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct NodeConfig {
-    /// The name of the cluster, which must be a DNS label.
-    pub cluster: String,
-    /// The name of this node.
-    pub node: Member,
-    /// The UDP address to listen on. The default is [`NodeConfig::address`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub listen: Option<SocketAddr>,
-    /// The data directory. It is created if it does not exist.
-    pub data: PathBuf,
-    /// The paths of the certificates and the private key.
-    pub certificates: CertificatePaths,
-    /// The initial members of the cluster and their addresses. This node must be one of them,
-    /// unless `join` is set. A joining node may add later members if `settings` lists the initial ones.
-    pub members: BTreeMap<Member, SocketAddr>,
-    /// The join configuration, if this node is not an initial member.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub join: Option<JoinConfig>,
-    /// The protocol settings. Their `members` field can be omitted.
-    #[serde(default)]
-    pub settings: ClusterConfig,
-    /// An optional file that contains a [`Correction`] for this machine's wall clock.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub clock_correction: Option<PathBuf>,
-    /// The log filter: error, warn, info, debug, trace, or directives per module. `RUST_LOG`
-    /// overrides it.
-    #[serde(default = "default_log")]
-    pub log: String,
-}
-
 /// The parser's message without its `error: ` prefix, which the command line adds.
 fn yaml_message(error: &serde_yaml::Error) -> String {
     let message = error.to_string();
     message.strip_prefix("error: ").unwrap_or(&message).to_owned()
-}
-
-fn default_log() -> String {
-    "info".to_owned()
 }
 
 impl NodeConfig {
@@ -274,7 +238,8 @@ settings: { replication: 2 }
 ";
 
     fn parse(text: &str) -> Result<NodeConfig, String> {
-        NodeConfig::parse(text, Path::new("/etc/hearsay/n1.yaml")).map_err(|error| error.to_string())
+        let file = NodeFile::parse(text, Path::new("/etc/hearsay/n1.yaml"));
+        file.map(|file| file.config).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -299,7 +264,7 @@ settings: { replication: 2 }
         assert_eq!(config.certificates.key, Path::new("/keys/n1.key"));
         assert_eq!(config.listen_address(), "127.0.0.1:7101".parse().unwrap());
         assert_eq!(config.settings.members, [NodeId(1), NodeId(2)]);
-        assert_eq!(config.settings.vnodes, ClusterConfig::default().vnodes);
+        assert_eq!(config.settings.vnodes, hearsay_core::ClusterConfig::default().vnodes);
         assert_eq!(config.log, "info");
     }
 
