@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hearsay_core::internal::Planted;
+use hearsay_core::internal::{PeerProtocol, Planted};
 use hearsay_core::links::limits::{link_idle_timeout_ms, link_keep_alive_ms};
 use hearsay_core::{ConfigError, NodeId, Replica};
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -126,14 +126,15 @@ pub(crate) async fn run_with(
 
     let cluster_state = file.cluster()?;
     let idle_timeout = Duration::from_millis(link_idle_timeout_ms(&config.settings));
-    let peer_crypto = tls::dialling(&identity, &authority_pem, tls::ALPN_PEER, None)?;
+    let peer_crypto = tls::dialling(&identity, &authority_pem, &PeerProtocol::ALL.map(PeerProtocol::alpn), None)?;
     let mut dialling = quinn::ClientConfig::new(peer_crypto);
     dialling.transport_config(settings::transport(
         settings::PEER_STREAMS_MAX,
         idle_timeout,
         Some(Duration::from_millis(link_keep_alive_ms(&config.settings))),
     ));
-    let mut accepting = quinn::ServerConfig::with_crypto(tls::accepting(&identity, &authority_pem)?);
+    let mut accepting =
+        quinn::ServerConfig::with_crypto(tls::accepting(&identity, &authority_pem, &PeerProtocol::ALL)?);
     accepting.transport_config(settings::transport(0, idle_timeout, None)).max_incoming(2 * settings::HANDSHAKES_MAX);
 
     let (store, mut recovered) = Store::open(&config.data).map_err(NodeError::Store)?;
@@ -141,7 +142,7 @@ pub(crate) async fn run_with(
     let mut labels = Relabeling::read(&store, cluster, &cluster_state).map_err(NodeError::Store)?;
     labels.adapt(&cluster_state, node, &mut recovered)?;
     let incarnation = u64::from_le_bytes(tls::random());
-    let (mut replica, booted) = Replica::boot_with(
+    let (mut replica, booted) = Replica::start(
         &cluster_state,
         config.joining(),
         planted,

@@ -4,10 +4,11 @@
 //! - Both sides present a certificate issued by the cluster's CA.
 //! - Only TLS 1.3 is used, without session resumption or 0-RTT, so every connection is
 //!   authenticated.
-//! - ALPN distinguishes the peer protocol from the client protocol.
+//! - ALPN distinguishes the peer protocol from the client protocol, and selects its version.
 
 use std::sync::Arc;
 
+use hearsay_core::internal::PeerProtocol;
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -18,10 +19,10 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 
 use crate::certificates::Identity;
+#[cfg(not(without_legacy))]
+pub use crate::legacy::ALPN_PEER;
 use crate::names::{self, Subject};
 
-/// The ALPN identifier of the protocol between nodes.
-pub const ALPN_PEER: &[u8] = b"hearsay-peer/1";
 /// The ALPN identifier of the protocol between a client and a node.
 pub const ALPN_CLIENT: &[u8] = b"hearsay-client/1";
 
@@ -82,8 +83,13 @@ fn unfit(error: impl ToString) -> TlsError {
     TlsError::Unfit(error.to_string())
 }
 
-/// Returns the server configuration, which accepts both protocols.
-pub(crate) fn accepting(identity: &Identity, authority_pem: &str) -> Result<Arc<QuicServerConfig>, TlsError> {
+/// Returns the server configuration, which accepts clients and the given versions of the peer
+/// protocol. It selects the first of those versions that a peer offers.
+pub(crate) fn accepting(
+    identity: &Identity,
+    authority_pem: &str,
+    versions: &[PeerProtocol],
+) -> Result<Arc<QuicServerConfig>, TlsError> {
     let verifier =
         WebPkiClientVerifier::builder_with_provider(roots(authority_pem)?, provider()).build().map_err(unfit)?;
     let mut config = rustls::ServerConfig::builder_with_provider(provider())
@@ -92,19 +98,19 @@ pub(crate) fn accepting(identity: &Identity, authority_pem: &str) -> Result<Arc<
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain("certificate", &identity.certificate_pem)?, key(identity)?)
         .map_err(unfit)?;
-    config.alpn_protocols = vec![ALPN_PEER.to_vec(), ALPN_CLIENT.to_vec()];
+    config.alpn_protocols = versions.iter().map(|version| version.alpn()).chain([ALPN_CLIENT]).map(Vec::from).collect();
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     QuicServerConfig::try_from(config).map(Arc::new).map_err(unfit)
 }
 
-/// Returns the client configuration for the protocol `alpn`. The server's certificate must match
+/// Returns the client configuration for the protocols `alpn`. The server's certificate must match
 /// the name passed to `connect`, unless `any_node_of` is set, which accepts any node of that
 /// cluster.
 pub(crate) fn dialling(
     identity: &Identity,
     authority_pem: &str,
-    alpn: &[u8],
+    alpn: &[&[u8]],
     any_node_of: Option<&str>,
 ) -> Result<Arc<QuicClientConfig>, TlsError> {
     let by_name: Arc<dyn ServerCertVerifier> =
@@ -120,7 +126,7 @@ pub(crate) fn dialling(
         .with_custom_certificate_verifier(verifier)
         .with_client_auth_cert(chain("certificate", &identity.certificate_pem)?, key(identity)?)
         .map_err(unfit)?;
-    config.alpn_protocols = vec![alpn.to_vec()];
+    config.alpn_protocols = alpn.iter().copied().map(Vec::from).collect();
     config.resumption = rustls::client::Resumption::disabled();
     QuicClientConfig::try_from(config).map(Arc::new).map_err(unfit)
 }

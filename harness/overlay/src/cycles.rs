@@ -6,10 +6,9 @@
 use std::sync::Arc;
 
 use hearsay_core::dissemination::{
-    BroadcastKind, Dissemination, DisseminationConfig, DisseminationInput, Effects, ExchangeConfig, MembershipKind,
-    Payload, RumorConfig,
+    BroadcastKind, Dissemination, DisseminationConfig, ExchangeConfig, MembershipKind, Payload, RumorConfig,
 };
-use hearsay_core::internal::Planted;
+use hearsay_core::internal::{DisseminationInput, Effects, Planted};
 use hearsay_core::{NodeId, Time};
 
 /// The parameters of one trial, in which a rumor spreads among nodes that all know each other.
@@ -66,7 +65,7 @@ pub fn trial(trial: &Trial) -> Outcome {
         .collect();
 
     let payload = Payload(Arc::from(vec![0; 8]));
-    nodes[0].handle(Time(0), DisseminationInput::Publish(payload));
+    nodes[0].step(Time(0), DisseminationInput::Publish(payload));
     let mut curve = vec![1];
     let (mut reached, mut last, mut sum, mut quiet) = (1_u64, 0, 0, 0);
     for cycle in 1..=CYCLES_MAX {
@@ -79,7 +78,7 @@ pub fn trial(trial: &Trial) -> Outcome {
         let mut wave: Vec<(NodeId, Effects)> = Vec::new();
         for (index, node) in nodes.iter_mut().enumerate() {
             if node.next_deadline().is_some_and(|at| at <= now) {
-                wave.push((members[index], node.handle(now, DisseminationInput::Deadline)));
+                wave.push((members[index], node.step(now, DisseminationInput::Deadline)));
             }
         }
 
@@ -93,7 +92,7 @@ pub fn trial(trial: &Trial) -> Outcome {
                 }
                 for (to, message) in effects.send {
                     let input = DisseminationInput::Peer { from, message };
-                    next.push((to, nodes[usize::from(to.0) - 1].handle(now, input)));
+                    next.push((to, nodes[usize::from(to.0) - 1].step(now, input)));
                 }
             }
             wave = next;

@@ -14,10 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hearsay_core::dissemination::{
-    Dissemination, DisseminationConfig, DisseminationCounters, DisseminationInput, DisseminationMessage, Effects,
-    MessageId, Payload, Peers,
+    Dissemination, DisseminationConfig, DisseminationCounters, MessageId, Payload, Peers,
 };
-use hearsay_core::internal::Planted;
+use hearsay_core::internal::{DisseminationInput, DisseminationMessage, Effects, Planted};
 use hearsay_core::{Link, NodeId, Time};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -428,7 +427,7 @@ impl World {
     fn handle(&mut self, node: NodeId, input: DisseminationInput) {
         let now = Time(self.now_ns());
         let Some(layer) = self.nodes[node_index(node)].layer.as_mut() else { return };
-        let effects = layer.handle(now, input);
+        let effects = layer.step(now, input);
         self.apply_effects(node, effects);
     }
 

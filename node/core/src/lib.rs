@@ -89,7 +89,7 @@ pub use api::client::{
     WriteOptions,
 };
 pub use api::error::{ClientError, ClientErrorKind};
-pub use api::io::{Event, Input, Lane, Link, Output, RequestId, Send};
+pub use api::io::{Event, Lane, Link, RequestId};
 pub use api::overlay::{OverlayBroadcast, OverlayPeer, OverlayReport};
 pub use api::status::{MemberReport, PeerStatus, RepairReport, RingReport, StatusReport};
 pub use api::traffic::{MessageKind, SentTraffic};

@@ -23,9 +23,13 @@ pub mod causal {
 pub mod dissemination {
     //! Broadcast protocols and the overlays that they run on.
 
-    pub use crate::api::peer::dissemination::*;
+    pub use crate::api::peer::dissemination::{
+        ExchangeMessage, HyParViewMessage, Message, MessageId, Payload, PlumtreeMessage, Priority, RumorMessage,
+    };
     pub use crate::config::dissemination::*;
-    pub use crate::gossip::dissemination::*;
+    pub use crate::gossip::dissemination::{Delivery, Dissemination, DisseminationCounters, INBOX_MAX, Peers, log};
+    #[cfg(not(without_legacy))]
+    pub use crate::legacy::dissemination::{DisseminationInput, DisseminationMessage, Effects};
 }
 
 pub mod links {
@@ -38,7 +42,12 @@ pub mod links {
 pub mod message {
     //! The messages that nodes send to each other.
 
-    pub use crate::api::peer::*;
+    pub use crate::api::peer::{
+        DifferingBucket, LeafEntry, LeafPage, OperationId, RangeGroup, RatelessReply, RatelessRequest, ReadAnswer,
+        Resume, RingMessage, ScanAnswer, SyncMessage, TreeNode,
+    };
+    #[cfg(not(without_legacy))]
+    pub use crate::legacy::message::PeerMessage;
 }
 
 pub mod metadata {

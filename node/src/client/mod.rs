@@ -73,7 +73,7 @@ impl ClientEndpoint {
         cluster: &str,
     ) -> Result<ClientEndpoint, ClientSetupError> {
         let config = |any_node_of| -> Result<quinn::ClientConfig, TlsError> {
-            let crypto = tls::dialling(identity, authority_pem, tls::ALPN_CLIENT, any_node_of)?;
+            let crypto = tls::dialling(identity, authority_pem, &[tls::ALPN_CLIENT], any_node_of)?;
             let mut config = quinn::ClientConfig::new(crypto);
             config.transport_config(settings::transport(
                 settings::NODE_STREAMS_MAX,

@@ -3,8 +3,8 @@
 //! to a peer, and a *turn* is one batch of inputs that is taken from the inbox.
 //!
 //! ```text
-//! streams, links, timers -> inbox -> Replica::handle -> Output -> durable? -> sends, replies
-//!                                                          \-> commit threads /
+//! streams, links, timers -> inbox -> Replica::step -> Output -> durable? -> sends, replies
+//!                                                        \-> commit threads /
 //! ```
 //!
 //! Invariants:
@@ -26,9 +26,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use hearsay_core::internal::{Input, Output, Send};
 use hearsay_core::{
-    ClientError, ClientErrorKind, ClientResponse, Event, Input, Link, MessageKind, Output, Replica, RequestId, Send,
-    SentTraffic, Time, codec, planted,
+    ClientError, ClientErrorKind, ClientResponse, Event, Link, Replica, RequestId, SentTraffic, Time, codec, planted,
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep_until;
@@ -307,7 +307,7 @@ impl Driver {
     }
 
     fn handle(&mut self, input: Input) {
-        let output = self.replica.handle(self.clock.now(), input);
+        let output = self.replica.step(self.clock.now(), input);
         self.apply_output(output);
     }
 
@@ -355,7 +355,7 @@ impl Driver {
         let now = Instant::now();
         for Send { to, lane, message } in effects.send {
             let frame = codec::encode(&message);
-            self.sent.note_to(to, MessageKind::of(&message), (frame.len() + LENGTH_BYTES) as u64);
+            self.sent.note_to(to, message.kind(), (frame.len() + LENGTH_BYTES) as u64);
             let order = if message.may_be_lost() {
                 self.links.send_lossy(now, to, lane, &frame)
             } else {

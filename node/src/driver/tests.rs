@@ -4,7 +4,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::mpsc as std_mpsc;
 use std::time::Duration;
 
-use hearsay_core::{ClientRequest, ClusterConfig, Key, Level, NodeId, Now, RecoveredState, Value};
+use hearsay_core::internal::{PeerProtocol, Planted};
+use hearsay_core::{ClientRequest, Cluster, ClusterConfig, Key, Level, NodeId, Now, RecoveredState, Value};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 
@@ -34,7 +35,9 @@ impl Rig {
         let config = ClusterConfig { members: vec![node], replication: 1, ..ClusterConfig::default() };
         let authority = Authority::generate("demo").unwrap();
         let identity = authority.node(node).unwrap();
-        let crypto = tls::dialling(&identity, authority.certificate_pem(), tls::ALPN_PEER, None).unwrap();
+        let crypto =
+            tls::dialling(&identity, authority.certificate_pem(), &PeerProtocol::ALL.map(PeerProtocol::alpn), None)
+                .unwrap();
         let endpoint = quinn::Endpoint::client(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).unwrap();
 
         let counters = Arc::new(Counters::default());
@@ -67,7 +70,9 @@ impl Rig {
         );
 
         let now = Now::default();
-        let (replica, booted) = Replica::boot(config, node, 1, RecoveredState::default(), [7; 32], now).unwrap();
+        let cluster = Cluster::new(config).unwrap();
+        let (replica, booted) =
+            Replica::start(&cluster, None, Planted::NONE, node, 1, RecoveredState::default(), [7; 32], now).unwrap();
         let links = Links::new(node, &BTreeMap::new(), Arc::clone(&counters));
         let driver = Driver::new(replica, Clock::start(), context, links, committer.unwrap());
 

@@ -5,6 +5,9 @@ use hearsay_core::Planted;
 use crate::config::NodeConfig;
 use crate::node::{NodeError, run_with};
 
+/// The ALPN identifier of version 1 of the protocol between nodes.
+pub const ALPN_PEER: &[u8] = b"hearsay-peer/1";
+
 /// Runs a node like [`run`](crate::node::run), with a planted bug if the build supports them.
 ///
 /// # Errors

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hearsay_core::internal::PeerProtocol;
 use quinn::{Connection, Incoming};
 
 use super::handshake_timeout::await_handshake;
@@ -30,8 +31,8 @@ pub(crate) async fn accept(context: Arc<Context>) {
             let handshake = handshake(&context, incoming).await;
             drop(permit);
             let Some((connection, subject, alpn)) = handshake else { return };
-            if link::is_peer(&alpn) {
-                link::accepted(context, connection, subject).await;
+            if let Some(protocol) = PeerProtocol::from_alpn(&alpn) {
+                link::accepted(context, connection, subject, protocol).await;
             } else {
                 requests::serve(context, connection, subject).await;
             }

@@ -56,6 +56,13 @@ impl Hello {
 mod tests {
     use super::*;
 
+    /// Nodes of earlier releases reject a peer whose digest differs from theirs.
+    #[test]
+    fn the_digest_is_that_of_earlier_releases() {
+        let digest = blake3::Hash::from(config_digest(&ClusterConfig::default()));
+        assert_eq!(digest.to_string(), "572de90968d6e7d679bbbea6d0053bb2eda356a3fa74fbaaa3659dd2d5c3eb52");
+    }
+
     #[test]
     fn a_hello_is_refused_for_id_cluster_and_configuration() {
         let digest = config_digest(&ClusterConfig::default());

@@ -20,8 +20,9 @@ use std::time::Duration;
 
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
+use hearsay_core::internal::{PeerMessage, PeerProtocol};
 use hearsay_core::links::limits::{LANES, OFFERS_MAX, lane_index};
-use hearsay_core::{Lane, Link, NodeId, codec, message::PeerMessage};
+use hearsay_core::{Lane, Link, NodeId, codec};
 use quinn::{Connection, ConnectionError, SendStream, VarInt, WriteError};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -109,6 +110,8 @@ pub(crate) async fn dial(context: Arc<Context>, order: DialOrder) {
 /// connection is a duplicate and that the driver already knows this.
 async fn establish_outgoing(context: &Context, order: DialOrder) -> Result<Established, Option<Refusal>> {
     let (connection, reader, writer, hello) = connect(context, order).await.map_err(Some)?;
+    let protocol = tls::remote_identity(&connection).and_then(|(_, alpn)| PeerProtocol::from_alpn(&alpn));
+    let protocol = protocol.ok_or_else(|| Refusal::Refused("the peer negotiated no protocol version".into()))?;
     let offer = Offer {
         peer: order.peer,
         incarnation: hello.incarnation,
@@ -122,7 +125,7 @@ async fn establish_outgoing(context: &Context, order: DialOrder) -> Result<Estab
         connection.close(code::DUPLICATE, b"this pair has another connection");
         return Err(None);
     };
-    Ok(Established { peer: order.peer, link, connection, reader, writer, queues })
+    Ok(Established { peer: order.peer, link, protocol, connection, reader, writer, queues })
 }
 
 /// Opens a connection, exchanges hello messages and validates the peer's hello. Returns the
@@ -178,7 +181,7 @@ async fn connect(context: &Context, order: DialOrder) -> Result<(Connection, Fra
 }
 
 /// Serves an incoming peer connection from the end of its handshake until it closes.
-pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subject: Subject) {
+pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subject: Subject, protocol: PeerProtocol) {
     let from = connection.remote_address();
     let refuse_with = |code, reason: &str| {
         context.log_limiter.warn(format_args!("rejected a peer connection from {from}: {reason}"));
@@ -243,7 +246,7 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
         Ok::<_, WriteError>(writer)
     };
     match timeout(STREAM_TIMEOUT, answer).await {
-        Ok(Ok(writer)) => Established { peer, link, connection, reader, writer, queues }.run(&context).await,
+        Ok(Ok(writer)) => Established { peer, link, protocol, connection, reader, writer, queues }.run(&context).await,
         Ok(Err(_)) | Err(_) => {
             connection.close(code::ABANDONED, b"the hello could not be sent");
             let _ = context.inbox.send(Arrival::Lost { peer, link }).await;
@@ -326,6 +329,7 @@ fn set_priority(writer: &SendStream, lane: usize) {
 struct Established {
     peer: NodeId,
     link: LinkId,
+    protocol: PeerProtocol,
     connection: Connection,
     reader: FrameReader,
     writer: SendStream,
@@ -352,19 +356,19 @@ enum LinkEnd {
 impl Established {
     /// Reads and writes all lanes until the link ends, and then reports the loss to the driver.
     async fn run(self, context: &Context) {
-        let Established { peer, link, connection, reader, mut writer, queues } = self;
-        tracing::debug!("link to {peer} ({}) is {:?}", connection.remote_address(), Link::Up);
+        let Established { peer, link, protocol, connection, reader, mut writer, queues } = self;
+        tracing::debug!("link to {peer} ({}, {protocol:?}) is {:?}", connection.remote_address(), Link::Up);
 
-        let forward = |reader| forward(context, peer, link, reader);
+        let forward = |reader| forward(context, peer, link, protocol, reader);
         // Unlike `select!`, this set polls only the part that was woken.
         let parts = FuturesUnordered::from_iter([
             connection.closed().map(LinkEnd::from).boxed(),
             forward(reader).boxed(),
             read_other_lanes(&connection, forward).boxed(),
             read_datagrams(context, peer, link, &connection).boxed(),
-            write_queue(&mut writer, &queues[0]).boxed(),
-            write_lane(&connection, &queues, 1).boxed(),
-            write_lane(&connection, &queues, 2).boxed(),
+            write_queue(&mut writer, &queues[0], protocol).boxed(),
+            write_lane(&connection, &queues, 1, protocol).boxed(),
+            write_lane(&connection, &queues, 2, protocol).boxed(),
         ]);
         let end = parts.into_future().await.0.expect("a link has parts");
 
@@ -395,9 +399,15 @@ impl Established {
 }
 
 /// Forwards every message on a stream to the driver.
-async fn forward(context: &Context, peer: NodeId, link: LinkId, mut reader: FrameReader) -> LinkEnd {
+async fn forward(
+    context: &Context,
+    peer: NodeId,
+    link: LinkId,
+    protocol: PeerProtocol,
+    mut reader: FrameReader,
+) -> LinkEnd {
     loop {
-        match reader.next::<PeerMessage>().await {
+        match reader.next::<PeerMessage>().await.and_then(|message| Ok(protocol.upgrade(message)?)) {
             Ok(message) => {
                 if context.inbox.send(Arrival::Message { peer, link, message }).await.is_err() {
                     return LinkEnd::Stopping;
@@ -426,7 +436,8 @@ async fn read_datagrams(context: &Context, peer: NodeId, link: LinkId, connectio
     }
 }
 
-/// Decodes a datagram, which may only contain a message that tolerates loss.
+/// Decodes a datagram, which may only contain a message that tolerates loss. Those messages are
+/// the same in every protocol version.
 fn decode_datagram(datagram: &[u8]) -> Result<PeerMessage, LinkEnd> {
     let message: PeerMessage = codec::decode(datagram).map_err(FrameError::Codec)?;
     if message.may_be_lost() { Ok(message) } else { Err(LinkEnd::Datagram) }
@@ -466,10 +477,10 @@ async fn accept_lane(connection: &Connection, taken: u8) -> Result<(FrameReader,
 
 /// Opens a lane's stream on first use and writes to it. Most pairs in a large cluster never use the
 /// bulk lane.
-async fn write_lane(connection: &Connection, queues: &Queues, lane: usize) -> LinkEnd {
+async fn write_lane(connection: &Connection, queues: &Queues, lane: usize, protocol: PeerProtocol) -> LinkEnd {
     assert_eq!(lane_index(LANES[lane]), lane);
     let mut bytes = vec![lane as u8];
-    bytes.append(&mut queues[lane].take().await);
+    bytes.append(&mut frames::downgrade(queues[lane].take().await, protocol));
     let mut writer = match connection.open_uni().await {
         Ok(writer) => writer,
         Err(error) => return error.into(),
@@ -479,22 +490,17 @@ async fn write_lane(connection: &Connection, queues: &Queues, lane: usize) -> Li
         return error.into();
     }
     drop(bytes);
-    write_queue(&mut writer, &queues[lane]).await
+    write_queue(&mut writer, &queues[lane], protocol).await
 }
 
 /// Writes the frames of `queue` to a stream until a write fails.
-async fn write_queue(writer: &mut SendStream, queue: &LaneQueue) -> LinkEnd {
+async fn write_queue(writer: &mut SendStream, queue: &LaneQueue, protocol: PeerProtocol) -> LinkEnd {
     loop {
-        let bytes = queue.take().await;
+        let bytes = frames::downgrade(queue.take().await, protocol);
         if let Err(error) = writer.write_all(&bytes).await {
             return error.into();
         }
     }
-}
-
-/// Returns whether `alpn` is the protocol between nodes.
-pub(crate) fn is_peer(alpn: &[u8]) -> bool {
-    alpn == tls::ALPN_PEER
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@
 //! data and bulk, in decreasing priority. A stream starts with a byte that identifies its lane,
 //! followed by length-prefixed frames. Messages that may be lost (heartbeats) are sent as datagrams
 //! without a length prefix, or on the control stream if the peer does not support datagrams.
+//! ALPN also selects the newest version of this protocol that both nodes support.
 //!
 //! In the *client* protocol, each request uses one bidirectional stream, and a frame extends to the
 //! end of the stream. A node announces its shutdown by opening an empty stream. The client then
@@ -29,11 +30,14 @@ pub(crate) mod link;
 pub(crate) mod links;
 pub(crate) mod requests;
 pub(crate) mod settings;
+#[cfg(test)]
+mod version_tests;
 
 use std::sync::Arc;
 
+use hearsay_core::internal::PeerMessage;
 pub(crate) use hearsay_core::links::contest;
-use hearsay_core::{ClientRequest, Link, NodeId, message::PeerMessage};
+use hearsay_core::{ClientRequest, Link, NodeId};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::counters::Counters;

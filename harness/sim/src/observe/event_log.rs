@@ -8,10 +8,11 @@ use std::fmt::Write;
 use std::ops::Range;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
-use hearsay_core::message::{PeerMessage, RatelessReply, RatelessRequest, ReadAnswer, ScanAnswer, SyncMessage};
+use hearsay_core::internal::{Input, PeerMessage};
+use hearsay_core::message::{RatelessReply, RatelessRequest, ReadAnswer, ScanAnswer, SyncMessage};
 use hearsay_core::{
-    ClientRequest, ClientResponse, Event as NodeEvent, Input, Key, KeyRange, Lane, Link, NodeId, Value, Version,
-    WriteBatch, stored_key, stored_version,
+    ClientRequest, ClientResponse, Event as NodeEvent, Key, KeyRange, Lane, Link, NodeId, Value, Version, WriteBatch,
+    stored_key, stored_version,
 };
 
 /// The number of events that are sent together.
@@ -274,6 +275,7 @@ fn describe_message(peer_message: &PeerMessage) -> String {
         PeerMessage::Dissemination(message) => format!("dissemination: {message:?}"),
         PeerMessage::Metadata(message) => format!("metadata: {message:?}"),
         PeerMessage::InView { view, message: inner } => format!("{} (in view {:x})", describe_message(inner), view.0),
+        PeerMessage::Retirement(report) => format!("retirement: {report:?}"),
         PeerMessage::Ring(message) => format!("ring: {message:?}"),
         PeerMessage::Sync(message) => describe_sync_message(message),
         PeerMessage::Causal(message) => format!("{message:?}"),

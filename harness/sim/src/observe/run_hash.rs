@@ -8,8 +8,8 @@
 //! A *lane* is one of the prioritized streams of a connection. A *ticket* is the sequence number of
 //! a batch of disk writes.
 
-use hearsay_core::message::PeerMessage;
-use hearsay_core::{ClientRequest, ClientResponse, Event, Input, Lane, Link, NodeId, RequestId, WriteBatch};
+use hearsay_core::internal::{Input, PeerMessage, PeerProtocol};
+use hearsay_core::{ClientRequest, ClientResponse, Event, Lane, Link, NodeId, RequestId, WriteBatch};
 use serde::Serialize;
 use twox_hash::XxHash3_128;
 
@@ -147,7 +147,8 @@ impl RunHash {
             Lane::Bulk => 2,
         };
         self.tag(9, &[u64::from(to.0), lane, number]);
-        self.encode(message)
+        // Sizes affect timing, so stored runs replay only with the encoding that they were recorded with.
+        self.encode(PeerProtocol::Version1.downgrade(message).as_ref().unwrap_or(message))
     }
 
     /// Hashes a response and returns its size on the wire in bytes.

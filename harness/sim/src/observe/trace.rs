@@ -13,12 +13,11 @@
 use std::collections::BTreeSet;
 
 use hearsay_checkers::Event as HistoryEvent;
-use hearsay_core::message::{
-    OperationId, PeerMessage, RatelessReply, RatelessRequest, ReadAnswer, ScanAnswer, SyncMessage,
-};
+use hearsay_core::internal::{Input, PeerMessage};
+use hearsay_core::message::{OperationId, RatelessReply, RatelessRequest, ReadAnswer, ScanAnswer, SyncMessage};
 use hearsay_core::{
-    ClientRequest, ClientResponse, Event as NodeEvent, Input, Key, Link, NodeId, RequestId, Version, WriteBatch,
-    stored_key, stored_version,
+    ClientRequest, ClientResponse, Event as NodeEvent, Key, Link, NodeId, RequestId, Version, WriteBatch, stored_key,
+    stored_version,
 };
 
 use crate::connection::Frame;
@@ -432,7 +431,7 @@ impl Trace {
             | PeerMessage::ReadReply { .. } => Vec::new(),
             PeerMessage::Sync(message) => self.traced_sync_parts(message),
             // Messages about causal containers are not traced.
-            PeerMessage::Causal(_) => Vec::new(),
+            PeerMessage::Causal(_) | PeerMessage::Retirement(_) => Vec::new(),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Tests of datagrams, of long frames that are sent in parts, and of time-keyed randomness.
 
 use hearsay_core::Lane;
-use hearsay_core::message::PeerMessage;
+use hearsay_core::internal::PeerMessage;
 
 use super::links::{NUMBERS, received, send};
 use super::*;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use hearsay_core::Lane;
+use hearsay_core::internal::PeerMessage;
 use hearsay_core::links::limits::DIALS_MAX;
-use hearsay_core::message::PeerMessage;
 
 use super::*;
 use crate::connection::{Frame, Packet};

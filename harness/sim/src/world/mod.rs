@@ -24,10 +24,10 @@ pub(crate) mod wire;
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use hearsay_core::internal::Planted;
+use hearsay_core::internal::{Input, Output, Planted, Send};
 use hearsay_core::{
-    ClientRequest, ClientResponse, Cluster, ClusterConfig, ConfigError, CoverageCounts, Input, Joining, MessageKind,
-    NodeId, Output, Replica, RequestId, Send, planted,
+    ClientRequest, ClientResponse, Cluster, ClusterConfig, ConfigError, CoverageCounts, Joining, NodeId, Replica,
+    RequestId, planted,
 };
 use hearsay_plan::Zones;
 
@@ -309,7 +309,7 @@ impl World {
             // The harness's probes have the call number 0.
             inspector.input(replica, clocks, &input, caller.map(|&(_, call)| call).filter(|&call| call > 0));
         });
-        match catch_panic(|| replica.handle_into(clocks, input, &mut output)) {
+        match catch_panic(|| replica.step_into(clocks, input, &mut output)) {
             Ok(()) => inspect(self.inspector.as_ref(), |inspector| inspector.output(id, replica, &output)),
             // The partial output stays inside the replica, so `output` is empty.
             Err(message) => self.record_panic(id, message),
@@ -480,7 +480,7 @@ impl World {
     pub(crate) fn release_effects(&mut self, id: NodeId, effects: &mut Effects) {
         let now = self.now();
         for message in effects.send.drain(..) {
-            let kind = MessageKind::of(&message.message);
+            let kind = message.message.kind();
             self.nodes[node_index(id)].sent.note_to(message.to, kind, u64::from(message.bytes));
             self.hash.trace(|trace| trace.leaves(now, MessageRef::Message(message.number)));
             self.send_message(id, message);

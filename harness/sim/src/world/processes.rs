@@ -53,7 +53,7 @@ impl World {
         let seed = sub_seed(seed, "node", &object);
         let (cluster, planted, joining) = (&self.cluster, self.planted, self.joining.get(&id).cloned());
         let booted =
-            catch_panic(|| Replica::boot_with(cluster, joining, planted, id, incarnation, recovered, seed, clocks));
+            catch_panic(|| Replica::start(cluster, joining, planted, id, incarnation, recovered, seed, clocks));
         let (mut replica, output) = match booted {
             Ok(booted) => booted.expect("the configuration was checked, and the store is this node's own"),
             Err(message) => return self.record_panic(id, message),

@@ -76,11 +76,11 @@ message_kinds! {
     SyncBuckets = "sync_buckets",
 }
 
-impl MessageKind {
-    /// Returns the kind of `message`.
-    pub fn of(message: &PeerMessage) -> MessageKind {
+impl PeerMessage {
+    /// Returns the kind under which the message is counted.
+    pub fn kind(&self) -> MessageKind {
         let read = |digest_only| if digest_only { MessageKind::DigestRead } else { MessageKind::Read };
-        match message {
+        match self {
             PeerMessage::Heartbeat => MessageKind::Heartbeat,
             PeerMessage::Write { .. } | PeerMessage::StandInWrite { .. } => MessageKind::Write,
             PeerMessage::WriteAck { .. } => MessageKind::WriteAck,
@@ -109,10 +109,13 @@ impl MessageKind {
             PeerMessage::Dissemination(_) => MessageKind::Dissemination,
             PeerMessage::Metadata(_) => MessageKind::Metadata,
             PeerMessage::Ring(_) => MessageKind::Ring,
-            PeerMessage::InView { message, .. } => MessageKind::of(message),
+            PeerMessage::InView { message, .. } => message.kind(),
+            PeerMessage::Retirement(_) => MessageKind::Exchange,
         }
     }
+}
 
+impl MessageKind {
     fn of_sync<V>(message: &SyncMessage<V>) -> MessageKind {
         match message {
             SyncMessage::Nodes { .. } | SyncMessage::NodesDiffer { .. } => MessageKind::SyncHashes,
@@ -209,7 +212,7 @@ mod tests {
         let mut sent = SentTraffic::default();
         let operation = crate::api::peer::OperationId(1);
         for answer in [ReadAnswer::Digest([0; 16]), ReadAnswer::Full(None)] {
-            sent.note(MessageKind::of(&PeerMessage::ReadReply { operation, answer }), 20);
+            sent.note(PeerMessage::ReadReply { operation, answer }.kind(), 20);
         }
         let names: Vec<_> = sent.by_name().map(|(name, _)| name).collect();
         let expected = [

@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The first byte of every frame. Increment it whenever a message type or the input of the Merkle
-/// tree hashes changes.
+/// The first byte of every frame. Nodes with different values cannot communicate, so a new peer
+/// message needs a new negotiated protocol version instead.
 pub const FRAME_VERSION: u8 = 6;
 /// The maximum frame length in bytes, including the version byte. Senders keep every message within
 /// it.

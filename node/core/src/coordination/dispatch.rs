@@ -93,6 +93,7 @@ impl Coordinator {
             | PeerMessage::Dissemination(_)
             | PeerMessage::Metadata(_)
             | PeerMessage::InView { .. }
+            | PeerMessage::Retirement(_)
             | PeerMessage::Ring(_) => unreachable!("the replica routes these messages to other layers"),
         }
     }

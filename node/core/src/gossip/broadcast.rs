@@ -169,7 +169,7 @@ impl Gossip {
             cx.node.counters.messages_invalid += u64::from(matches!(input, DisseminationInput::Peer { .. }));
             return;
         };
-        let effects = service.layer.handle(cx.node.now.time, input);
+        let effects = service.layer.step(cx.node.now.time, input);
         self.apply_dissemination_effects(cx, &mut service, effects);
         let announced = core::mem::take(&mut service.announced);
         cx.node.counters.messages_invalid += core::mem::take(&mut service.malformed);
@@ -210,7 +210,7 @@ impl Gossip {
                 }
             }
             let Some(peer) = unknown.pop() else { return };
-            effects = service.layer.handle(cx.node.now.time, DisseminationInput::Link { peer, state: Link::Down });
+            effects = service.layer.step(cx.node.now.time, DisseminationInput::Link { peer, state: Link::Down });
         }
     }
 

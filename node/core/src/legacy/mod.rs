@@ -4,15 +4,20 @@
 mod bug;
 pub(crate) mod causal;
 pub(crate) mod dissemination;
+mod io;
+pub(crate) mod message;
 mod metadata;
 mod names;
 mod planted;
 mod replica;
+#[cfg(test)]
+mod tests;
 
 /// The items at the root of the crate.
 pub(crate) mod root {
     #[cfg(feature = "planted-bugs")]
     pub use super::bug::Bug;
+    pub use super::io::{Input, Output, Send};
     pub use super::names::*;
     pub use super::planted::Planted;
 

@@ -1,14 +1,67 @@
 //! The released ways to start and drive a replica.
 
+use alloc::boxed::Box;
+
+use super::io::{Input, Output};
 use super::planted::Planted;
-use crate::api::io::Output;
 use crate::common::types::{NodeId, Now};
 use crate::config::{ClusterConfig, ConfigError};
+use crate::planted as current;
 use crate::replica::cluster::Cluster;
 use crate::replica::{Joining, Replica};
 use crate::storage::batch::RecoveredState;
 
 impl Replica {
+    /// Starts a node. The driver must choose an `incarnation` that is unique among this node's
+    /// starts. `seed` determines every random choice. The initial output may contain writes and
+    /// messages.
+    ///
+    /// # Errors
+    /// Returns an error if the configuration is invalid, or if the store is unreadable or belongs
+    /// to another node.
+    #[inline]
+    pub fn boot(
+        config: ClusterConfig,
+        identity: NodeId,
+        incarnation: u64,
+        recovered: RecoveredState,
+        seed: [u8; 32],
+        now: Now,
+    ) -> Result<(Replica, Output), ConfigError> {
+        Replica::boot_with(
+            &Cluster::new(config)?,
+            None,
+            current::Planted::NONE,
+            identity,
+            incarnation,
+            recovered,
+            seed,
+            now,
+        )
+    }
+
+    /// Works like [`Replica::boot`], with a shared [`Cluster`] and a planted bug. A node that the
+    /// configuration does not list needs `joining`.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Replica::boot`].
+    #[allow(clippy::too_many_arguments)] // The signature is released.
+    #[inline]
+    pub fn boot_with(
+        cluster: &Cluster,
+        joining: Option<Joining>,
+        any_planted: current::Planted,
+        identity: NodeId,
+        incarnation: u64,
+        recovered: RecoveredState,
+        seed: [u8; 32],
+        now: Now,
+    ) -> Result<(Replica, Output), ConfigError> {
+        let (replica, output) =
+            Replica::start(cluster, joining, any_planted, identity, incarnation, recovered, seed, now)?;
+        Ok((replica, Output::from_current(output)))
+    }
+
     /// Works like [`Replica::boot`], with a planted bug if the build supports them.
     ///
     /// # Errors
@@ -62,6 +115,18 @@ impl Replica {
         now: Now,
     ) -> Result<(Replica, Output), ConfigError> {
         Replica::boot_with(cluster, joining, planted.into(), identity, incarnation, recovered, seed, now)
+    }
+
+    /// Handles one input. The caller must execute the returned output.
+    #[inline]
+    pub fn handle(&mut self, now: Now, input: Input) -> Output {
+        Output::from_current(self.step(now, input.into_current()))
+    }
+
+    /// Works like [`Replica::handle`], but fills the caller's empty `output`.
+    #[inline]
+    pub fn handle_into(&mut self, now: Now, input: Input, output: &mut Box<Output>) {
+        **output = self.handle(now, input);
     }
 
     /// Returns the planted bug, if any.

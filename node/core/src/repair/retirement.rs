@@ -9,51 +9,43 @@
 //! 3. When all members have drained, every older value is on a replica. A node compares itself twice with
 //!    each neighbor (see `Membership::on_compared`), and then raises its floor to the epoch.
 //!
-//! A member that is down or runs an earlier release therefore postpones the retirement. A report travels
-//! as an unrequested [`ExchangeMessage::Vouch`], because earlier releases can decode and ignore that message.
+//! A member that is down or runs an earlier release therefore postpones the retirement.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use super::vector_exchange::send;
 use super::{Context, Repair};
+use crate::api::io::Lane;
+use crate::api::peer::PeerMessage;
+use crate::api::peer::retirement::{RetirementReport, RetirementStep as Step};
 use crate::common::types::NodeId;
-use crate::storage::causal::{ActorId, ExchangeMessage, RangeClocks, VersionVector, epoch_at};
+use crate::storage::causal::epoch_at;
 use crate::storage::hints::queue::HintQueues;
 
 /// The number of peers that hear of new progress at each heartbeat.
 const FAN_OUT: usize = 4;
 
-#[derive(Clone, Copy)]
-enum Step {
-    Entered,
-    Drained,
-}
+/// The highest epoch for each [`Step`] of each member, in ascending order of members and steps.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Progress(Vec<(NodeId, Step, u64)>);
 
-impl Step {
-    /// Returns the entry of [`Retirement::progress`] for this step of a node.
-    fn of(self, node: NodeId) -> ActorId {
-        ActorId { node, life: self as u64 }
-    }
-}
-
-/// One node's knowledge of the members' progress.
-pub(super) struct Report {
-    progress: VersionVector,
-    /// The epoch on the sender's wall clock.
-    now: u64,
-    is_reply: bool,
-}
-
-impl Report {
-    pub(super) fn decode(message: &ExchangeMessage) -> Option<Report> {
-        let ExchangeMessage::Vouch { question, actor: ActorId::FLOOR, mark, clocks } = message else { return None };
-        Some(Report { progress: clocks.as_uniform()?.clone(), now: *mark, is_reply: *question != 0 })
+impl Progress {
+    fn position(&self, node: NodeId, step: Step) -> Result<usize, usize> {
+        self.0.binary_search_by_key(&(node, step), |&(node, step, _)| (node, step))
     }
 
-    fn encode(self) -> ExchangeMessage {
-        let clocks = RangeClocks::uniform(self.progress);
-        ExchangeMessage::Vouch { question: self.is_reply.into(), actor: ActorId::FLOOR, mark: self.now, clocks }
+    /// Returns 0 if the node has not reported the step.
+    fn get(&self, node: NodeId, step: Step) -> u64 {
+        self.position(node, step).map_or(0, |index| self.0[index].2)
+    }
+
+    fn raise(&mut self, node: NodeId, step: Step, epoch: u64) {
+        if epoch > self.get(node, step) {
+            match self.position(node, step) {
+                Ok(index) => self.0[index] = (node, step, epoch),
+                Err(index) => self.0.insert(index, (node, step, epoch)),
+            }
+        }
     }
 }
 
@@ -68,10 +60,9 @@ struct Comparisons {
 /// A node's part in the retirement of actors.
 #[derive(Debug, Default)]
 pub(super) struct Retirement {
-    /// The highest epoch for each [`Step`] of each member.
-    progress: VersionVector,
+    progress: Progress,
     /// The value of `progress` at the last heartbeat.
-    announced: VersionVector,
+    announced: Progress,
     /// The position of the next recipient among the live peers.
     next_peer: usize,
     comparisons: Option<Comparisons>,
@@ -80,16 +71,17 @@ pub(super) struct Retirement {
 impl Retirement {
     /// Returns the epoch in which all members have taken a step, or 0 if a member has not reported.
     fn lowest(&self, cx: &Context<'_>, step: Step) -> u64 {
-        cx.membership.topology().present().map(|node| self.progress.get(step.of(node))).min().unwrap_or(0)
+        cx.membership.topology().present().map(|node| self.progress.get(node, step)).min().unwrap_or(0)
     }
 
     fn highest(&self) -> u64 {
-        self.progress.iter().map(|(_, epoch)| epoch).max().unwrap_or(0)
+        self.progress.0.iter().map(|&(_, _, epoch)| epoch).max().unwrap_or(0)
     }
 
     fn report(&mut self, cx: &mut Context<'_>, to: NodeId, is_reply: bool) {
-        self.progress.raise(Step::Entered.of(cx.node.identity), cx.storage.causal().entered_epoch());
-        send(cx, to, Report { progress: self.progress.clone(), now: epoch_at(cx.node.now.wall), is_reply }.encode());
+        self.progress.raise(cx.node.identity, Step::Entered, cx.storage.causal().entered_epoch());
+        let report = RetirementReport { progress: self.progress.0.clone(), now: epoch_at(cx.node.now.wall), is_reply };
+        cx.membership.send(cx.node, to, Lane::Bulk, PeerMessage::Retirement(report));
     }
 
     /// Asks a peer for the members' epochs after a start. A large cluster saves these messages.
@@ -99,10 +91,11 @@ impl Retirement {
         }
     }
 
-    pub(super) fn on_report(&mut self, cx: &mut Context<'_>, from: NodeId, report: &Report) {
-        let of_members = report.progress.iter().filter(|(entry, _)| entry.life <= Step::Drained as u64);
-        for (entry, epoch) in of_members.filter(|(entry, _)| cx.membership.topology().is_member(entry.node)) {
-            self.progress.raise(entry, epoch);
+    fn on_report(&mut self, cx: &mut Context<'_>, from: NodeId, report: &RetirementReport) {
+        for &(node, step, epoch) in &report.progress {
+            if cx.membership.topology().is_member(node) {
+                self.progress.raise(node, step, epoch);
+            }
         }
         self.enter(cx, report.now);
         if !report.is_reply {
@@ -113,18 +106,19 @@ impl Retirement {
     /// Follows the other members into their epoch, or begins a new epoch. `peer_now` keeps one fast clock from
     /// beginning an epoch that no other member can enter.
     fn enter(&mut self, cx: &mut Context<'_>, peer_now: u64) {
-        let (own, wall) = (Step::Entered.of(cx.node.identity), cx.node.now.wall);
-        self.progress.raise(own, cx.storage.causal().entered_epoch());
+        let own = cx.node.identity;
+        let wall = cx.node.now.wall;
+        self.progress.raise(own, Step::Entered, cx.storage.causal().entered_epoch());
         if self.lowest(cx, Step::Entered) == 0 {
             return;
         }
 
         let proposed = if self.needs_new_epoch(cx) { peer_now } else { 0 };
         // An earlier process of this node may have entered an epoch that the disk has forgotten.
-        let drained = cx.membership.topology().present().map(|node| self.progress.get(Step::Drained.of(node)));
+        let drained = cx.membership.topology().present().map(|node| self.progress.get(node, Step::Drained));
         let epoch = drained.fold(self.highest().max(proposed).min(epoch_at(wall)), u64::max);
-        self.progress.raise(own, epoch);
-        cx.storage.causal_mut().enter_epoch(self.progress.get(own), wall, &mut cx.node.output.durable);
+        self.progress.raise(own, Step::Entered, epoch);
+        cx.storage.causal_mut().enter_epoch(self.progress.get(own, Step::Entered), wall, &mut cx.node.output.durable);
     }
 
     fn needs_new_epoch(&self, cx: &Context<'_>) -> bool {
@@ -137,7 +131,7 @@ impl Retirement {
 
     pub(super) fn on_view_change(&mut self, is_member: impl Fn(NodeId) -> bool) {
         self.comparisons = None;
-        self.progress.retain(|entry, _| is_member(entry.node));
+        self.progress.0.retain(|&(node, ..)| is_member(node));
     }
 
     /// Records a requested comparison, and returns the peers to compare with next.
@@ -165,12 +159,13 @@ impl Retirement {
         if cx.membership.topology().present().eq([cx.node.identity]) {
             self.enter(cx, u64::MAX);
         }
-        let (store, own) = (cx.storage.causal(), Step::Drained.of(cx.node.identity));
+        let store = cx.storage.causal();
+        let own = cx.node.identity;
         // A ring change moves hints between members, and values between replicas.
         if store.is_epoch_confirmed() && store.is_settled() && !cx.membership.topology().is_changing() {
             let entered = self.lowest(cx, Step::Entered).min(store.entered_epoch());
-            if entered > self.progress.get(own).max(1) && !hints.has_dot_below(entered) {
-                self.progress.raise(own, entered);
+            if entered > self.progress.get(own, Step::Drained).max(1) && !hints.has_dot_below(entered) {
+                self.progress.raise(own, Step::Drained, entered);
             }
             let floor = self.lowest(cx, Step::Drained).min(entered);
             if floor > store.clock().floor() {
@@ -202,6 +197,11 @@ impl Retirement {
 }
 
 impl Repair {
+    pub(crate) fn on_retirement(&mut self, cx: &mut Context<'_>, from: NodeId, report: &RetirementReport) {
+        let vector = self.vector.as_mut().expect("only called under the policy dcc");
+        vector.retirement.on_report(cx, from, report);
+    }
+
     /// Continues the retirement of actors. Runs once per heartbeat interval.
     pub(crate) fn retire_actors(&mut self, cx: &mut Context<'_>, hints: &HintQueues) {
         let is_member = cx.membership.topology().is_member(cx.node.identity);

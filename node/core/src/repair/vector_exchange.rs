@@ -12,7 +12,7 @@
 
 use alloc::vec::Vec;
 
-use super::retirement::{Report, Retirement};
+use super::retirement::Retirement;
 use super::{Context, Repair};
 use crate::api::io::Lane;
 use crate::api::peer::causal::CausalMessage;
@@ -83,13 +83,7 @@ impl Repair {
     /// Handles an exchange message. Returns whether a Merkle session with the sender is needed,
     /// because the dot log cannot repair the difference.
     pub(crate) fn on_exchange_message(&mut self, cx: &mut Context<'_>, from: NodeId, message: ExchangeMessage) -> bool {
-        let VectorExchange { exchanges, retirement, .. } =
-            &mut **self.vector.as_mut().expect("only called under the policy dcc");
-        if let Some(report) = Report::decode(&message) {
-            retirement.on_report(cx, from, &report);
-            return false;
-        }
-
+        let exchanges = &mut self.vector.as_mut().expect("only called under the policy dcc").exchanges;
         let (store, durable) = (cx.storage.causal_mut(), &mut cx.node.output.durable);
         let Some(reaction) = exchanges.on_message(cx.node.now.time, from, message, store, durable) else {
             cx.node.counters.messages_invalid += 1;
@@ -147,6 +141,6 @@ fn live_neighbors(cx: &Context<'_>) -> Vec<NodeId> {
     neighbors
 }
 
-pub(super) fn send(cx: &mut Context<'_>, to: NodeId, message: ExchangeMessage) {
+fn send(cx: &mut Context<'_>, to: NodeId, message: ExchangeMessage) {
     cx.membership.send(cx.node, to, Lane::Bulk, PeerMessage::Causal(CausalMessage::Exchange(message)));
 }

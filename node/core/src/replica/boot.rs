@@ -15,7 +15,7 @@ use crate::api::io::{Event, Output};
 use crate::common::coverage::CoverageProbe;
 use crate::common::rng::sub_stream;
 use crate::common::types::{NodeId, Now};
-use crate::config::{ClusterConfig, ConfigError, Conflict, Reconciliation, not_a_member_error};
+use crate::config::{ConfigError, Conflict, Reconciliation, not_a_member_error};
 use crate::context::NodeContext;
 use crate::context::timers::Timer;
 use crate::coordination::Coordinator;
@@ -34,30 +34,15 @@ use crate::storage::{Storage, disk_format, recovery};
 
 impl Replica {
     /// Starts a node. The driver must choose an `incarnation` that is unique among this node's
-    /// starts. `seed` determines every random choice. The initial output may contain writes and
-    /// messages.
+    /// starts. `seed` determines every random choice. A node that the configuration does not list
+    /// needs `joining`. The initial output may contain writes and messages.
     ///
     /// # Errors
-    /// Returns an error if the configuration is invalid, or if the store is unreadable or belongs
-    /// to another node.
-    pub fn boot(
-        config: ClusterConfig,
-        identity: NodeId,
-        incarnation: u64,
-        recovered: RecoveredState,
-        seed: [u8; 32],
-        now: Now,
-    ) -> Result<(Replica, Output), ConfigError> {
-        Replica::boot_with(&Cluster::new(config)?, None, Planted::NONE, identity, incarnation, recovered, seed, now)
-    }
-
-    /// Works like [`Replica::boot`], with a shared [`Cluster`] and a planted bug. A node that the
-    /// configuration does not list needs `joining`.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`Replica::boot`].
-    #[allow(clippy::too_many_arguments)] // The signature is released.
-    pub fn boot_with(
+    /// Returns an error if the node is not a member, or if the store is unreadable or belongs to
+    /// another node.
+    #[doc(hidden)]
+    #[allow(clippy::too_many_arguments)] // Each argument has its own type.
+    pub fn start(
         cluster: &Cluster,
         joining: Option<Joining>,
         planted: Planted,

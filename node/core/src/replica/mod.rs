@@ -22,7 +22,7 @@
 //! synchronize with each other's incomplete state.
 //!
 //! Invariants:
-//! - Each `handle` call returns one output. Its messages and replies depend only on state in its
+//! - Each `step` call returns one output. Its messages and replies depend only on state in its
 //!   own or an earlier `durable` part.
 //! - No peer message causes a panic. Invalid messages are counted and ignored.
 
@@ -81,14 +81,16 @@ pub struct Replica {
 
 impl Replica {
     /// Handles one input. The caller must execute the returned output.
-    pub fn handle(&mut self, now: Now, input: Input) -> Output {
+    #[doc(hidden)]
+    pub fn step(&mut self, now: Now, input: Input) -> Output {
         self.take_input(now, input);
         core::mem::take(&mut self.node.output)
     }
 
-    /// Works like [`Replica::handle`], but fills the caller's empty `output`, so that its
+    /// Works like [`Replica::step`], but fills the caller's empty `output`, so that its
     /// allocations are reused.
-    pub fn handle_into(&mut self, now: Now, input: Input, output: &mut Box<Output>) {
+    #[doc(hidden)]
+    pub fn step_into(&mut self, now: Now, input: Input, output: &mut Box<Output>) {
         core::mem::swap(&mut self.node.output, output);
         self.take_input(now, input);
         core::mem::swap(&mut self.node.output, output);

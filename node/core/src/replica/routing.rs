@@ -142,7 +142,7 @@ impl Replica {
             | PeerMessage::Metadata(_)
             | PeerMessage::Ring(_) => false,
             PeerMessage::InView { .. } => true,
-            PeerMessage::Causal(_) => !self.storage.is_dcc(),
+            PeerMessage::Causal(_) | PeerMessage::Retirement(_) => !self.storage.is_dcc(),
             _ => self.storage.is_dcc(),
         };
         if of_other_policy {
@@ -185,6 +185,7 @@ impl Replica {
                     self.request_comparison(from);
                 }
             }
+            PeerMessage::Retirement(report) => self.with_repair(|repair, cx| repair.on_retirement(cx, from, &report)),
             PeerMessage::Causal(message) => {
                 self.with_coordinator(|coordinator, cx| coordinator.on_dcc_message(cx, from, message))
             }

@@ -15,6 +15,7 @@ use core::fmt;
 use serde::de::{Deserializer, Visitor};
 use serde::{Deserialize, Serialize, Serializer};
 
+use super::proximity::ProximityMessage;
 use crate::common::types::NodeId;
 
 /// The maximum number of message IDs in one list.
@@ -94,6 +95,8 @@ pub enum DisseminationMessage {
     Plumtree(PlumtreeMessage),
     /// HyParView.
     HyParView(HyParViewMessage),
+    /// The search for near neighbors. Since protocol version 2.
+    Proximity(ProximityMessage),
 }
 
 /// Rumor mongering (Demers and others 1987).
@@ -200,8 +203,8 @@ pub enum HyParViewMessage {
     },
     /// Carries a sample of the nodes that `origin` knows along a random walk.
     Shuffle {
-        /// The node that started the shuffle. The ID 0 marks a message of the protocol for near
-        /// neighbors, which gives the other fields its own meanings.
+        /// The node that started the shuffle. Protocol version 1 reserves the ID 0 for the
+        /// messages of the search for near neighbors.
         origin: NodeId,
         /// The number of hops left in the random walk.
         ttl: u8,

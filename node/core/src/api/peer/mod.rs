@@ -13,7 +13,11 @@
 pub(crate) mod causal;
 pub(crate) mod dissemination;
 pub(crate) mod metadata;
+pub(crate) mod protocol;
+pub(crate) mod proximity;
 pub(crate) mod rateless;
+pub(crate) mod retirement;
+pub(crate) mod version1;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -24,6 +28,7 @@ use self::causal::CausalMessage;
 use self::dissemination::DisseminationMessage;
 use self::metadata::MetadataMessage;
 pub use self::rateless::{DifferingBucket, RangeGroup, RatelessReply, RatelessRequest};
+use self::retirement::RetirementReport;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, Version};
 use crate::ring::topology::{MemberMap, View};
@@ -34,7 +39,8 @@ use crate::ring::topology::{MemberMap, View};
 #[serde(transparent)]
 pub struct OperationId(pub u64);
 
-/// A message between two nodes.
+/// A message between two nodes. A new variant goes last, because its position is its tag on the
+/// wire, and needs a new [`protocol::PeerProtocol`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum PeerMessage {
     /// Shows that the sender is alive. Sent as a datagram, or on the control lane if datagrams are
@@ -150,6 +156,8 @@ pub enum PeerMessage {
     },
     /// A message about the members of the ring.
     Ring(RingMessage),
+    /// The progress of retiring former actors under `dcc`. Bulk lane. Since protocol version 2.
+    Retirement(RetirementReport),
 }
 
 /// The messages by which nodes converge on one membership view.
@@ -194,6 +202,7 @@ impl PeerMessage {
                 | PeerMessage::StandInRead { .. }
                 | PeerMessage::Merge { .. }
                 | PeerMessage::Scan { .. }
+                | PeerMessage::Retirement(_)
         )
     }
 

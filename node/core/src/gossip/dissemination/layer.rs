@@ -138,7 +138,8 @@ impl Dissemination {
     }
 
     /// Handles one input and returns its effects.
-    pub fn handle(&mut self, now: Time, input: DisseminationInput) -> Effects {
+    #[doc(hidden)]
+    pub fn step(&mut self, now: Time, input: DisseminationInput) -> Effects {
         let mut effects = Effects::default();
         match input {
             DisseminationInput::Publish(payload) => {
@@ -317,6 +318,11 @@ impl Dissemination {
                 let is_valid = self
                     .with_membership(now, effects, |membership, context| membership.on_message(context, from, message));
                 self.counters.messages_invalid += u64::from(!is_valid);
+            }
+            DisseminationMessage::Proximity(message) => {
+                self.with_membership(now, effects, |membership, context| {
+                    membership.on_proximity(context, from, message)
+                });
             }
             DisseminationMessage::Exchange(message) => {
                 let (protocol, exchange, mut context) = self.context(now, effects);

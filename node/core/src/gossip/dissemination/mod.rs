@@ -3,7 +3,7 @@
 //! ```text
 //!      publish        peer messages       links        time
 //!          \               |                |           /
-//!           +---------- Dissemination::handle ---------+
+//!           +----------- Dissemination::step ----------+
 //!           |   membership: full | hyparview           |   selects peers
 //!           |   protocol: direct | periodic | rumor |  |   forwards broadcasts
 //!           |             tree | plumtree              |

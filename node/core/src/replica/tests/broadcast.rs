@@ -25,9 +25,17 @@ impl Network {
         let mut network = Network { replicas: Vec::new(), ms: 0, cut_off: None };
         let mut sent = Vec::new();
         for node in members {
-            let (replica, output) =
-                Replica::boot(config.clone(), node, 7, RecoveredState::default(), [node.0 as u8; 32], network.now())
-                    .expect("the configuration is valid");
+            let (replica, output) = Replica::start(
+                &Cluster::new(config.clone()).unwrap(),
+                None,
+                Planted::NONE,
+                node,
+                7,
+                RecoveredState::default(),
+                [node.0 as u8; 32],
+                network.now(),
+            )
+            .expect("the configuration is valid");
             network.replicas.push(replica);
             sent.extend(output.send.into_iter().map(|send| (node, send)));
         }
@@ -46,7 +54,7 @@ impl Network {
                 continue;
             }
             let now = self.now();
-            let output = self.replicas[usize::from(to.0) - 1].handle(now, Input::Peer { from, message });
+            let output = self.replicas[usize::from(to.0) - 1].step(now, Input::Peer { from, message });
             sent.extend(output.send.into_iter().map(|send| (to, send)));
         }
     }
@@ -57,7 +65,7 @@ impl Network {
             for index in 0..self.replicas.len() {
                 if self.replicas[index].next_deadline().is_some_and(|at| at <= self.now().time) {
                     let now = self.now();
-                    let output = self.replicas[index].handle(now, Input::Deadline);
+                    let output = self.replicas[index].step(now, Input::Deadline);
                     let node = NodeId(index as u16 + 1);
                     self.deliver(output.send.into_iter().map(|send| (node, send)).collect());
                 }
@@ -68,7 +76,7 @@ impl Network {
     fn ask(&mut self, node: u16, request: ClientRequest) -> ClientResponse {
         let now = self.now();
         let mut output =
-            self.replicas[usize::from(node) - 1].handle(now, Input::Client { request_id: RequestId(1), request });
+            self.replicas[usize::from(node) - 1].step(now, Input::Client { request_id: RequestId(1), request });
         self.deliver(output.send.into_iter().map(|send| (NodeId(node), send)).collect());
         output.reply.remove(0).1
     }
@@ -236,8 +244,8 @@ fn nodes_that_a_peer_made_up_are_not_sent_to() {
     let message = HyParViewMessage::ShuffleReply { nodes: vec![NodeId(77), NodeId(0), NodeId(78)] };
     let made_up = |message| PeerMessage::Dissemination(DisseminationMessage::HyParView(message));
     let replica = &mut network.replicas[0];
-    let mut sent = replica.handle(now, Input::Peer { from: NodeId(2), message: made_up(message) }).send;
+    let mut sent = replica.step(now, Input::Peer { from: NodeId(2), message: made_up(message) }).send;
     let message = HyParViewMessage::Neighbor { priority: Priority::High };
-    sent.extend(replica.handle(now, Input::Peer { from: NodeId(3), message: made_up(message) }).send);
+    sent.extend(replica.step(now, Input::Peer { from: NodeId(3), message: made_up(message) }).send);
     assert!(sent.iter().all(|send| send.to.0 <= 3), "{sent:?}");
 }

@@ -21,7 +21,7 @@ use hearsay_soak as soak;
 mod prelude {
     #[cfg(feature = "planted-bugs")]
     pub(super) use crate::internal::Bug;
-    pub(super) use crate::internal::Planted;
+    pub(super) use crate::internal::{Input, Output, Planted, Send};
     pub(super) use crate::*;
 }
 

@@ -55,7 +55,7 @@ impl Network {
         for &node in &cluster.config().members {
             let (seed, now) = (network.rng.random(), network.now());
             let (replica, output) =
-                Replica::boot_with(&cluster, None, Planted::NONE, node, 1, RecoveredState::default(), seed, now)
+                Replica::start(&cluster, None, Planted::NONE, node, 1, RecoveredState::default(), seed, now)
                     .expect("the node is a member");
             network.replicas.push(replica);
             network.release(node, output);
@@ -104,7 +104,7 @@ impl Network {
                 inputs.extend((1..=self.replicas.len() as u16).map(|node| (NodeId(node), Input::Deadline)));
             }
             for (node, input) in inputs {
-                let output = self.replicas[usize::from(node.0) - 1].handle(now, input);
+                let output = self.replicas[usize::from(node.0) - 1].step(now, input);
                 self.release(node, output);
             }
         }

@@ -86,12 +86,12 @@ fn a_malformed_reply_is_logged_and_counted() {
     let config = ClusterConfig { reconciliation: Reconciliation::Rateless, ..config(2, 2) };
     let (mut replica, _) = Replica::boot(config, A, 1, RecoveredState::default(), [0; 32], now).unwrap();
     let inputs = [Input::Link { peer: B, state: Link::Up }, Input::Peer { from: B, message: PeerMessage::Heartbeat }];
-    let question = inputs.into_iter().flat_map(|input| replica.handle(now, input).send).find_map(|send| {
+    let question = inputs.into_iter().flat_map(|input| replica.step(now, input).send).find_map(|send| {
         if let PeerMessage::Sync(SyncMessage::Nodes { question, .. }) = send.message { Some(question) } else { None }
     });
     let reply = RatelessReply::Sketch { keys: 1, symbols: Vec::new(), samples: Vec::new() };
     let message = SyncMessage::RatelessReply { question: question.unwrap(), fingerprint: [1; 16], reply };
-    let output = replica.handle(now, Input::Peer { from: B, message: PeerMessage::Sync(message) });
+    let output = replica.step(now, Input::Peer { from: B, message: PeerMessage::Sync(message) });
     let is_error = |event: &Event| matches!(event, Event::Warning(text) if text.contains("wrong number of samples"));
     assert!(output.events.iter().any(is_error), "{:?}", output.events);
     assert_eq!(replica.sampled_status(now).counters["rateless_malformed"], 1);

@@ -22,7 +22,8 @@ use super::counters::DisseminationCounters;
 use super::effects::Effects;
 use super::random;
 use crate::api::io::Link;
-use crate::api::peer::dissemination::HyParViewMessage;
+use crate::api::peer::dissemination::{DisseminationMessage, HyParViewMessage};
+use crate::api::peer::proximity::ProximityMessage;
 use crate::common::types::{NodeId, Time};
 use crate::config::dissemination::{DisseminationConfig, MembershipKind};
 use crate::planted::Planted;
@@ -125,6 +126,12 @@ pub(super) struct PeerSamplerContext<'a> {
     pub(super) planted: Planted,
 }
 
+impl PeerSamplerContext<'_> {
+    fn send_proximity(&mut self, to: NodeId, message: ProximityMessage) {
+        self.effects.send.push((to, DisseminationMessage::Proximity(message)));
+    }
+}
+
 /// The configured peer sampling protocol.
 #[derive(Debug)]
 pub(super) enum PeerSampler {
@@ -179,6 +186,19 @@ impl PeerSampler {
                 views.on_message(context, from, message);
                 true
             }
+        }
+    }
+
+    /// Handles a message of the search for near neighbors, which only HyParView has.
+    pub(super) fn on_proximity(
+        &mut self,
+        context: &mut PeerSamplerContext<'_>,
+        from: NodeId,
+        message: ProximityMessage,
+    ) {
+        match self {
+            PeerSampler::Full(_) => context.counters.messages_invalid += 1,
+            PeerSampler::HyParView(views) => views.on_proximity(context, from, message),
         }
     }
 

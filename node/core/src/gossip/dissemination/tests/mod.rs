@@ -57,7 +57,7 @@ impl TestNode {
     }
 
     fn input(&mut self, input: DisseminationInput) {
-        let effects = self.layer.handle(self.now, input);
+        let effects = self.layer.step(self.now, input);
         self.delivered += effects.delivered.len();
         self.sent.extend(effects.send);
     }

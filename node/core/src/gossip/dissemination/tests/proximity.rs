@@ -1,26 +1,21 @@
-//! Tests of the trades for near neighbors on a single node. They also pin the encoding.
+//! Tests of the trades for near neighbors on a single node.
 
 use rand::RngExt;
 
 use super::*;
+use crate::api::peer::dissemination::DisseminationMessage::Proximity;
+use crate::api::peer::proximity::ProximityMessage::{Accept, Offer, Ping, Pong, Refuse, Replace, Switch};
+use crate::api::peer::proximity::{Costs, TradeId};
 use crate::common::rng::sub_stream;
 
-const PING: u8 = 0;
-const PONG: u8 = 1;
-const OFFER: u8 = 2;
-const SWITCH: u8 = 4;
-const ACCEPT: u8 = 5;
-
-fn marked(ttl: u8, fields: &[u16]) -> HyParViewMessage {
-    HyParViewMessage::Shuffle { origin: NodeId(0), ttl, nodes: fields.iter().copied().map(NodeId).collect() }
+fn trade(initiator: u16, old: u16) -> TradeId {
+    TradeId { initiator: NodeId(initiator), old: NodeId(old) }
 }
 
 /// Takes the sent messages, and returns the recipient and the nonce of each PING.
 fn pings(node: &mut TestNode) -> Vec<(u16, u16)> {
     let ping = |(to, message): (NodeId, _)| match message {
-        DisseminationMessage::HyParView(HyParViewMessage::Shuffle { origin: NodeId(0), ttl: PING, nodes }) => {
-            Some((to.0, nodes[0].0))
-        }
+        Proximity(Ping(nonce)) => Some((to.0, nonce)),
         _ => None,
     };
     node.take_sent().into_iter().filter_map(ping).collect()
@@ -35,7 +30,7 @@ fn measured(count: u8, far: &[u16]) -> TestNode {
     for (pending, delay_ms) in [(&mut fast, 0), (&mut slow, 80)] {
         while !pending.is_empty() {
             node.wait_ms(delay_ms);
-            pending.iter().for_each(|(peer, nonce)| node.views(*peer, marked(PONG, &[*nonce])));
+            pending.iter().for_each(|(peer, nonce)| node.receive(*peer, Proximity(Pong(*nonce))));
             *pending = pings(&mut node);
         }
     }
@@ -45,7 +40,7 @@ fn measured(count: u8, far: &[u16]) -> TestNode {
 /// Asks the node to replace each neighbor in turn, and returns the neighbors that it keeps.
 fn kept_neighbors(node: &mut TestNode) -> Vec<u16> {
     for peer in 2..=6 {
-        node.views(peer + 10, marked(SWITCH, &[peer, 1]));
+        node.receive(peer + 10, Proximity(Switch(trade(peer, 1))));
     }
     assert_eq!(node.layer.peers().len(), 5);
     (2..=6).filter(|peer| node.layer.peers().contains(NodeId(*peer))).collect()
@@ -61,9 +56,9 @@ fn a_handshake_does_not_count_toward_the_round_trip_time() {
             pings(&mut node).into_iter().find(|(to, _)| *to == 20)
         });
         node.wait_ms(delay_ms);
-        node.views(20, marked(PONG, &[ping.expect("the candidate is measured").1]));
+        node.receive(20, Proximity(Pong(ping.expect("the candidate is measured").1)));
     }
-    let offer = |old| (NodeId(20), DisseminationMessage::HyParView(marked(OFFER, &[1, old, 800, 20])));
+    let offer = |old| (NodeId(20), Proximity(Offer(trade(1, old), Costs { before: 800, after: 20 })));
     assert!((2..=6).any(|old| node.sent.contains(&offer(old))), "{:?}", node.sent);
 }
 
@@ -84,7 +79,7 @@ fn the_last_far_neighbor_is_never_traded() {
 #[test]
 fn a_trade_blocks_other_trades_until_it_times_out() {
     let mut node = measured(4, &[2, 3, 4, 5, 6]);
-    node.views(20, marked(OFFER, &[20, 21, 800, 10]));
+    node.receive(20, Proximity(Offer(trade(20, 21), Costs { before: 800, after: 10 })));
     assert_eq!(kept_neighbors(&mut node).len(), 5);
     node.wait_ms(8_000);
     assert_eq!(kept_neighbors(&mut node).len(), 1);
@@ -93,7 +88,16 @@ fn a_trade_blocks_other_trades_until_it_times_out() {
 #[test]
 fn a_late_acceptance_is_answered_with_disconnect() {
     let mut node = measured(4, &[2, 3]);
-    node.views(20, marked(ACCEPT, &[1, 2]));
+    node.receive(20, Proximity(Accept(trade(1, 2))));
+    let disconnect = DisseminationMessage::HyParView(HyParViewMessage::Disconnect { alternatives: Vec::new() });
+    assert_eq!(node.take_sent(), [(NodeId(20), disconnect)]);
+}
+
+#[test]
+fn a_node_without_near_neighbors_only_disconnects_non_neighbors() {
+    let mut node = TestNode::new(&overlay(), Planted::NONE).with_neighbors(6);
+    node.receive(2, Proximity(Ping(1)));
+    node.receive(20, Proximity(Ping(1)));
     let disconnect = DisseminationMessage::HyParView(HyParViewMessage::Disconnect { alternatives: Vec::new() });
     assert_eq!(node.take_sent(), [(NodeId(20), disconnect)]);
 }
@@ -115,9 +119,12 @@ fn arbitrary_messages_keep_the_state_valid_and_bounded() {
         let mut rng = sub_stream(&[seed; 32], "messages");
         let mut node = measured(4, &[2, 3, 4, 5, 6]);
         for _ in 0..500 {
-            let fields: Vec<u16> =
-                (0..rng.random_range(0..6)).map(|_| rng.random_range(0..12_u16).wrapping_sub(1)).collect();
-            node.views(rng.random_range(1..12), marked(rng.random_range(0..8), &fields));
+            let [initiator, old, before, after] = [(); 4].map(|()| rng.random_range(0..12_u16).wrapping_sub(1));
+            let id = trade(initiator, old);
+            let costs = Costs { before, after };
+            let messages =
+                [Ping(before), Pong(before), Offer(id, costs), Replace(id, costs), Switch(id), Accept(id), Refuse(id)];
+            node.receive(rng.random_range(1..12), Proximity(messages[rng.random_range(0..messages.len())]));
             node.wait_ms(rng.random_range(0..100));
             assert!(node.take_sent().iter().all(|(to, _)| to.0 > 1), "seed {seed}");
             assert!(node.layer.flaw().is_none() && node.layer.state_size() < 25, "seed {seed}");

@@ -273,7 +273,7 @@ impl TestCluster {
         let cluster = cluster.with_zones(self.zones.clone()).expect("the zones are valid");
         let joining = self.joining.get(&node).cloned();
         let (replica, output) =
-            Replica::boot_with(&cluster, joining, self.planted, node, incarnation, recovered, seed, now).expect("boot");
+            Replica::start(&cluster, joining, self.planted, node, incarnation, recovered, seed, now).expect("boot");
         state.replica = Some(replica);
         self.take(node, output);
     }
@@ -628,7 +628,7 @@ impl TestCluster {
     fn feed(&mut self, node: NodeId, input: Input) {
         let now = self.now_of(node);
         let replica = self.nodes.get_mut(&node).and_then(|state| state.replica.as_mut()).expect("the node is running");
-        let output = replica.handle(now, input);
+        let output = replica.step(now, input);
         self.take(node, output);
     }
 
@@ -762,7 +762,7 @@ fn kind(message: &PeerMessage) -> &'static str {
         PeerMessage::MergeAck { .. } => "merge_ack",
         PeerMessage::Scan { .. } => "scan",
         PeerMessage::ScanReply { .. } => "scan_reply",
-        PeerMessage::Causal(_) => "causal",
+        PeerMessage::Causal(_) | PeerMessage::Retirement(_) => "causal",
         PeerMessage::Dissemination(_) => "dissemination",
         PeerMessage::Metadata(_) => "metadata",
         PeerMessage::InView { message, .. } => kind(message),

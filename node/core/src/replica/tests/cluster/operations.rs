@@ -27,7 +27,7 @@ impl TestCluster {
         let adapt = |node| {
             let mut stored = self.backup(node);
             stored.apply(&new.adapt_store(node, &stored, is_recorded.then_some(previous))?);
-            Replica::boot_with(&new, None, self.planted, node, 0, stored.clone(), [0; 32], self.now_of(node))?;
+            Replica::start(&new, None, self.planted, node, 0, stored.clone(), [0; 32], self.now_of(node))?;
             Ok((node, stored))
         };
         let stores: Result<Vec<_>, ConfigError> = self.all().into_iter().map(adapt).collect();

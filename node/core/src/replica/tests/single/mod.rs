@@ -85,7 +85,7 @@ impl Single {
 
     fn input(&mut self, input: Input) -> Output {
         let now = Now { time: Time(self.ms * MS), wall: WallTime(WALL + self.ms * MS) };
-        self.replica.handle(now, input)
+        self.replica.step(now, input)
     }
 
     fn client(&mut self, request: ClientRequest) -> Output {
@@ -172,7 +172,7 @@ fn sends(output: &Output) -> Vec<String> {
         PeerMessage::Read { digest_only: true, .. } => "digest",
         PeerMessage::ReadReply { .. } => "reply",
         PeerMessage::Sync(_) => "sync",
-        PeerMessage::Causal(_) => "causal",
+        PeerMessage::Causal(_) | PeerMessage::Retirement(_) => "causal",
         PeerMessage::StandInWrite { .. } => "fallback write",
         PeerMessage::StandInRead { .. } => "fallback read",
         PeerMessage::Merge { .. } => "merge",
@@ -509,7 +509,10 @@ fn a_store_of_another_node_is_refused() {
 #[test]
 fn the_first_output_contacts_the_neighbors() {
     let now = Now::default();
-    let (_, output) = Replica::boot(config(), NodeId(1), 1, RecoveredState::default(), [0; 32], now).expect("boot");
+    let cluster = Cluster::new(config()).expect("a cluster");
+    let (_, output) =
+        Replica::start(&cluster, None, Planted::NONE, NodeId(1), 1, RecoveredState::default(), [0; 32], now)
+            .expect("boot");
     assert_eq!(sends(&output), ["n2 heartbeat", "n3 heartbeat"]);
     assert!(output.send.iter().all(|send| send.lane == Lane::Control));
 }

@@ -50,6 +50,7 @@ use self::proximity::Proximity;
 use super::views::Views;
 use super::{Change, PeerSamplerContext};
 use crate::api::peer::dissemination::{DisseminationMessage, HyParViewMessage, Priority};
+use crate::api::peer::proximity::ProximityMessage;
 use crate::common::types::{NodeId, NodeMap, Time};
 use crate::config::dissemination::HyParViewConfig;
 use crate::gossip::dissemination::random;
@@ -413,12 +414,7 @@ impl HyParView {
 
     /// Handles a peer's message, then fills any free slots in the active view.
     pub(super) fn on_message(&mut self, context: &mut PeerSamplerContext<'_>, from: NodeId, message: HyParViewMessage) {
-        if self.with_proximity(|proximity, overlay| proximity.on_message(context, overlay, from, &message))
-            == Some(true)
-        {
-            return self.replenish(context);
-        }
-
+        self.with_proximity(|proximity, overlay| proximity.follow_view(context.now, overlay));
         match message {
             HyParViewMessage::Join => self.on_join(context, from),
             HyParViewMessage::ForwardJoin { node, ttl } => self.on_forward_join(context, from, node, ttl),
@@ -450,6 +446,20 @@ impl HyParView {
             }
         }
 
+        self.replenish(context);
+    }
+
+    /// A node that does not search for near neighbors only disconnects a sender that is not its neighbor.
+    pub(super) fn on_proximity(
+        &mut self,
+        context: &mut PeerSamplerContext<'_>,
+        from: NodeId,
+        message: ProximityMessage,
+    ) {
+        let handled = self.with_proximity(|proximity, overlay| proximity.on_message(context, overlay, from, message));
+        if handled.is_none() && !self.views.is_active(from) {
+            self.disconnect(context, from);
+        }
         self.replenish(context);
     }
 
@@ -583,6 +593,7 @@ impl HyParView {
             self.disconnect(context, from);
         }
         if origin == self.identity || origin.0 == 0 {
+            context.counters.messages_invalid += u64::from(origin.0 == 0);
             return;
         }
 

@@ -28,7 +28,6 @@
 //! Trading ends because each trade lowers the total cost of the overlay. Jitter does not pass for a
 //! gain: a current link counts with its fastest sample, and a new link with its slowest sample.
 
-mod message;
 mod round_trips;
 
 use alloc::vec::Vec;
@@ -36,10 +35,9 @@ use alloc::vec::Vec;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use self::message::{Costs, MARKER, Message, TradeId};
-use self::round_trips::{Cost, RoundTrip, RoundTrips};
+use self::round_trips::{RoundTrip, RoundTrips};
 use super::{HyParView, PeerSamplerContext};
-use crate::api::peer::dissemination::HyParViewMessage;
+use crate::api::peer::proximity::{Cost, Costs, ProximityMessage as Message, TradeId};
 use crate::common::types::{NodeId, NodeMap, Time};
 use crate::config::dissemination::HyParViewConfig;
 use crate::gossip::dissemination::random;
@@ -173,49 +171,46 @@ impl Proximity {
         }
     }
 
-    /// Handles `message` if it belongs to this protocol, and returns whether it does.
     pub(super) fn on_message(
         &mut self,
         context: &mut PeerSamplerContext<'_>,
         overlay: &mut HyParView,
         from: NodeId,
-        message: &HyParViewMessage,
-    ) -> bool {
+        message: Message,
+    ) {
         self.follow_view(context.now, overlay);
-        let HyParViewMessage::Shuffle { origin: MARKER, ttl, nodes } = message else { return false };
         let awaited = self.trade.map(|(trade, _)| trade).filter(|trade| trade.responder() == Some(from));
-        match Message::decode(*ttl, nodes) {
-            None => context.counters.messages_invalid += 1,
-            Some(Message::Ping(nonce)) => Message::Pong(nonce).send(context, from),
-            Some(Message::Pong(nonce)) => {
+        match message {
+            _ if !message.is_valid() => context.counters.messages_invalid += 1,
+            Message::Ping(nonce) => context.send_proximity(from, Message::Pong(nonce)),
+            Message::Pong(nonce) => {
                 if let Some(round_trip) = self.round_trips.on_pong(context, from, nonce) {
                     self.on_measured(context, overlay, from, round_trip);
                 }
             }
-            Some(Message::Offer(id, costs)) => self.on_offer(context, overlay, from, id, costs),
-            Some(Message::Replace(id, costs)) if self.may_replace(overlay, from, id.old) => {
+            Message::Offer(id, costs) => self.on_offer(context, overlay, from, id, costs),
+            Message::Replace(id, costs) if self.may_replace(overlay, from, id.old) => {
                 self.begin(context.now, Trade { id, role: Role::Measuring(costs), loses: from, gains: id.old });
                 self.round_trips.measure(context, id.old, Cost::MAX);
             }
-            Some(Message::Switch(id)) if self.may_replace(overlay, id.initiator, from) => {
+            Message::Switch(id) if self.may_replace(overlay, id.initiator, from) => {
                 self.commit(context, overlay, Trade { id, role: Role::Old, loses: id.initiator, gains: from });
             }
-            Some(Message::Replace(id, _) | Message::Switch(id)) => Message::Refuse(id).send(context, from),
-            Some(Message::Accept(id)) => match awaited {
+            Message::Replace(id, _) | Message::Switch(id) => context.send_proximity(from, Message::Refuse(id)),
+            Message::Accept(id) => match awaited {
                 Some(trade) if trade.id == id => self.commit(context, overlay, trade),
                 _ => overlay.disconnect(context, from),
             },
-            Some(Message::Refuse(id)) => {
+            Message::Refuse(id) => {
                 if awaited.is_some_and(|trade| trade.id == id) {
                     self.abandon(context);
                 }
             }
         }
-        true
     }
 
     /// Updates `neighbors` from the active view. A new neighbor resets the backoff of the rounds.
-    fn follow_view(&mut self, now: Time, overlay: &HyParView) {
+    pub(super) fn follow_view(&mut self, now: Time, overlay: &HyParView) {
         self.neighbors.retain(|peer, _| overlay.active().contains(peer));
         for peer in overlay.active() {
             if !self.neighbors.contains_key(peer) {
@@ -273,7 +268,7 @@ impl Proximity {
             // The two new links must save at least an eighth of the cost of the old links.
             if after.saturating_add(round_trip.max) <= before - before / 8 {
                 trade.role = Role::Displaced;
-                Message::Switch(trade.id).send(context, peer);
+                context.send_proximity(peer, Message::Switch(trade.id));
             } else {
                 self.abandon(context);
             }
@@ -282,7 +277,7 @@ impl Proximity {
             let Some((old, before)) = random::pick(&mut self.rng, &links) else { return };
             let id = TradeId { initiator: self.identity, old };
             self.begin(context.now, Trade { id, role: Role::Initiator, loses: old, gains: peer });
-            Message::Offer(id, Costs { before, after: round_trip.max }).send(context, peer);
+            context.send_proximity(peer, Message::Offer(id, Costs { before, after: round_trip.max }));
         }
     }
 
@@ -302,9 +297,9 @@ impl Proximity {
             Some((displaced, cost)) if self.may_gain(from) => {
                 self.begin(context.now, Trade { id, role: Role::Candidate, loses: displaced, gains: from });
                 let costs = Costs { before: costs.before.saturating_add(cost), ..costs };
-                Message::Replace(id, costs).send(context, displaced);
+                context.send_proximity(displaced, Message::Replace(id, costs));
             }
-            _ => Message::Refuse(id).send(context, from),
+            _ => context.send_proximity(from, Message::Refuse(id)),
         }
     }
 
@@ -340,7 +335,7 @@ impl Proximity {
         if let Some((trade, _)) = self.trade.take()
             && let Some(requester) = trade.requester()
         {
-            Message::Refuse(trade.id).send(context, requester);
+            context.send_proximity(requester, Message::Refuse(trade.id));
         }
     }
 
@@ -352,7 +347,7 @@ impl Proximity {
         }
         self.trade = None;
         match trade.requester() {
-            Some(requester) => Message::Accept(trade.id).send(context, requester),
+            Some(requester) => context.send_proximity(requester, Message::Accept(trade.id)),
             None => self.trades += 1,
         }
         overlay.replace(context, trade.loses, trade.gains);

@@ -3,12 +3,9 @@
 //! The first PING is not timed, because it may wait for a handshake. A measurement ends without a
 //! result if a PING times out or a sample exceeds the caller's limit.
 
-use super::message::Message;
+use crate::api::peer::proximity::{Cost, ProximityMessage as Message};
 use crate::common::types::{NodeId, NodeMap, Time};
 use crate::gossip::dissemination::peer_sampling::PeerSamplerContext;
-
-/// A round-trip time in units of 0.1 ms. It saturates at 6.5 s.
-pub(super) type Cost = u16;
 
 const NS_PER_COST: u64 = 100_000;
 /// The number of timed PINGs in a measurement.
@@ -62,7 +59,7 @@ impl RoundTrips {
     fn ping(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId, measurement: Measurement) {
         self.last_nonce = self.last_nonce.wrapping_add(1);
         self.pending.insert(peer, Measurement { nonce: self.last_nonce, sent_at: context.now, ..measurement });
-        Message::Ping(self.last_nonce).send(context, peer);
+        context.send_proximity(peer, Message::Ping(self.last_nonce));
     }
 
     /// Handles a PONG, and returns the result if the measurement is complete.

@@ -1,0 +1,152 @@
+//! Tests of the protocol versions on real connections.
+//!
+//! The transport of n1 talks to a plain QUIC endpoint, n2, that reads and writes pinned bytes.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use hearsay_core::codec;
+use hearsay_core::internal::{DisseminationMessage, PeerProtocol, ProximityMessage, RetirementReport};
+use hearsay_core::links::limits::LANES;
+use quinn::{ClientConfig, Endpoint, ServerConfig};
+use tokio::sync::{Semaphore, watch};
+
+use super::lane_queue::LaneQueue;
+use super::links::DialOrder;
+use super::*;
+use crate::certificates::Authority;
+use crate::{names, tls};
+
+/// The versions that n2 supports, and the frames that it must use with n1.
+struct Remote {
+    versions: &'static [PeerProtocol],
+    alpn: &'static [u8],
+    ping: &'static [u8],
+    report: &'static [u8],
+}
+
+const RELEASED: Remote = Remote {
+    versions: &[PeerProtocol::Version1],
+    alpn: b"hearsay-peer/1",
+    ping: &[6, 13, 4, 5, 0, 0, 1, 9],
+    report: &[6, 12, 12, 3, 0, 0, 0, 9, 1, 0, 0],
+};
+const CURRENT: Remote = Remote {
+    versions: &PeerProtocol::ALL,
+    alpn: b"hearsay-peer/2",
+    ping: &[6, 13, 5, 0, 9],
+    report: &[6, 17, 0, 9, 0],
+};
+
+const PROBE: &[u8] = &[];
+const HEARTBEAT: &[u8] = &[6, 0];
+
+impl Remote {
+    /// Returns the contents of the control and bulk lanes that `sender` writes.
+    fn lanes(&self, sender: u8) -> [Vec<u8>; 2] {
+        let hello = [b"\x06\x04demo", &[sender, 1][..], &[7; 32]].concat();
+        let mut control = vec![0];
+        for frame in [&hello, self.ping, PROBE, HEARTBEAT] {
+            frames::append(frame, &mut control);
+        }
+        let mut bulk = vec![2];
+        frames::append(self.report, &mut bulk);
+        [control, bulk]
+    }
+}
+
+fn endpoint(authority: &Authority, node: NodeId, versions: &[PeerProtocol]) -> (Endpoint, ClientConfig) {
+    let identity = authority.node(node).unwrap();
+    let accepting = tls::accepting(&identity, authority.certificate_pem(), versions).unwrap();
+    let alpn = Vec::from_iter(versions.iter().map(|version| version.alpn()));
+    let dialling = tls::dialling(&identity, authority.certificate_pem(), &alpn, None).unwrap();
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+    (Endpoint::server(ServerConfig::with_crypto(accepting), address).unwrap(), ClientConfig::new(dialling))
+}
+
+fn transport(authority: &Authority, inbox: mpsc::Sender<Arrival>) -> Arc<Context> {
+    let (endpoint, dialling) = endpoint(authority, NodeId(1), &PeerProtocol::ALL);
+    Arc::new(Context {
+        hello: Hello { cluster: "demo".into(), node: NodeId(1), incarnation: 1, config_digest: [7; 32] },
+        endpoint,
+        dialling,
+        inbox,
+        counters: Arc::default(),
+        log_limiter: LogRateLimiter::new(1),
+        requests: Arc::new(Semaphore::new(settings::REQUESTS_MAX)),
+        clients: Arc::new(Semaphore::new(settings::CLIENTS_MAX)),
+        handshakes: Arc::new(Semaphore::new(settings::HANDSHAKES_MAX)),
+        stopping: false.into(),
+        go_away: watch::Sender::new(false),
+    })
+}
+
+/// Connects the two nodes and sends the same messages in both directions.
+async fn exchange(remote: &Remote, dialer: NodeId) {
+    let ping = PeerMessage::Dissemination(DisseminationMessage::Proximity(ProximityMessage::Ping(9)));
+    let report = PeerMessage::Retirement(RetirementReport { progress: Vec::new(), now: 9, is_reply: false });
+    // Like the driver, queue the frames before a version is known.
+    let queues = Arc::new(LANES.map(LaneQueue::new));
+    for frame in [&codec::encode(&ping), PROBE, HEARTBEAT] {
+        queues[0].push(frame).unwrap();
+    }
+    queues[2].push(&codec::encode(&report)).unwrap();
+
+    let authority = Authority::generate("demo").unwrap();
+    let (inbox, mut arrivals) = mpsc::channel(8);
+    let context = transport(&authority, inbox);
+    let (endpoint, dialling) = endpoint(&authority, NodeId(2), remote.versions);
+    let link = LinkId::for_test(1);
+    let connection = if dialer == NodeId(1) {
+        let order = DialOrder { peer: NodeId(2), address: endpoint.local_addr().unwrap(), dial: link };
+        tokio::spawn(link::dial(context, order));
+        endpoint.accept().await.unwrap().await.unwrap()
+    } else {
+        let address = context.endpoint.local_addr().unwrap();
+        tokio::spawn(accept::accept(context));
+        endpoint.connect_with(dialling, address, &names::node_name("demo", NodeId(1))).unwrap().await.unwrap()
+    };
+    assert_eq!(tls::remote_identity(&connection).unwrap().1, remote.alpn);
+
+    // Dropping a stream would end the link.
+    let mut writers = Vec::new();
+    for bytes in remote.lanes(2) {
+        let mut writer = connection.open_uni().await.unwrap();
+        writer.write_all(&bytes).await.unwrap();
+        writers.push(writer);
+    }
+    let mut received = Vec::new();
+    while received.len() < 3 {
+        match arrivals.recv().await.unwrap() {
+            Arrival::Offer { verdict, .. } => verdict.send(Verdict::Link(link, Arc::clone(&queues))).unwrap(),
+            Arrival::Message { message, .. } => received.push(message),
+            other => panic!("{other:?}"),
+        }
+    }
+    assert!([ping, PeerMessage::Heartbeat, report].iter().all(|message| received.contains(message)), "{received:?}");
+
+    let mut readers = Vec::new();
+    for expected in remote.lanes(1) {
+        let mut reader = connection.accept_uni().await.unwrap();
+        let mut bytes = vec![0; expected.len()];
+        reader.read_exact(&mut bytes).await.unwrap();
+        assert_eq!(bytes, expected);
+        readers.push(reader);
+    }
+}
+
+async fn exchange_with_each_dialer(remote: &Remote) {
+    for dialer in [NodeId(1), NodeId(2)] {
+        tokio::time::timeout(Duration::from_secs(60), exchange(remote, dialer)).await.expect("all frames arrive");
+    }
+}
+
+#[tokio::test]
+async fn a_link_to_a_released_node_uses_version_1() {
+    exchange_with_each_dialer(&RELEASED).await;
+}
+
+#[tokio::test]
+async fn a_link_between_current_nodes_uses_version_2() {
+    exchange_with_each_dialer(&CURRENT).await;
+}
