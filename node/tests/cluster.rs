@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::support::{Cluster, TIMEOUT, get, is_healthy, put, run, status};
 use hearsay_core::{ClientRequest, ClientResponse, Key, Level};
 use hearsay_node::client::RequestError;
+use hearsay_soak::cores::{Load, reserve};
 use nix::sys::signal::Signal;
 
 #[tokio::test]
@@ -30,6 +31,7 @@ async fn any_node_coordinates_at_quorum() {
 /// A client that used all of its streams would wait for a delayed acknowledgment after each round.
 #[tokio::test]
 async fn a_client_keeps_half_of_its_streams_free_and_further_requests_wait_for_their_turn() {
+    reserve(Load::Heavy);
     let mut cluster = Cluster::new(1, "{ replication: 1 }");
     let (_endpoint, connections) = cluster.serve().await;
     let write = |number: usize, timeout| {
@@ -156,6 +158,7 @@ async fn a_second_process_on_the_same_data_is_refused() {
 /// A node exits with an error if it misses its own deadline for answering the requests in flight.
 #[tokio::test]
 async fn sigterm_stops_a_cluster_under_load() {
+    reserve(Load::Heavy);
     let mut cluster = Cluster::new(3, "{ request_timeout_ms: 500 }");
     let (_endpoint, connections) = cluster.serve().await;
     let load = tokio::spawn({

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use crate::support::{BINARY, Cluster, DEADLINE, TIMEOUT, get, is_healthy, put, status};
 use hearsay_core::{ClientRequest, ClientResponse, Level, StatusReport};
 use hearsay_node::client::ClientConnection;
+use hearsay_soak::cores;
 
 /// Writers that each write increasing numbers to their own key and record the last acknowledged
 /// one.
@@ -80,6 +81,7 @@ async fn check(connection: &ClientConnection, acknowledged: &[Arc<AtomicU64>], l
 
 #[tokio::test]
 async fn a_single_node_killed_again_and_again_loses_nothing_acknowledged() {
+    cores::reserve(cores::Load::Heavy);
     let mut cluster = Cluster::new(1, "{ replication: 1 }");
     let acknowledged = counters(64);
     let endpoint = cluster.endpoint();
@@ -100,6 +102,7 @@ async fn a_single_node_killed_again_and_again_loses_nothing_acknowledged() {
 
 #[tokio::test]
 async fn a_cluster_whose_coordinator_is_killed_under_load_loses_nothing_acknowledged() {
+    cores::reserve(cores::Load::Heavy);
     let mut cluster = Cluster::new(3, "{}");
     let (endpoint, connections) = cluster.serve().await;
     let acknowledged = counters(32);
@@ -122,6 +125,7 @@ async fn a_cluster_whose_coordinator_is_killed_under_load_loses_nothing_acknowle
 /// When all three nodes are killed at once, only the data on their disks survives.
 #[tokio::test]
 async fn killing_all_nodes_loses_nothing_acknowledged() {
+    cores::reserve(cores::Load::Heavy);
     let mut cluster = Cluster::new(3, "{}");
     let (endpoint, connections) = cluster.serve().await;
     let acknowledged = counters(32);

@@ -9,6 +9,7 @@ use crate::support::{self, Cluster, TIMEOUT, is_healthy, put, status};
 use hearsay_core::{ClientErrorKind, ClientResponse, Level};
 use hearsay_node::client::RequestError;
 use hearsay_node::clock_correction::Correction;
+use hearsay_soak::cores::{Load, reserve};
 use nix::sys::signal::Signal;
 
 #[tokio::test]
@@ -85,6 +86,7 @@ async fn a_request_that_times_out_during_shutdown_is_answered() {
 
 #[tokio::test]
 async fn a_graceful_shutdown_leaves_no_request_indeterminate() {
+    reserve(Load::Heavy);
     let mut cluster = Cluster::new(1, "{ replication: 1 }");
     let (endpoint, _connections) = cluster.serve().await;
     for round in 0..4 {

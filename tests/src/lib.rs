@@ -1,15 +1,38 @@
 //! Helpers for the end-to-end tests. They run the `hearsay` binary in a temporary directory, check
 //! its output, generate small campaigns and poll for conditions.
+//!
+//! A test that creates a [`TestDirectory`] or asks for the [`program`] first waits for its share of the
+//! [cores](hearsay_soak::cores).
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
+
+use hearsay_soak::cores::{Load, reserve};
+use rustix::process::{getpriority_process, setpriority_process};
 
 pub use hearsay_soak::require;
 pub use hearsay_soak::skip::{self, report_skipped, require_tool};
 
 /// The timeout for any wait in a test.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The nice value of computations. A real node that competes with one gets 90% of the core.
+const COMPUTATION_NICENESS: i32 = 10;
+
+/// Declares that the current test keeps a core busy and starts no real cluster. The test then yields
+/// the CPU to the tests that depend on real time.
+pub fn run_as_computation() {
+    reserve(Load::Medium);
+    lower_priority();
+}
+
+/// Lowers the priority of the current thread, and of the threads and processes that it starts.
+pub fn lower_priority() {
+    getpriority_process(None)
+        .and_then(|niceness| setpriority_process(None, niceness.max(COMPUTATION_NICENESS)))
+        .expect("a thread can lower its own priority");
+}
 
 /// A temporary working directory for one test.
 pub struct TestDirectory {
@@ -20,6 +43,7 @@ impl TestDirectory {
     /// Creates an empty directory.
     #[expect(clippy::new_without_default, reason = "`new` creates a directory")]
     pub fn new() -> TestDirectory {
+        reserve(Load::Light);
         TestDirectory { directory: tempfile::tempdir().expect("a temporary directory can be created") }
     }
 
@@ -62,6 +86,7 @@ impl TestDirectory {
 /// Returns the path of the `hearsay` binary that is built with the tests. It is in the parent of
 /// the directory that contains the test binaries.
 pub fn program() -> PathBuf {
+    reserve(Load::Light);
     let test_binary = std::env::current_exe().expect("the test executable has a path");
     let directory = test_binary.parent().and_then(Path::parent).expect("the test executable is in the build directory");
     let program = directory.join("hearsay-under-test");

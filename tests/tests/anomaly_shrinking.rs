@@ -7,6 +7,7 @@ use std::process::Command;
 
 use hearsay::plan::{Endpoint, Fault, PartitionShape, Phases, Plan, PlannedFault};
 use hearsay_core::NodeId;
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{program, require};
 use serde_json::Value;
 
@@ -22,6 +23,7 @@ fn hearsay(directory: &Path, arguments: &[&str]) -> (i32, String, String) {
 
 #[test]
 fn a_stored_run_becomes_a_small_plan_that_replays() {
+    hearsay_tests::run_as_computation();
     let directory = tempfile::tempdir().unwrap();
     let (code, ..) = hearsay(directory.path(), &["run", "stale-reads", "--sim", "--seed", "4"]);
     assert_eq!(code, 0);
@@ -80,6 +82,7 @@ fn a_stored_run_becomes_a_small_plan_that_replays() {
 
 #[test]
 fn shrink_errors_explain_the_fix() {
+    hearsay_tests::run_as_computation();
     let directory = tempfile::tempdir().unwrap();
     let (code, _, stderr) = hearsay(directory.path(), &["shrink", "no-such/run"]);
     assert_eq!(code, 64);
@@ -111,6 +114,7 @@ fn shrink_errors_explain_the_fix() {
 /// The partition alone causes the stale read, so the other fault and operations must be removed.
 #[test]
 fn shrinking_on_real_processes_removes_irrelevant_faults_and_operations() {
+    reserve(Load::Medium);
     let directory = tempfile::tempdir().unwrap();
     let (code, ..) = hearsay(directory.path(), &["run", "stale-reads", "--sim", "--seed", "4"]);
     assert_eq!(code, 0);
@@ -165,6 +169,7 @@ fn shrinking_on_real_processes_removes_irrelevant_faults_and_operations() {
 #[test]
 fn a_server_that_forgets_to_sync_is_found_by_power_cuts_and_shrunk() {
     require!(python, fuse);
+    reserve(Load::Medium);
 
     let workdir = subjects::examples();
     let run = workdir.run(&["run", "unsynced.yaml", "--seed", "3"]);

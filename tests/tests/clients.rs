@@ -4,6 +4,7 @@ use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{ProcessOutput, TestDirectory, require_tool};
 use serde_json::Value;
 
@@ -19,16 +20,19 @@ fn has_etcd() -> bool {
 }
 
 fn has_nats() -> bool {
+    reserve(Load::Medium);
     require_tool("/usr/sbin/nats-server", "nats-server")
 }
 
 fn has_zookeeper() -> bool {
+    reserve(Load::Medium);
     let is_installed = Path::new("/usr/share/java/zookeeper.jar").exists();
     require_tool(if is_installed { "java" } else { "/usr/share/java/zookeeper.jar" }, "zookeeper")
 }
 
 /// Returns the directory of Debian's PostgreSQL programs, which must all have the same version.
 fn postgres_programs() -> Option<PathBuf> {
+    reserve(Load::Medium);
     let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
     let newest = versions.map(|version| version.path().join("bin")).filter(|bin| bin.join("postgres").exists()).max();
     let programs = newest.unwrap_or_else(|| "/usr/lib/postgresql/bin".into());
@@ -164,6 +168,7 @@ fn postgres_runs_all_workloads() {
 
 #[test]
 fn postgres_has_write_skew_at_repeatable_read() {
+    reserve(Load::Heavy);
     if postgres_programs().is_some() {
         let keys = "workload: {list-append: {isolation: repeatable-read, rate: 500, client_timeout: 30s, overdue_skip: 60s}}\n\
                     expect: {snapshot-isolation: holds, serializable: violated}";
@@ -337,6 +342,7 @@ fn the_nats_client_does_not_restore_a_stream_that_a_cluster_has_forgotten() {
 
 #[test]
 fn zookeeper_authenticates_on_another_port_and_finds_the_leader() {
+    reserve(Load::Heavy);
     if !has_zookeeper() {
         return;
     }

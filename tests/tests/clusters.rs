@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{ProcessOutput, TestDirectory, require_tool};
 
 /// Returns whether Debian's package for a Python module is installed. The tests prefer Debian's
@@ -73,6 +74,7 @@ fn serf_member_lists_follow_churn_unless_the_new_agents_stay_alone() {
 /// Two thirds of the keys belong to another shard, so most operations are redirected.
 #[test]
 fn redis_cluster_without_failover_is_linearizable() {
+    reserve(Load::Medium);
     if has_redis() {
         let keys = "parameters: {no_failover: 'yes', node_timeout_ms: 15000}\n\
                     workload: {register: {keys: 4, clients: 3, rate: 40, client_timeout: 10s, overdue_skip: 60s}}\n\

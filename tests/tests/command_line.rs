@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::process::Stdio;
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{ProcessOutput, TestDirectory, small_campaign, wait_for};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -155,6 +156,7 @@ impl Drop for Nodes {
 
 #[test]
 fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
+    reserve(Load::Heavy);
     const NODES: usize = 7;
     let workdir = TestDirectory::new();
     workdir.run(&["certificates", "--cluster", "demo", "--nodes", "7", "--out", "demo"]).expect_code(0);

@@ -80,6 +80,7 @@ fn idempotent_retries_pass_even_if_a_link_is_idle() {
 
 #[test]
 fn network_faults_stay_within_their_targets() {
+    hearsay_tests::run_as_computation();
     for (kind, expected) in [
         ("lost-replies: {}", "n3 n4 > clients"),
         ("lost-replies: {from: app}", "n1 n2 > n3 n4"),

@@ -4,6 +4,7 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{TestDirectory, report_skipped, small_campaign};
 use nix::unistd::Uid;
 use serde_json::Value;
@@ -181,6 +182,7 @@ fn real_and_simulated_seed_summaries_have_the_same_json_shape() {
 
 #[test]
 fn a_benchmark_prints_its_figures_and_progress() {
+    reserve(Load::Heavy);
     let output = TestDirectory::new().run(&["bench", "recorder", "--time", "100ms", "--rounds", "1", "--json"]);
     let figures = output.expect_code(0).expect_output("measuring the recorder").stdout.lines();
     let figures: Vec<Value> = figures.map(|line| serde_json::from_str(line).expect("each line is JSON")).collect();
@@ -189,6 +191,7 @@ fn a_benchmark_prints_its_figures_and_progress() {
 
 #[test]
 fn reads_and_writes_are_compared_with_an_echo_at_each_concurrency() {
+    reserve(Load::Heavy);
     let flags = ["bench", "key-value", "--in-flight", "1,128", "--time", "50ms", "--rounds", "1", "--json"];
     let output = TestDirectory::new().run(&flags);
     let figures = output.stdout.lines().map(|line| serde_json::from_str::<Value>(line).expect("each line is JSON"));

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{TestDirectory, require};
 use serde_json::Value;
 
@@ -61,6 +62,7 @@ fn faults_take_effect_at_their_events_and_an_unfired_trigger_is_untested() {
 #[test]
 fn the_search_finds_a_crash_between_two_operations() {
     require!(python, fuse);
+    reserve(Load::Medium);
 
     let place = workspace("crash: {nodes: one, for: 100ms}");
     let read = |name: &str| fs::read_to_string(place.path().join(name)).unwrap();

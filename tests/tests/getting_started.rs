@@ -4,6 +4,7 @@
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{ProcessOutput, TestDirectory, require};
 use serde_json::Value;
 
@@ -42,6 +43,7 @@ fn the_files_of_init_pass_as_written() {
 #[test]
 fn without_its_fsync_the_server_of_init_fails_and_the_failure_shrinks() {
     require!(python, fuse);
+    reserve(Load::Medium);
 
     let workdir = TestDirectory::new();
     workdir.run(&["init"]).expect_code(0).expect_output("delete the line `os.fsync(self.log)`");

@@ -32,6 +32,7 @@ fn expected() -> Vec<(String, Vec<String>, i32, String)> {
 
 #[test]
 fn each_history_gets_its_verdict() {
+    hearsay_tests::run_as_computation();
     let workdir = TestDirectory::new();
     let mut mismatches = Vec::new();
     for (file, arguments, code, text) in expected() {
@@ -179,6 +180,7 @@ fn json_verdicts_keep_their_fields() {
 
 #[test]
 fn a_large_history_gets_the_same_result_in_less_memory() {
+    hearsay_tests::run_as_computation();
     let workdir = TestDirectory::new();
     let record = |kind: &str, f: &str, value: &str| format!("{{:type :{kind}, :process 0, :f :{f}, :value {value}}}\n");
     let elements: Vec<String> = (0..50_000).map(|element| element.to_string()).collect();

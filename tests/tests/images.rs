@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{ProcessOutput, TestDirectory, program, require, require_tool};
 use serde_json::Value;
 
@@ -34,6 +35,7 @@ fn succeed(directory: &Path, line: &str) -> String {
 
 /// Writes the subject and its archives `1.tar` and `2.tar`. Returns `None` if a tool is missing.
 fn workspace() -> Option<TestDirectory> {
+    reserve(Load::Medium);
     let tools = [("skopeo", "skopeo"), ("umoci", "umoci"), ("redis-server", "redis-server")];
     if !tools.iter().all(|(tool, package)| require_tool(tool, package)) {
         return None;

@@ -127,6 +127,7 @@ fn without_a_fitting_model_the_error_names_the_closest_model_and_the_line() {
 
 #[test]
 fn input_beyond_the_address_space_limit_is_refused() {
+    hearsay_tests::run_as_computation();
     let workdir = TestDirectory::new();
     let mut member = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
     member.write_all("1 ".repeat(1 << 19).as_bytes()).expect("the text is compressed");

@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{ProcessOutput, TestDirectory, report_skipped, require};
 
 use crate::subjects::examples;
@@ -114,6 +115,7 @@ fn a_shutdown_may_last_until_the_stop_timeout() {
 #[test]
 fn signals_do_not_interrupt_syncfs() {
     require!(python, fuse);
+    reserve(Load::Medium);
 
     if !cfg!(all(target_arch = "x86_64", target_env = "gnu")) {
         return report_skipped("only glibc on x86-64 is protected from signals");
@@ -133,6 +135,7 @@ fn signals_do_not_interrupt_syncfs() {
 #[test]
 fn a_static_program_is_not_blamed_for_an_interrupted_syncfs() {
     require!(python, fuse);
+    reserve(Load::Medium);
 
     let place = workspace("", "start: [./server]");
     let source = "#define _GNU_SOURCE\n#include <signal.h>\n#include <unistd.h>\nstatic void tick(int signal) {}\n\

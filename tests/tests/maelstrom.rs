@@ -1,6 +1,7 @@
 //! Runs Maelstrom nodes as real processes: the example nodes with and without their bugs, and
 //! `maelstrom_node.py`, which exercises details of the protocol.
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{ProcessOutput, TestDirectory, require};
 
 /// Runs `hearsay maelstrom test` on a program, given relative to this crate.
@@ -13,6 +14,7 @@ fn run_node(workload: &str, program: &str, flags: &str) -> ProcessOutput {
 }
 
 fn run_example(workload: &str, example: &str, flags: &str) -> ProcessOutput {
+    reserve(Load::Medium);
     let program = format!("../harness/subjects/examples/maelstrom/{example}");
     run_node(workload, &program, &format!("--converge-within 3 {flags}"))
 }
@@ -55,25 +57,23 @@ fn a_counter_without_compare_and_set_loses_adds() {
     run_example("g-counter", "counter.py", &flags).expect_code(1).expect_output("adds were lost");
 }
 
-#[test]
-fn a_single_primary_passes_and_independent_nodes_fail() {
-    require!(python);
+/// The flags of the runs of `primary.py`.
+const THREE_NODES: &str = "--time-limit 1 --rate 200 --node-count 3";
 
-    let flags = "--time-limit 1 --rate 200 --node-count 3";
-    // The runs are parallel, because each spends most of its time waiting.
-    std::thread::scope(|scope| {
-        for workload in ["echo", "g-set", "lin-kv", "kafka", "txn-list-append", "txn-rw-register"] {
-            scope.spawn(move || {
-                run_example(workload, "primary.py", flags).expect_code(0);
-            });
-        }
-        for workload in ["lin-kv", "kafka", "txn-list-append"] {
-            let flags = format!("{flags} -- alone");
-            scope.spawn(move || {
-                run_example(workload, "primary.py", &flags).expect_code(1);
-            });
-        }
-    });
+#[test]
+fn a_single_primary_passes() {
+    require!(python);
+    for workload in ["echo", "g-set", "lin-kv", "kafka", "txn-list-append", "txn-rw-register"] {
+        run_example(workload, "primary.py", THREE_NODES).expect_code(0);
+    }
+}
+
+#[test]
+fn independent_nodes_fail() {
+    require!(python);
+    for workload in ["lin-kv", "kafka", "txn-list-append"] {
+        run_example(workload, "primary.py", &format!("{THREE_NODES} -- alone")).expect_code(1);
+    }
 }
 
 #[test]

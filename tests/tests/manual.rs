@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 
 use hearsay::plan::subject::PLACEHOLDERS;
 use hearsay::subjects::CLIENTS;
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{ProcessOutput, TestDirectory, program, require, skip};
 use pulldown_cmark::{BrokenLink, CodeBlockKind, Event, LinkType, Options, Parser, Tag, TagEnd};
 
@@ -213,6 +214,7 @@ fn every_placeholder_and_built_in_client_is_documented() {
 #[test]
 fn tutorial_commands_work() {
     require!(python, fuse);
+    reserve(Load::Medium);
 
     let (workdir, bin) = (TestDirectory::new(), TestDirectory::new());
     std::os::unix::fs::symlink(program(), bin.path().join("hearsay")).unwrap();

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, skip, small_campaign, wait_for};
 use serde_json::Value;
 
@@ -141,6 +142,7 @@ fn cache_subject() -> Option<TestDirectory> {
 
 #[test]
 fn a_matrix_of_named_levels_and_parameters_separates_broken_promises_from_allowed_violations() {
+    reserve(Load::Heavy);
     let Some(workdir) = cache_subject() else { return };
     let axes = "--matrix broken=false,true --matrix read_level=fresh,cached";
     let output = run(&workdir, &format!("run cache.yaml {SHORT} {axes} --jobs 4 --seed 1"));
@@ -153,6 +155,7 @@ fn a_matrix_of_named_levels_and_parameters_separates_broken_promises_from_allowe
 
 #[test]
 fn ctrl_c_reports_the_parallel_runs_and_leaves_no_process() {
+    reserve(Load::Medium);
     for jobs in [1, 2] {
         let workdir = TestDirectory::new();
         for name in ["a", "b", "c"] {

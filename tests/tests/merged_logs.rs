@@ -5,6 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Stdio;
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{ProcessOutput, TestDirectory, require, small_campaign};
 use serde_json::Value;
 
@@ -134,6 +135,7 @@ fn restarts_appear_in_order_even_if_the_run_did_not_finish() {
 #[test]
 fn an_exit_after_the_size_limit_is_shown_with_the_last_output() {
     require!(python);
+    reserve(Load::Medium);
 
     let place = subject(
         r#"yes "$(printf ' at %02000d' 0)" | head -n 20000; echo loaded"#,
@@ -190,6 +192,7 @@ fn the_standard_error_of_maelstrom_nodes_is_merged() {
 
 #[test]
 fn a_simulated_run_can_be_shown_and_filtered() {
+    hearsay_tests::run_as_computation();
     let place = TestDirectory::new();
     let original = run(&place, "run stale-reads --sim --seed 4");
     assert_eq!(run(&place, "show latest").expect_code(0).stdout, original.stdout);

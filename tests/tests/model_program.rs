@@ -9,6 +9,7 @@ use hearsay::model_program::{ProgramLimits, judge_by_program};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::record::{Datum, Process, Record, Recording};
 use hearsay_checkers::{Budget, Case, CheckOptions, EventType, Judgement, StopFn, Verdict};
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::require;
 
 fn models() -> PathBuf {
@@ -32,6 +33,7 @@ fn check_with_script(script: &str, options: &CheckOptions) -> Verdict {
 }
 
 fn check_with_limits(script: &str, options: &CheckOptions, limits: ProgramLimits) -> Verdict {
+    reserve(Load::Light);
     let directory = tempfile::tempdir().expect("the directory can be created");
     let (file, pid_file) = (directory.path().join("model.sh"), directory.path().join("number"));
     std::fs::write(&file, format!("echo $$ > {}\n{script}", pid_file.display())).expect("the script can be written");
@@ -89,6 +91,7 @@ fn the_python_example_checks_its_history() {
 #[test]
 fn thousands_of_operations_can_be_checked() {
     require!(python);
+    hearsay_tests::run_as_computation();
 
     let mut rng_state = 1_u64;
     let mut random_below = |below: u64| {

@@ -8,6 +8,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{TestDirectory, require, small_campaign, wait_for};
 use serde_json::{Value, json};
 
@@ -94,6 +95,7 @@ const LOCATE_OPERATION: &str =
 
 #[test]
 fn the_run_report_is_interactive() {
+    reserve(Load::Heavy);
     let workdir = TestDirectory::new();
     workdir.run(&["run", "stale-reads", "--sim", "--seed", "4"]).expect_code(0);
     let run = workdir.latest();
@@ -175,6 +177,7 @@ fn the_run_report_is_interactive() {
 
 #[test]
 fn a_batch_report_links_to_the_run_that_found_a_planted_bug() {
+    reserve(Load::Heavy);
     let workdir = TestDirectory::new();
     let faults = "  between: [300ms, 500ms]\n  kinds:\n    - crash: {nodes: all, for: 500ms}";
     workdir.file("small.yaml", &small_campaign(faults, "{warmup: 1s, faults: 4s, healed: 1s, converge_within: 30s}"));
@@ -248,6 +251,7 @@ fn the_history_of_another_system_has_a_page() {
 
 #[test]
 fn an_unwritable_page_does_not_affect_the_verdict() {
+    hearsay_tests::run_as_computation();
     let workdir = TestDirectory::new();
     workdir.run(&["run", "stale-reads", "--sim", "--seed", "4"]).expect_code(0);
     // A directory at the report's path makes the write fail, as a full disk would.
@@ -263,6 +267,7 @@ fn an_unwritable_page_does_not_affect_the_verdict() {
 #[test]
 fn the_logs_next_to_a_violation_are_text_and_include_the_quiet_nodes() {
     require!(python);
+    reserve(Load::Heavy);
 
     const LINE: &str = "BROKEN </span></pre><img src=x><script>window.injected = 1</script>";
     // The pipe makes n1 wait for the line of n2.

@@ -62,6 +62,7 @@ fn successive_restores_destroy_one_copy_of_a_write_but_not_two() {
 
 #[test]
 fn a_wipe_that_a_failed_repair_prevents_is_untested() {
+    hearsay_tests::run_as_computation();
     use plan::v2::{Fault, PlannedFault};
 
     let mut plan = plan::v2::make_plan(&campaign::v2::parse("c", UNREPAIRED).unwrap(), 1);
@@ -92,6 +93,7 @@ fn a_restore_makes_quorum_reads_stale_and_loses_single_copies() {
 
 #[test]
 fn a_stale_read_shrinks_to_the_restore_and_one_other_fault() {
+    hearsay_tests::run_as_computation();
     let place = TestDirectory::new();
     place.file("c.yaml", STALE);
     place.run(&["run", "c.yaml", "--sim", "--seed", "1"]).expect_code(1);
@@ -201,6 +203,7 @@ fn a_subject_converges_after_restores_only_if_its_peers_repeat_changes() {
 
 #[test]
 fn the_released_functions_refuse_a_restore_and_accept_everything_else() {
+    hearsay_tests::run_as_computation();
     let error = campaign::load("restores").unwrap_err().to_string();
     assert!(error.contains("`restore`") && error.contains("campaign::v2"), "{error}");
     assert!(hearsay::faults::KINDS.iter().all(|kind| kind.name != "restore"));

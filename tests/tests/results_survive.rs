@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{
     ProcessOutput, TestDirectory, processes_using_path, program, require_tool, small_campaign, wait_for,
 };
@@ -68,6 +69,7 @@ fn with_small_disk(place: &TestDirectory, size: &str, arguments: &str) -> Proces
 
 #[test]
 fn a_killed_batch_has_saved_every_run_that_it_printed_and_no_password() {
+    reserve(Load::Medium);
     let real = format!("real.yaml --jobs 2 --set arguments=[--masterauth,{PASSWORD}]");
     for campaign in [&real, "failing.yaml --sim --jobs 1", "failing.yaml --sim --jobs 1 --matrix rate=50,60"] {
         let Some(place) = redis_after("echo BROKEN \"$@\"") else { return };
@@ -117,6 +119,7 @@ fn a_full_store_neither_harms_a_node_nor_hides_its_forbidden_line() {
 
 #[test]
 fn a_log_is_limited_without_hiding_a_forbidden_line_or_a_crash() {
+    reserve(Load::Medium);
     let script = "flood() { yes \"  at $(printf %02000d 0)\" | head -n $1; }\n\
                   flood 20000; echo BROKEN >/dev/stderr; flood 2000; echo 'panic: the cause'; flood 2000; exit 3";
     let Some(place) = redis_after(script) else { return };

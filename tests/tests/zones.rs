@@ -1,5 +1,6 @@
 //! Tests zones on real processes, and the guarantees of the levels that count zones.
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{ProcessOutput, TestDirectory, require_tool, skip};
 use serde_json::Value;
 
@@ -54,6 +55,7 @@ fn a_subject_knows_its_zone_and_keeps_its_latency_after_a_link_fault() {
 
 #[test]
 fn real_nodes_are_monotonic_within_a_zone_but_not_after_a_failover() {
+    reserve(Load::Medium);
     let workdir = TestDirectory::new();
     let line = "run zone-failover --seed 1 --set cluster.nodes=3 --set zones.replication=1";
     run(&workdir, line).expect_code(0);
@@ -64,6 +66,7 @@ fn real_nodes_are_monotonic_within_a_zone_but_not_after_a_failover() {
 
 #[test]
 fn only_the_local_reads_of_etcd_are_stale_across_zones() {
+    reserve(Load::Medium);
     let Some(workdir) = require_tool("etcd", "etcd-server").then(TestDirectory::new) else { return };
     run(&workdir, "run etcd-zones --seed 1").expect_code(0);
     run(&workdir, "run etcd-zones --seed 1 --set read_level=one").expect_code(1);

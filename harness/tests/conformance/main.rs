@@ -13,9 +13,9 @@ mod support;
 mod traffic;
 
 use std::process::{Command, ExitCode};
-use std::sync::{PoisonError, RwLock};
 
 use hearsay::sandbox::Sandbox;
+use hearsay_soak::cores::Load;
 use hearsay_soak::skip::{self, Need};
 
 use sandboxed::{arguments, enter, fail, resume, run, run_process, trial};
@@ -36,27 +36,19 @@ fn outside() -> ExitCode {
 
     let mut trials = Vec::new();
     for &(name, body) in bodies::BODIES {
-        trials.push(trial(format!("simulated::{name}"), &[], move || {
-            take_turn(false, || body(&Simulated));
+        trials.push(trial(format!("simulated::{name}"), &[], Load::Heavy, move || {
+            body(&Simulated);
             Ok(())
         }));
     }
 
     for &(name, _) in bodies::BODIES {
         let needs: &[Need] = if bodies::WITH_BAD_LINKS.contains(&name) { &[skip::tun] } else { &[] };
+        let load = if bodies::ALONE.contains(&name) { Load::Exclusive } else { Load::Medium };
         let test = move || run_process(Command::new("/proc/self/exe").args(["mode:real", name]));
-        trials.push(trial(format!("real::{name}"), needs, move || take_turn(bodies::ALONE.contains(&name), test)));
+        trials.push(trial(format!("real::{name}"), needs, load, test));
     }
     run(trials)
-}
-
-/// Runs a test either alone, or in parallel with the other tests that need not be alone.
-fn take_turn<T>(is_alone: bool, test: impl FnOnce() -> T) -> T {
-    static MACHINE: RwLock<()> = RwLock::new(());
-
-    let _exclusive = is_alone.then(|| MACHINE.write().unwrap_or_else(PoisonError::into_inner));
-    let _shared = (!is_alone).then(|| MACHINE.read().unwrap_or_else(PoisonError::into_inner));
-    test()
 }
 
 fn inside(sandbox: &Sandbox) -> ExitCode {

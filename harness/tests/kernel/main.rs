@@ -28,6 +28,7 @@ use std::sync::Arc;
 
 use hearsay::sandbox::{Network, Sandbox};
 use hearsay_core::NodeId;
+use hearsay_soak::cores::Load;
 use sandboxed::{arguments, enter, fail, resume, run, run_process, trial};
 use support::{Case, Context};
 use tempfile::TempDir;
@@ -89,7 +90,7 @@ fn run_tests() -> ExitCode {
     for (group, (name, needs, _)) in cases() {
         let mut add = |prefix: &str, mut command: Command| {
             let test = move || run_process(command.args(["mode:case", name]));
-            trials.push(trial(format!("{prefix}{}::{name}", group.name), needs, test));
+            trials.push(trial(format!("{prefix}{}::{name}", group.name), needs, Load::Medium, test));
         };
         add("", Command::new("/proc/self/exe"));
 

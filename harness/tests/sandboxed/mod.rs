@@ -6,6 +6,7 @@ use std::process::{Command, ExitCode};
 
 use clap::Parser;
 use hearsay::sandbox::{self, Role, Sandbox};
+use hearsay_soak::cores::{Load, run_reserved};
 use hearsay_soak::skip::{self, Need};
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
 
@@ -65,14 +66,15 @@ pub(crate) fn run(mut trials: Vec<Trial>) -> ExitCode {
     libtest_mimic::run(&libtest, trials).exit_code()
 }
 
-/// Returns a test that is skipped unless its needs are met.
+/// Returns a test that is skipped unless its needs are met, and that waits for its share of the cores.
 pub(crate) fn trial(
     name: String,
     needs: &'static [Need],
+    load: Load,
     test: impl FnOnce() -> Result<(), Failed> + Send + 'static,
 ) -> Trial {
     Trial::ignorable_test(name.clone(), move || match needs.iter().try_for_each(|need| need()) {
-        Ok(()) => test().map(|()| Completion::Completed),
+        Ok(()) => run_reserved(load, test).map(|()| Completion::Completed),
         Err(reason) => {
             skip::report(&name, &reason);
             Ok(Completion::ignored())

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use hearsay_core::{ClientRequest, ClientResponse, Key, Level, NodeId, StatusReport, Value};
 use hearsay_node::certificates::{Authority, Identity};
 use hearsay_node::client::{ClientConnection, ClientEndpoint};
+use hearsay_soak::cores::{Load, reserve};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -39,6 +40,7 @@ fn addresses(nodes: u16) -> Vec<SocketAddr> {
 impl Cluster {
     /// Writes the files of a cluster. `settings` is the YAML value of the `settings` key.
     pub fn new(nodes: u16, settings: &str) -> Cluster {
+        reserve(Load::Medium);
         let directory = tempfile::tempdir().unwrap();
         let authority = Authority::generate("demo").unwrap();
         authority.write(directory.path()).unwrap();

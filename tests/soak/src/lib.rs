@@ -1,8 +1,10 @@
 //! Decides how much of the test suite runs.
 //!
 //! With `HEARSAY_SOAK=1`, which the nightly job sets, the long tests run all of their seeds and cases.
-//! Without it they run 20% of them. [`skip`] handles the tests that a machine cannot run.
+//! Without it they run 20% of them. [`skip`] handles the tests that a machine cannot run, and
+//! [`cores`] limits how many tests run at once.
 
+pub mod cores;
 pub mod skip;
 
 /// Returns true unless this is a soak run. Assertions on how often each kind of case occurs need the full sample.

@@ -134,6 +134,7 @@ fn collecting_the_truth_does_not_change_a_run() {
 }
 
 fn plans(selection: &str) -> impl Iterator<Item = Plan> {
+    hearsay_tests::run_as_computation();
     let parsed = selection.split_once('+').and_then(|(first, count)| first.parse().ok().zip(count.parse().ok()));
     let (first, count): (u64, u64) = parsed.expect("HEARSAY_SURVEY has the form FIRST+COUNT, such as 1+2000");
     let directory = TestDirectory::new();
