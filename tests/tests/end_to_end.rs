@@ -124,7 +124,7 @@ fn a_missing_expected_violation_fails_the_run() {
     let workdir = TestDirectory::new();
     let campaign = small_campaign("", NO_FAULT_PHASES);
     workdir.file("small.yaml", &campaign.replace("monotonic-reads: holds", "monotonic-reads: violated"));
-    workdir.run(&["run", "small.yaml", "--seed", "7"]).expect_code(1);
+    workdir.run(&["run", "small.yaml", "--sim", "--seed", "7"]).expect_code(1);
 }
 
 #[test]

@@ -165,9 +165,12 @@ fn github_gets_a_summary_and_annotations_unless_a_program_reads_the_output() {
 #[test]
 fn batch_reports_show_how_often_a_failure_was_reproduced() {
     let workdir = TestDirectory::new();
-    let calm = small_campaign("", NO_FAULT_PHASES);
-    let (calm, _) = calm.split_once("\nexpect:").expect("the campaign has expectations");
-    workdir.file("wrong.yaml", &format!("{calm}\nexpect: {{convergence: violated}}\n"));
+    // No delay can explain a failed check, so every retry has the same finding.
+    workdir.file("idle.yaml", "subject: idle\nnodes: 1\nstart: [sleep, 600]\n");
+    workdir.file(
+        "wrong.yaml",
+        "campaign: wrong\nsubject: idle.yaml\nworkload: {command: {check: ['false']}}\nphases: {warmup: 200ms}\n",
+    );
     let reports = ["--junit", "junit.xml", "--summary", "summary.md", "--html", "night.html"];
     workdir.run(&[&["run", "wrong.yaml", "--seeds", "1", "--retry", "2"], &reports[..]].concat()).expect_code(1);
     for file in ["junit.xml", "summary.md", "night.html"] {

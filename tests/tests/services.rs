@@ -40,11 +40,6 @@ fn run(place: &TestDirectory, faults: &str) -> ProcessOutput {
     place.run(&["run", "campaign.yaml", "--seed", "1"])
 }
 
-/// An exit is `unknown` instead of a violation if the machine was overloaded just before it.
-fn expect_failure(output: &ProcessOutput, text: &str) {
-    output.expect_output(text).expect_code(if output.stdout.contains("possibly because") { 2 } else { 1 });
-}
-
 #[test]
 fn roles_start_in_order_and_find_each_other_by_name() {
     require!(python);
@@ -125,7 +120,7 @@ fn a_restart_policy_does_not_hide_an_exit_without_a_fault() {
 
     let place =
         with_worker("touch /tmp/up; until test -e store/services/2*/history.jsonl; do sleep 0.05; done; exit 3");
-    expect_failure(&run(&place, ""), "does not cover an exit before the first fault");
+    run(&place, "").expect_code(1).expect_output("does not cover an exit before the first fault");
 }
 
 #[test]
@@ -134,5 +129,5 @@ fn a_node_that_keeps_exiting_after_the_faults_does_not_pass() {
 
     let script =
         format!("if test -e /tmp/again; then touch /tmp/up; sleep 1; exit 4; fi; touch /tmp/again; {NEEDS_DB}");
-    expect_failure(&run(&with_worker(&script), OUTAGE), "after all faults were healed");
+    run(&with_worker(&script), OUTAGE).expect_code(1).expect_output("after all faults were healed");
 }
