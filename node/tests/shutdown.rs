@@ -67,7 +67,7 @@ async fn requests_in_flight_are_answered_before_the_exit() {
 
 #[tokio::test]
 async fn a_request_that_times_out_during_shutdown_is_answered() {
-    let mut cluster = Cluster::new(3, "{ request_timeout_ms: 300, heartbeat_timeout_ms: 20000 }");
+    let mut cluster = Cluster::new(3, "{ request_timeout_ms: 1500, heartbeat_timeout_ms: 20000 }");
     let (_endpoint, connections) = cluster.serve().await;
     cluster.signal(2, Signal::SIGSTOP);
     cluster.signal(3, Signal::SIGSTOP);

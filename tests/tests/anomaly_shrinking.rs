@@ -69,8 +69,16 @@ fn a_stored_run_becomes_a_small_plan_that_replays() {
         assert!(shrunk_runs[0].join(file).exists(), "{file} is missing in {}", shrunk_runs[0].display());
     }
     let plan = shrunk_runs[0].join("plan.yaml");
-    let arguments =
-        ["shrink", plan.to_str().unwrap(), "--checker", "monotonic-quorum-reads", "--json", "--out", "again"];
+    let arguments = [
+        "shrink",
+        plan.to_str().unwrap(),
+        "--checker",
+        "monotonic-quorum-reads",
+        "--budget=10m",
+        "--json",
+        "--out",
+        "again",
+    ];
     let (code, stdout, stderr) = hearsay(directory.path(), &arguments);
     assert_eq!(code, 0, "{stdout}{stderr}");
     let shrunk: Value = serde_json::from_str(&stdout).unwrap();

@@ -70,10 +70,13 @@ fn an_uncaught_exception_in_the_final_shutdown_counts_but_an_earlier_traceback_d
     require!(python);
 
     let run = |handler: &str| {
-        let place = workspace("start: [python3, node.py]", "phases: {warmup: 3s}");
+        let place = workspace(
+            "start: [python3, node.py, '{node}']\nready: {run: [test, -e, '{node}']}",
+            "phases: {warmup: 1s}",
+        );
         let program = format!(
             "import signal, sys, traceback\ntry: 1 / 0\nexcept Exception: traceback.print_exc()\n\
-             signal.signal(signal.SIGTERM, lambda *_: {handler})\nsignal.pause()\n"
+             signal.signal(signal.SIGTERM, lambda *_: {handler})\nopen(sys.argv[1], 'w').close()\nsignal.pause()\n"
         );
         place.file("node.py", &program);
         place.run(&RUN)

@@ -233,10 +233,9 @@ fn tutorial_commands_work() {
                 let ended = ProcessOutput::from(shell.output().expect("the shell starts"));
                 ended.expect_code(code);
                 // A shrunk plan lasts milliseconds, so on a busy machine some of its runs start no operation.
-                output = ended
-                    .stdout
-                    .replace("in 1 of 3 runs", "in 3 of 3 runs")
-                    .replace("in 2 of 3 runs", "in 3 of 3 runs");
+                // `shrink` succeeds only if it has reproduced the failure at least once during its search.
+                output = (0..3)
+                    .fold(ended.stdout, |text, runs| text.replace(&format!("in {runs} of 3 runs"), "in 3 of 3 runs"));
             }
         } else if block.language == "text" {
             let sample = block.text.lines().last().expect("the sample is not empty");

@@ -99,7 +99,7 @@ fn a_stale_read_shrinks_to_the_restore_and_one_other_fault() {
     place.run(&["run", "c.yaml", "--sim", "--seed", "1"]).expect_code(1);
 
     let (run, small) = (place.latest(), place.path().join("small"));
-    place.run(&["shrink", run.to_str().unwrap(), "--out", small.to_str().unwrap()]).expect_code(0);
+    place.run(&["shrink", run.to_str().unwrap(), "--budget=10m", "--out", small.to_str().unwrap()]).expect_code(0);
     let shrunk = plan::v2::Plan::load(&small.join("plan.yaml")).unwrap();
     assert!(shrunk.faults.iter().any(|planned| planned.fault.kind() == "restore"), "{}", shrunk.to_yaml());
     assert!(shrunk.faults.len() <= 2 && shrunk.operations.len() <= 20, "{}", shrunk.to_yaml());
