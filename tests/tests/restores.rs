@@ -62,6 +62,7 @@ fn successive_restores_destroy_one_copy_of_a_write_but_not_two() {
 
 #[test]
 fn a_wipe_that_a_failed_repair_prevents_is_untested() {
+    hearsay_tests::run_as_computation();
     use plan::internal::{Fault, PlannedFault};
 
     let mut plan = plan::internal::make_plan(&campaign::internal::parse("c", UNREPAIRED).unwrap(), 1);
@@ -93,12 +94,13 @@ fn a_restore_makes_quorum_reads_stale_and_loses_single_copies() {
 
 #[test]
 fn a_stale_read_shrinks_to_the_restore_and_one_other_fault() {
+    hearsay_tests::run_as_computation();
     let place = TestDirectory::new();
     place.file("c.yaml", STALE);
     place.run(&["run", "c.yaml", "--sim", "--seed", "1"]).expect_code(1);
 
     let (run, small) = (place.latest(), place.path().join("small"));
-    place.run(&["shrink", run.to_str().unwrap(), "--out", small.to_str().unwrap()]).expect_code(0);
+    place.run(&["shrink", run.to_str().unwrap(), "--budget=10m", "--out", small.to_str().unwrap()]).expect_code(0);
     let shrunk = plan::internal::Plan::load(&small.join("plan.yaml")).unwrap();
     assert!(shrunk.faults.iter().any(|planned| planned.fault.kind() == "restore"), "{}", shrunk.to_yaml());
     assert!(shrunk.faults.len() <= 2 && shrunk.operations.len() <= 20, "{}", shrunk.to_yaml());
@@ -199,4 +201,28 @@ fn a_subject_converges_after_restores_only_if_its_peers_repeat_changes() {
     let place = TestDirectory::new();
     place.run(&run).expect_code(0);
     place.run(&[&run[..], &["--set", "bug=cursor-never-rewinds"]].concat()).expect_code(3);
+}
+
+#[test]
+fn the_released_functions_refuse_a_restore_and_accept_everything_else() {
+    hearsay_tests::run_as_computation();
+    let error = campaign::load("restores").unwrap_err().to_string();
+    assert!(error.contains("`restore`") && error.contains("campaign::v2"), "{error}");
+    assert!(hearsay::faults::KINDS.iter().all(|kind| kind.name != "restore"));
+
+    let with_restore = plan::internal::make_plan(&campaign::internal::load("restores").unwrap(), 1).to_yaml();
+    let error = plan::Plan::from_yaml(Path::new("plan.yaml"), &with_restore).unwrap_err();
+    assert!(matches!(error, plan::PlanError::Invalid { .. }), "{error}");
+
+    for (name, _) in hearsay_workloads::all_campaigns() {
+        let is_listed = hearsay_workloads::campaigns().iter().any(|(listed, _)| listed == name);
+        assert_eq!(campaign::load(name).is_ok(), is_listed, "{name}");
+    }
+
+    let every_fault = concat!(env!("CARGO_MANIFEST_DIR"), "/released/every-fault.yaml");
+    let frozen = plan::make_plan(&campaign::load(every_fault).unwrap(), 2);
+    let successor = plan::internal::make_plan(&campaign::internal::load(every_fault).unwrap(), 2);
+    assert_eq!((frozen.to_yaml(), (&frozen).into()), (successor.to_yaml(), successor.clone()));
+    let settings = sim::Settings::default();
+    assert_eq!(sim::simulate(&frozen, settings).run_hash(), sim::internal::simulate(&successor, settings).run_hash());
 }
