@@ -17,8 +17,9 @@
 //! `Unknown`. If a width limit drops configurations, `Explored::narrowed` is set. The parent module
 //! lists the pruning rules.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::Hash;
 
+use super::state_space::{ModelSpace, StateSpace, States, Usage};
 use super::trail::{self, EMPTY_TRAIL, Trails};
 use crate::util::hash::{Table, hash_pair};
 use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
@@ -257,80 +258,6 @@ fn allocated_bytes<T>(list: &Vec<T>) -> u64 {
     (list.capacity() * size_of::<T>()) as u64 * if is_nearly_full { 2 } else { 1 }
 }
 
-/// A hasher that also counts its input bytes, which estimates the size of a state of any type.
-#[derive(Default)]
-struct MeasuringHasher {
-    hasher: DefaultHasher,
-    bytes: u64,
-}
-
-impl Hasher for MeasuringHasher {
-    fn write(&mut self, bytes: &[u8]) {
-        self.bytes += bytes.len() as u64;
-        self.hasher.write(bytes);
-    }
-
-    fn finish(&self) -> u64 {
-        self.hasher.finish()
-    }
-}
-
-/// Interns model states as integer IDs.
-struct States<S> {
-    all: Vec<S>,
-    hashes: Vec<u64>,
-    table: Table,
-    /// The estimated size of all stored states, in bytes.
-    bytes: u64,
-    /// The bytes of all states created since the last budget check, including duplicates.
-    created_bytes: u64,
-}
-
-impl<S: Clone + Eq + Hash> States<S> {
-    /// Returns the ID of a state, and stores the state if it is new.
-    fn intern(&mut self, state: S) -> u32 {
-        let mut measure = MeasuringHasher::default();
-        state.hash(&mut measure);
-        self.created_bytes += measure.bytes;
-        let (number, is_new) = self.find(&state, measure.finish());
-        if is_new {
-            self.store(state, measure.finish(), measure.bytes);
-        }
-        number
-    }
-
-    /// Returns the ID of a state and whether the ID is new. The caller must then call `store`.
-    fn find(&mut self, state: &S, hash: u64) -> (u32, bool) {
-        let (all, hashes) = (&self.all, &self.hashes);
-        let new = all.len() as u32;
-        let is_match = |existing: u32| hashes[existing as usize] == hash && all[existing as usize] == *state;
-        let number = self.table.find_or_insert(hash, new, is_match, |existing| hashes[existing as usize]);
-        (number, number == new)
-    }
-
-    fn store(&mut self, state: S, hash: u64, bytes: u64) {
-        self.all.push(state);
-        self.hashes.push(hash);
-        // In addition to its heap data, a state has an entry in three containers that may be half
-        // full.
-        self.bytes += bytes + 2 * (size_of::<S>() + size_of::<u64>() + size_of::<u32>()) as u64;
-    }
-
-    /// Drops the unwanted states, and returns a map from old IDs to new IDs.
-    fn retain(&mut self, is_wanted: &[bool]) -> Vec<u32> {
-        let (all, hashes) = (std::mem::take(&mut self.all), std::mem::take(&mut self.hashes));
-        (self.table, self.bytes) = (Table::default(), 0);
-        let mut numbers = vec![u32::MAX; all.len()];
-        for (at, (state, hash)) in all.into_iter().zip(hashes).enumerate().filter(|(at, _)| is_wanted[*at]) {
-            numbers[at] = self.find(&state, hash).0;
-            let mut measure = MeasuringHasher::default();
-            state.hash(&mut measure);
-            self.store(state, hash, measure.bytes);
-        }
-        numbers
-    }
-}
-
 /// Decides whether the calls are linearizable, starting from one of the `initial` states. The calls
 /// must be sorted by invocation time.
 pub fn linearize<M: SequentialModel>(
@@ -355,16 +282,31 @@ pub(crate) fn explore<M: SequentialModel>(
     hints: SearchHints<'_>,
 ) -> Explored {
     assert!(initial.len() == 1 || !hints.records_order, "an order begins with one state");
-    let mut search = Search::new(model, calls, limits, hints);
+    let mut space = ModelSpace { model, calls, states: States::new() };
+    let mut usage = Usage::default();
+    let mut frontier = Vec::new();
     for state in initial {
-        let state = search.states.intern(state.clone());
-        search.frontier.push(Config { state, trail: EMPTY_TRAIL, inversions: 0, used: 0, free: 0 });
+        let state = space.states.intern(state.clone(), &mut usage);
+        frontier.push(Config { state, trail: EMPTY_TRAIL, inversions: 0, used: 0, free: 0 });
     }
+    let mut effects = Vec::with_capacity(calls.len());
+    for Called { call, began, ended, optional } in calls {
+        effects.push(Called { call: model.effect(call), began: *began, ended: *ended, optional: *optional });
+    }
+
+    let mut search = Search::new(&mut space, usage, frontier, &effects, limits, hints);
     let ended = search.run();
     let found = search.frontier.first().filter(|_| hints.records_order && ended == Ended::Linearizable);
     let order = found.map(|config| {
-        let trail = search.trails.to(config.trail);
-        trail::order(model, &initial[0], calls, &trail, &search.skipped)
+        let mut state = initial[0].clone();
+        let mut apply = |call: u32| {
+            let Some(after) = model.step(&state, &calls[call as usize].call) else { return false };
+            if effects[call as usize].call != Effect::Observes {
+                state = after;
+            }
+            true
+        };
+        trail::order(&mut apply, &effects, &search.trails.to(config.trail), &search.skipped)
     });
     Explored {
         ended,
@@ -376,9 +318,10 @@ pub(crate) fn explore<M: SequentialModel>(
 }
 
 /// The state of a running search.
-struct Search<'s, M: SequentialModel> {
-    model: &'s M,
-    calls: &'s [Called<M::Call>],
+struct Search<'s> {
+    space: &'s mut dyn StateSpace,
+    /// The effect and the interval of each call.
+    calls: &'s [Called<Effect>],
     limits: Limits<'s>,
     hints: SearchHints<'s>,
     trails: Trails,
@@ -386,7 +329,7 @@ struct Search<'s, M: SequentialModel> {
     narrowed: bool,
     /// The calls that were skipped because their results are impossible.
     skipped: Vec<u32>,
-    states: States<M::State>,
+    usage: Usage,
     frontier: Vec<Config>,
     /// The index of the call in each slot.
     slots: [u32; SLOTS],
@@ -416,13 +359,20 @@ struct Search<'s, M: SequentialModel> {
     overwrites_end: Vec<u64>,
 }
 
-impl<'s, M: SequentialModel> Search<'s, M> {
-    fn new(model: &'s M, calls: &'s [Called<M::Call>], limits: Limits<'s>, hints: SearchHints<'s>) -> Search<'s, M> {
-        let with = |effect: Effect| calls.iter().filter(move |call| model.effect(&call.call) == effect);
+impl<'s> Search<'s> {
+    fn new(
+        space: &'s mut dyn StateSpace,
+        usage: Usage,
+        frontier: Vec<Config>,
+        calls: &'s [Called<Effect>],
+        limits: Limits<'s>,
+        hints: SearchHints<'s>,
+    ) -> Search<'s> {
+        let with = |effect: Effect| calls.iter().filter(move |call| call.call == effect);
         let mut observations: Vec<u32> = (0..calls.len() as u32)
             .filter(|at| {
                 let call = &calls[*at as usize];
-                model.effect(&call.call) == Effect::Observes && call.ended.is_some() && !call.optional
+                call.call == Effect::Observes && call.ended.is_some() && !call.optional
             })
             .collect();
         observations.sort_by_cached_key(|at| calls[*at as usize].ended);
@@ -434,15 +384,15 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         overwrites_end.sort_unstable();
 
         Search {
-            model,
+            space,
             calls,
             limits,
             hints,
             trails: Trails::default(),
             narrowed: false,
             skipped: Vec::new(),
-            states: States { all: Vec::new(), hashes: Vec::new(), table: Table::default(), bytes: 0, created_bytes: 0 },
-            frontier: Vec::new(),
+            usage,
+            frontier,
             slots: [u32::MAX; SLOTS],
             slot_of: vec![u8::MAX; calls.len()],
             live: 0,
@@ -513,12 +463,11 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         if self.steps > budget.steps_max {
             return Err(step_limit_reached(budget));
         }
-        if self.work + self.states.created_bytes / BYTES_PER_WORK < WORK_PER_BUDGET_CHECK {
+        if self.work + self.usage.created_bytes / BYTES_PER_WORK < WORK_PER_BUDGET_CHECK {
             return Ok(());
         }
-        (self.work, self.states.created_bytes) = (0, 0);
-        if self.states.bytes + allocated_bytes(&self.frontier) + open.bytes() + ended.bytes() > budget.memory_bytes_max
-        {
+        (self.work, self.usage.created_bytes) = (0, 0);
+        if self.usage.bytes + allocated_bytes(&self.frontier) + open.bytes() + ended.bytes() > budget.memory_bytes_max {
             let message = format!(
                 "The search reached its memory limit of {} MB. Raise `--memory`, or set a shorter `key_life` in the campaign.",
                 budget.memory_bytes_max >> 20
@@ -531,7 +480,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
     /// Assigns a slot to a call that starts. Never returns `Ok(false)`.
     fn begin(&mut self, at: u32) -> Result<bool, Inconclusive> {
         let call = &self.calls[at as usize];
-        let effect = self.model.effect(&call.call);
+        let effect = call.call;
         let is_free = call.optional || call.ended.is_none();
         if is_free && effect == Effect::Observes {
             return Ok(true);
@@ -560,7 +509,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
 
         self.work += if is_free { 0 } else { self.frontier.len() as u64 };
         for config in &mut self.frontier {
-            let fits = || self.model.step(&self.states.all[config.state as usize], &call.call).is_some();
+            let fits = || self.space.possible(config.state, &self.slots, bit) != 0;
             if is_free || (effect == Effect::Observes && fits()) {
                 config.free |= bit;
             }
@@ -660,8 +609,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
                 continue;
             }
 
-            let call = &self.calls[self.slots[candidate] as usize].call;
-            let Some(state) = self.model.step(&self.states.all[config.state as usize], call) else {
+            let Some(state) = self.space.step(config.state, self.slots[candidate], &mut self.usage) else {
                 self.spend(1, open, ended)?;
                 continue;
             };
@@ -669,7 +617,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             let bit = 1_u128 << candidate;
             let (used, free) = (config.used | bit, config.free & !bit);
             let inversions = config.inversions + self.out_of_turn(&config, candidate);
-            let mut after = Config { state: self.states.intern(state), trail: config.trail, inversions, used, free };
+            let mut after = Config { state, trail: config.trail, inversions, used, free };
             if self.hints.records_order {
                 after.trail = self.trails.add(config.trail, self.slots[candidate], self.now);
             }
@@ -681,15 +629,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
 
             // A pending observation that matches the new state may have happened now, so it becomes
             // free.
-            let mut reads = self.observing & !after.free;
-            while reads != 0 {
-                let read = reads.trailing_zeros() as usize;
-                reads &= reads - 1;
-                let call = &self.calls[self.slots[read] as usize].call;
-                if self.model.step(&self.states.all[after.state as usize], call).is_some() {
-                    after.free |= 1 << read;
-                }
-            }
+            after.free |= self.space.possible(after.state, &self.slots, self.observing & !after.free);
 
             if !self.passes_lookahead(&after) {
                 self.spend(1, open, ended)?;
@@ -727,7 +667,6 @@ impl<'s, M: SequentialModel> Search<'s, M> {
     /// Returns true if an equivalent call should go first (symmetry reduction). That call completes
     /// earlier, or has a lower slot in a tie, and both calls are free or both are required.
     fn has_earlier_equivalent(&self, config: Config, candidate: usize, possible: u128) -> bool {
-        let call = &self.calls[self.slots[candidate] as usize];
         let is_free = |slot: usize| config.free >> slot & 1;
         let order = |slot: usize| (self.calls[self.slots[slot] as usize].ended.unwrap_or(u64::MAX), slot);
         let mut others = possible & !(1 << candidate);
@@ -736,7 +675,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             others &= others - 1;
             if is_free(other) == is_free(candidate)
                 && order(other) < order(candidate)
-                && self.model.is_same(&self.calls[self.slots[other] as usize].call, &call.call)
+                && self.space.is_same(self.slots[other], self.slots[candidate])
             {
                 return true;
             }
@@ -764,8 +703,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         let ended = observation.ended.unwrap_or(u64::MAX);
         let begun = self.overwrites_begin.partition_point(|begin| *begin <= ended);
         let completed = self.overwrites_end.partition_point(|end| *end < self.now);
-        let fits =
-            begun > completed || self.model.may_still_fit(&self.states.all[config.state as usize], &observation.call);
+        let fits = begun > completed || self.space.may_still_fit(config.state, number);
         if !fits {
             self.pruned_by = Some(number);
         }
@@ -775,15 +713,15 @@ impl<'s, M: SequentialModel> Search<'s, M> {
     /// Frees the states and trail steps that the frontier does not refer to.
     fn collect_garbage(&mut self) {
         self.trails.forget(self.frontier.iter_mut().map(|config| &mut config.trail));
-        let many = self.states.all.len() >= 1024 + 8 * self.frontier.len();
+        let many = self.usage.states >= 1024 + 8 * self.frontier.len();
         // A few large states use as much memory as many small ones.
-        let large = self.states.bytes >= COLLECTION_THRESHOLD_BYTES && self.states.all.len() > 2 * self.frontier.len();
+        let large = self.usage.bytes >= COLLECTION_THRESHOLD_BYTES && self.usage.states > 2 * self.frontier.len();
         if !many && !large {
             return;
         }
-        let mut is_wanted = vec![false; self.states.all.len()];
+        let mut is_wanted = vec![false; self.usage.states];
         self.frontier.iter().for_each(|config| is_wanted[config.state as usize] = true);
-        let numbers = self.states.retain(&is_wanted);
+        let numbers = self.space.retain(&is_wanted, &mut self.usage);
         self.frontier.iter_mut().for_each(|config| config.state = numbers[config.state as usize]);
     }
 }

@@ -48,6 +48,7 @@ pub(crate) mod objects;
 pub(crate) mod sessions;
 pub(crate) mod shortcuts;
 pub(crate) mod specs;
+mod state_space;
 mod tied_times;
 mod trail;
 pub(crate) mod witness;

@@ -12,7 +12,7 @@
 //! Memory use is linear in the number of calls. The configurations of a frontier share most of
 //! their trails, and unreachable steps are collected periodically.
 
-use super::frontier::{Called, Effect, SequentialModel};
+use super::frontier::{Called, Effect};
 
 /// The number of steps below which no garbage is collected.
 const COLLECTION_THRESHOLD: usize = 1 << 18;
@@ -103,10 +103,11 @@ impl Trails {
 /// The trail lacks two kinds of required calls, which the search does not apply one by one. A read
 /// is inserted as soon as it has started and the state matches it. A write whose value was never
 /// observed is inserted just before the next write that replaces the state.
-pub(crate) fn order<M: SequentialModel>(
-    model: &M,
-    initial: &M::State,
-    calls: &[Called<M::Call>],
+///
+/// `apply` replays a call on the model's current state, and returns false if that is impossible.
+pub(crate) fn order(
+    apply: &mut dyn FnMut(u32) -> bool,
+    calls: &[Called<Effect>],
     trail: &[(u32, u64)],
     skipped: &[u32],
 ) -> Vec<u32> {
@@ -116,7 +117,6 @@ pub(crate) fn order<M: SequentialModel>(
     let mut others = (0..calls.len() as u32).filter(|call| !is_placed[*call as usize]).peekable();
     // The calls that have started and are not on the trail, but have no position yet.
     let mut waiting: Vec<u32> = Vec::new();
-    let mut state = initial.clone();
     let mut order = Vec::with_capacity(calls.len());
 
     for position in 0..=trail.len() {
@@ -127,8 +127,7 @@ pub(crate) fn order<M: SequentialModel>(
         }
 
         waiting.retain(|at| {
-            let call = &calls[*at as usize].call;
-            let fits = model.effect(call) == Effect::Observes && model.step(&state, call).is_some();
+            let fits = calls[*at as usize].call == Effect::Observes && apply(*at);
             if fits {
                 order.push(*at);
             }
@@ -136,10 +135,9 @@ pub(crate) fn order<M: SequentialModel>(
         });
 
         let Some((call, _)) = next else { break };
-        let taken = &calls[*call as usize].call;
-        if model.effect(taken) == Effect::Overwrites {
+        if calls[*call as usize].call == Effect::Overwrites {
             waiting.retain(|at| {
-                let is_unseen = model.effect(&calls[*at as usize].call) == Effect::Overwrites;
+                let is_unseen = calls[*at as usize].call == Effect::Overwrites;
                 if is_unseen {
                     order.push(*at);
                 }
@@ -147,7 +145,8 @@ pub(crate) fn order<M: SequentialModel>(
             });
         }
         order.push(*call);
-        state = model.step(&state, taken).expect("a call that the search applied can be replayed");
+        let is_possible = apply(*call);
+        assert!(is_possible, "a call that the search applied can be replayed");
     }
 
     assert!(waiting.is_empty(), "the search explained a call that has no place in its order");
