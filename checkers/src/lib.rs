@@ -136,3 +136,9 @@ pub use verdict::options::{AvailabilityBounds, CheckOptions, DataOptions, Gossip
 pub use verdict::reason::Reason;
 pub use verdict::witness::Linearization;
 pub use verdict::{Judgement, KindCount, Verdict};
+
+/// Items for Hearsay's own crates and tests. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::selection::vocabularies::{declares_its_functions, have_same_functions};
+}

@@ -6,7 +6,18 @@
 
 pub mod parallel;
 mod plural;
+mod sort;
+mod sorted_map;
+mod sorted_set;
 pub mod suggest;
 pub mod svg;
 
 pub use plural::counted;
+
+/// Items for Hearsay's own crates. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::sort::OrderBy;
+    pub use crate::sorted_map::SortedMap;
+    pub use crate::sorted_set::SortedSet;
+}

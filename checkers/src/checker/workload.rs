@@ -1,7 +1,8 @@
 //! A summary of a recording, from which each model decides whether it applies.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
+
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::per_key::function_names;
 use super::read_results::{self, is_read, is_write, results};
@@ -99,9 +100,9 @@ pub(crate) fn has_repeated_operation(recording: &Recording, f: &str) -> bool {
 /// checked against the isolation levels, and so is a history in which a read returns a value that
 /// no write can have stored.
 pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
-    let mut groups: BTreeMap<(Option<&Datum>, &Datum), BTreeSet<&Datum>> = BTreeMap::new();
+    let mut groups: SortedMap<(Option<&Datum>, &Datum), SortedSet<&Datum>> = SortedMap::new();
     let (mut invoked, mut acknowledged, mut failed, mut read) =
-        (BTreeSet::new(), BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        (SortedSet::new(), SortedSet::new(), SortedSet::new(), SortedSet::new());
     let one = Datum::Int(1);
 
     for record in workload.recording.client_records() {
@@ -126,7 +127,7 @@ pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
             continue;
         }
 
-        let group: BTreeSet<&Datum> = all.iter().map(|(_, key, _)| *key).collect();
+        let group: SortedSet<&Datum> = all.iter().map(|(_, key, _)| *key).collect();
         for (f, key, value) in all {
             let key = (record.key.as_ref(), key);
             if f != "r"

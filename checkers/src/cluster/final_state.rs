@@ -5,7 +5,9 @@
 //! [replaced](super::write_order) every stored value. These rules apply to the scans of Hearsay's
 //! nodes and to the polls of a subject.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use super::write_order::{Proof, Source, WriteOrder};
 use crate::checker::case::{Case, FinalEntry};
@@ -29,7 +31,7 @@ pub(crate) struct FinalKey<'c> {
 
 /// Returns every key of the history or the final state, in sorted order.
 pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [KeyHistory<'c>]) -> Vec<FinalKey<'c>> {
-    let mut keys: BTreeMap<&str, FinalKey<'c>> = BTreeMap::new();
+    let mut keys: SortedMap<&str, FinalKey<'c>> = SortedMap::new();
     for history in histories {
         keys.insert(history.key, FinalKey { key: history.key, history: Some(history), entries: Vec::new() });
     }
@@ -38,7 +40,7 @@ pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [KeyHistory<'c>]) ->
         key.or_insert_with(|| FinalKey { key: &entry.key, history: None, entries: Vec::new() }).entries.push(entry);
     }
     let mut keys: Vec<FinalKey<'c>> = keys.into_values().collect();
-    keys.iter_mut().for_each(|key| key.entries.sort_by(|a, b| a.node.cmp(&b.node)));
+    keys.iter_mut().for_each(|key| key.entries.order_by(|a, b| a.node.cmp(&b.node)));
     keys
 }
 
@@ -202,7 +204,7 @@ pub(crate) fn find_differing_read(
     };
 
     let read = finals.iter().map(|read| key.operation(*read)).find(|read| {
-        let (known, new): (BTreeSet<u64>, BTreeSet<u64>) =
+        let (known, new): (SortedSet<u64>, SortedSet<u64>) =
             values_read(read).iter().partition(|value| agreed.contains(value));
         let lacks_value = known.len() < agreed.len() && (lists_siblings || known.is_empty());
         if new.is_empty() {

@@ -3,7 +3,9 @@
 //! A key counts if a replica lacked a change because of a fault, and had it later, and no client used
 //! the key in between. A later write would have replaced the value, and a read may repair it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::facts::{Facts, Outage, node_number};
 use crate::history::event::{Function, History, Operation, Outcome};
@@ -29,11 +31,11 @@ pub(crate) struct Repairs<'a> {
     facts: &'a Facts<'a>,
     /// For each key, the operations that may have reached a replica, in the order of invocation. Each
     /// has the time by which it and all earlier ones had ended.
-    uses: BTreeMap<&'a str, Vec<(&'a Operation, u64)>>,
+    uses: SortedMap<&'a str, Vec<(&'a Operation, u64)>>,
     /// The end of the last scan of each prefix.
-    scans: BTreeMap<&'a str, u64>,
-    keys: BTreeSet<&'a str>,
-    deleted_keys: BTreeSet<&'a str>,
+    scans: SortedMap<&'a str, u64>,
+    keys: SortedSet<&'a str>,
+    deleted_keys: SortedSet<&'a str>,
 }
 
 impl<'a> Repairs<'a> {

@@ -4,7 +4,7 @@
 //! the key, unless an earlier change has used that. A delete without a context removes the values that
 //! one replica has. Reads and final entries list their siblings as `2 siblings: [285, 292]`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::facts::Facts;
 use crate::checker::case::{FinalEntry, FinalState};
@@ -16,7 +16,7 @@ pub(super) const ASSUMPTION: &str = "A write replaces only the siblings that its
 
 /// Returns the sorted siblings of an entry, or `None` if it is not a register with siblings.
 pub(super) fn siblings(entry: &FinalEntry) -> Option<Vec<u64>> {
-    let values = BTreeSet::from_iter(parse(entry.content.as_deref())?);
+    let values = SortedSet::from_iter(parse(entry.content.as_deref())?);
     Some(values.into_iter().collect())
 }
 
@@ -39,17 +39,17 @@ struct KeyChanges<'h> {
     /// The changes that did not fail, each with the read that gave it its context.
     changes: Vec<(&'h Operation, Option<&'h Operation>)>,
     /// The latest successful read or attempted change of each client.
-    latest: BTreeMap<u64, &'h Operation>,
+    latest: SortedMap<u64, &'h Operation>,
     /// The earliest completion of a read of each value.
-    first_reads: BTreeMap<u64, u64>,
+    first_reads: SortedMap<u64, u64>,
     /// A change may have replaced any value that was read by this time.
     read_by: Option<u64>,
     /// A change may have replaced any value whose write began by this time.
     written_by: Option<u64>,
 }
 
-fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> BTreeMap<&'h str, KeyChanges<'h>> {
-    let (mut keys, mut scans) = (BTreeMap::<&str, KeyChanges<'_>>::new(), BTreeMap::new());
+fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> SortedMap<&'h str, KeyChanges<'h>> {
+    let (mut keys, mut scans) = (SortedMap::<&str, KeyChanges<'_>>::new(), SortedMap::new());
     for operation in
         history.operations.iter().filter(|operation| !operation.f.is_read() || operation.outcome == Outcome::Ok)
     {
@@ -97,7 +97,7 @@ pub(super) fn find_wrong_siblings<'h>(
     facts: &Facts<'_>,
     only_acknowledged: bool,
 ) -> (Vec<WrongSibling<'h>>, u64) {
-    let (mut holders, nobody) = (BTreeMap::<(&str, u64), BTreeSet<&str>>::new(), BTreeSet::new());
+    let (mut holders, nobody) = (SortedMap::<(&str, u64), SortedSet<&str>>::new(), SortedSet::new());
     for entry in &state.entries {
         for value in siblings(entry).into_iter().flatten() {
             holders.entry((&entry.key, value)).or_default().insert(&entry.node);
@@ -106,9 +106,9 @@ pub(super) fn find_wrong_siblings<'h>(
 
     let (mut wrong, mut required) = (Vec::new(), 0);
     for (key, known) in changes_by_key(history, facts) {
-        let (mut maybe_replaced, mut replaced) = (BTreeSet::new(), BTreeMap::new());
+        let (mut maybe_replaced, mut replaced) = (SortedSet::new(), SortedMap::new());
         let holders = |change: &Operation| change.value.and_then(|value| holders.get(&(key, value))).unwrap_or(&nobody);
-        let mut final_writes = BTreeSet::new();
+        let mut final_writes = SortedSet::new();
         // A value is replaced only by a change that began after its write.
         for &(change, context) in known.changes.iter().rev() {
             let copies = holders(change).len() as u64;

@@ -2,6 +2,8 @@
 //!
 //! Real time, versions and polls can each prove that. Other changes are concurrent, and either may win.
 
+use hearsay_support::internal::OrderBy;
+
 use super::facts::Facts;
 use crate::checker::case::FinalEntry;
 use crate::history::by_key::{KeyHistory, Origin};
@@ -90,7 +92,7 @@ impl<'a> WriteOrder<'a> {
             version: version(change).or(indeterminate),
         });
         let mut deletes: Vec<_> = deletes.collect();
-        deletes.sort_by_key(|delete| std::cmp::Reverse(delete.visible_at));
+        deletes.order_by_key(|delete| std::cmp::Reverse(delete.visible_at));
         Some(deletes)
     }
 

@@ -9,6 +9,8 @@ mod balances;
 mod streams;
 mod transactions;
 
+use hearsay_support::internal::OrderBy;
+
 use crate::checker::case::Case;
 use crate::checker::per_key::operation_label;
 use crate::history::event::OpIndex;
@@ -55,7 +57,7 @@ pub fn lost_writes(case: &Case) -> Option<Verdict> {
     losses.extend(balances::find_losses(&operations, &final_reads));
     losses.extend(streams::find_lost_messages(&operations, from));
     losses.extend(streams::find_lost_events(&operations, &final_reads));
-    losses.sort_by_key(|loss| loss.is_recoverable);
+    losses.order_by_key(|loss| loss.is_recoverable);
     let first = losses.first()?;
 
     let mut verdict = Verdict::new("lost-writes");

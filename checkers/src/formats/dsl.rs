@@ -28,6 +28,8 @@
 //!
 //! The lines of one process must be in order. Lines of different processes may be mixed freely.
 
+use hearsay_support::internal::OrderBy;
+
 use super::import::options::ImportOptions;
 use super::import::read_recording;
 use crate::checker::case::{Case, FaultWindow, FinalEntry, FinalNode, FinalState, Phase};
@@ -172,7 +174,7 @@ pub fn history(text: &str) -> Result<History, String> {
         events.push(((invocation.time, at * 2), invocation));
         events.extend(completion.map(|completion| ((completion.time, at * 2 + 1), completion)));
     }
-    events.sort_by_cached_key(|(order, _)| *order);
+    events.order_by_key(|(order, _)| *order);
     let numbered = events.into_iter().enumerate();
     let events = numbered.map(|(index, (_, event))| Event { index: index as u64, ..event }).collect();
     History::from_events(events).map_err(|error| error.to_string())

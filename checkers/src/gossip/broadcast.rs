@@ -8,7 +8,9 @@
 //!
 //! `convergence` is stronger: all nodes, restarted or not, must end with the same messages.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::changes::{Change, Changes};
 use super::conclusion::{Conclusion, Findings, seconds};
@@ -20,7 +22,7 @@ use crate::util::text::counted;
 use crate::verdict::Verdict;
 
 /// The publishes of a history, by message.
-type Publishes<'a> = BTreeMap<u64, &'a Change>;
+type Publishes<'a> = SortedMap<u64, &'a Change>;
 
 fn publishes(changes: &Changes) -> Publishes<'_> {
     changes.all.iter().filter_map(|change| Some((change.value?, change))).collect()
@@ -242,6 +244,6 @@ pub fn has_converged(state: &State, changes: &Changes) -> bool {
 
 /// Counts the messages that a running node lacks although another has them, over all nodes.
 pub fn messages_missing(state: &State) -> usize {
-    let messages: BTreeSet<_> = state.running().flat_map(|(_, node)| node.contents.keys()).collect();
+    let messages: SortedSet<_> = state.running().flat_map(|(_, node)| node.contents.keys()).collect();
     state.running().map(|(_, node)| messages.len() - node.contents.len()).sum()
 }

@@ -7,6 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_support::internal::SortedMap;
+
 use super::conclusion::{Conclusion, Findings, seconds};
 use super::state::{NodeState, Setup, State};
 use super::update::{Item, Node, Update};
@@ -116,11 +118,11 @@ struct Measurement {
     /// Whether a failure ended unnoticed after `detect_within`.
     has_missed_long_failure: bool,
     /// The failures, by start time.
-    failures: BTreeMap<u64, Failure>,
+    failures: SortedMap<u64, Failure>,
     /// The latest time at which a fault justified a suspicion, by pair.
     disturbed: BTreeMap<Pair, u64>,
     /// The time at which each node was last asked for a view that it then returned.
-    asked: BTreeMap<Node, u64>,
+    asked: SortedMap<Node, u64>,
     /// The end of the latest fault and the nodes that have not had a correct view since, until all
     /// views are correct.
     recovering: Option<(u64, BTreeSet<Node>)>,
@@ -270,9 +272,9 @@ pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
         noticed: BTreeMap::new(),
         longest_noticed: 0,
         has_missed_long_failure: false,
-        failures: BTreeMap::new(),
+        failures: SortedMap::new(),
         disturbed: BTreeMap::new(),
-        asked: BTreeMap::new(),
+        asked: SortedMap::new(),
         recovering: None,
         heals: 0,
         recoveries: Vec::new(),

@@ -3,7 +3,7 @@
 //! All replicas of a key must end with the same values and keep them. The rules for the agreed value,
 //! for the final reads and for the evidence of repair are those of Hearsay's own node.
 
-use std::collections::BTreeSet;
+use hearsay_support::internal::SortedSet;
 
 use super::CONVERGENCE;
 use super::changes::Changes;
@@ -42,7 +42,7 @@ fn differ(replicas: &[(Node, &[u64])]) -> bool {
 /// Returns the number of keys whose running replicas differ in their latest answers.
 pub fn keys_differing(state: &State) -> usize {
     let items = state.running().flat_map(|(_, node)| node.contents.keys());
-    let keys: BTreeSet<&String> =
+    let keys: SortedSet<&String> =
         items.filter_map(|item| if let Item::Value(key, _) = item { Some(key) } else { None }).collect();
     keys.into_iter().filter(|key| differ(&replicas(state.running(), key))).count()
 }

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::ops::Range;
 
+use hearsay_support::internal::{SortedMap, SortedSet};
+
 use super::timeline::Timelines;
 use super::update::{Faults, Item, Node, Update};
 
@@ -49,7 +51,7 @@ pub(crate) struct NodeState {
     /// The successive values of each register.
     pub(crate) timelines: Timelines,
     /// The items that occurred twice in one answer, before any restart.
-    pub(crate) repeated: BTreeSet<Item>,
+    pub(crate) repeated: SortedSet<Item>,
     /// The number of valid answers.
     pub(crate) answers: u64,
     /// The time of the latest answer that differed from the previous answer.
@@ -67,7 +69,7 @@ pub(crate) struct NodeState {
 impl NodeState {
     /// Returns the items that `items` adds to the latest answer, and the items that it removes.
     fn difference(&self, items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
-        let mut unmatched: BTreeMap<&Item, u32> = self.contents.iter().map(|(item, count)| (item, *count)).collect();
+        let mut unmatched: SortedMap<&Item, u32> = self.contents.iter().map(|(item, count)| (item, *count)).collect();
         let mut added = items;
         added.retain(|item| match unmatched.get_mut(item) {
             Some(count @ 1..) => {
@@ -115,7 +117,7 @@ impl NodeState {
 #[derive(Debug)]
 pub struct State {
     pub(crate) setup: Setup,
-    pub(crate) polled: BTreeMap<Node, NodeState>,
+    pub(crate) polled: SortedMap<Node, NodeState>,
     pub(crate) faults: Faults,
     /// The time at which the latest fault ended.
     pub(crate) healed: u64,

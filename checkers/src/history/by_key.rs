@@ -3,7 +3,7 @@
 //! Positions are `u32` indices into [`History::operations`]. Failed deletes and unsuccessful reads
 //! are dropped. Failed writes are stored separately.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::event::{Function, History, Operation, Outcome};
 
@@ -49,7 +49,7 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
     assert!(u32::try_from(operations.len()).is_ok(), "a history of 2^32 operations or more is not supported");
 
     let mut keys: Vec<KeyHistory<'_>> = Vec::new();
-    let mut key_indices: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut key_indices: SortedMap<&str, usize> = SortedMap::new();
     // A small cache indexed by key hash. With few keys, it avoids nearly every map lookup.
     let mut recent = [usize::MAX; 256];
     let register_operations = operations.iter().enumerate().filter(|(_, operation)| operation.f.is_of_register());
@@ -85,7 +85,7 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
         .push(position as u32);
     }
 
-    keys.sort_unstable_by_key(|key| key.key);
+    keys.order_by_key(|key| key.key);
     for key in &mut keys {
         let operation = |position: &u32| &operations[*position as usize];
         key.writes.sort_by_cached_key(|position| (operation(position).value, *position));

@@ -4,7 +4,7 @@
 //! which only concurrent operations test. For `watch`, replaying old events does not show that a
 //! system delivers new ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::Opportunity;
 use super::spans::{Span, Spans, concurrent, concurrent_or_following, concurrent_or_preceding, following, succeeded};
@@ -148,7 +148,7 @@ fn is_acquire(operation: &RecordedOperation<'_>) -> bool {
 /// Counts the acquires, whatever their outcome, that overlap a hold. A hold lasts from the start of a
 /// successful acquire to the end of its release.
 fn two_holders(operations: &[RecordedOperation<'_>]) -> Opportunity {
-    let mut releases = BTreeMap::new();
+    let mut releases = SortedMap::new();
     let mut holds = Vec::new();
     for operation in operations.iter().rev() {
         let (holder, mut span) = ((operation.key(), operation.client()), Span::of(operation));
@@ -186,8 +186,8 @@ fn fenced_lock(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
 
 fn watch(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
     // The node of each stream that has delivered events and has not been interrupted since.
-    let mut open = BTreeMap::new();
-    let mut started = BTreeSet::new();
+    let mut open = SortedMap::new();
+    let mut started = SortedSet::new();
     let (mut live, mut timeouts, mut successors, mut deletes) = (0, 0, 0, 0);
     for watch in operations.iter().filter(|operation| is_watch(operation.f())) {
         let (stream, node) = ((watch.key(), watch.client()), watch.invocation.node.as_deref());

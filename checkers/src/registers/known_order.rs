@@ -7,6 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_support::internal::SortedMap;
+
 use super::reads_from::{Graph, INITIAL, UNKNOWN};
 use super::visibility::cycles::{EdgeGraph, EdgeKind, Overwrite};
 use super::visibility::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
@@ -126,7 +128,7 @@ impl<'h> KnownOrder<'h> {
         let mut deletes: Vec<Vec<(u64, Bounds)>> = vec![Vec::new(); self.graph.registers.keys.len()];
         // For each key, the lowest timestamp of each delete, with the highest version up to that timestamp.
         let mut by_age: Vec<Vec<(u64, u64)>> = vec![Vec::new(); deletes.len()];
-        let (mut by_version, start) = (BTreeMap::new(), self.latest_start_version());
+        let (mut by_version, start) = (SortedMap::new(), self.latest_start_version());
         for at in (0..self.bounds.len() as u32).filter(|at| self.graph.op(*at).f == Function::Delete) {
             let (op, own) = (self.graph.op(at), self.bounds[at as usize]);
             let earlier = deletes[op.key as usize].last().map_or(Bounds::INITIAL, |(_, bounds)| *bounds);
@@ -180,7 +182,7 @@ impl<'h> KnownOrder<'h> {
         let deletes = (0..self.bounds.len() as u32).map(|at| self.graph.op(at)).filter(|op| op.absent);
         let deletes: BTreeSet<_> = deletes.filter_map(|op| Some((op.key, semantics.versions.get(op.index)?))).collect();
 
-        let mut floors = BTreeMap::new();
+        let mut floors = SortedMap::new();
         for (at, node) in (0..).zip(&self.graph.nodes).filter(|(_, node)| node.is_read) {
             let (op, (lowest, highest)) = (self.graph.op(at), &mut self.bounds[at as usize].version);
             let floor = floors.entry((node.session, op.key)).or_insert(0);
@@ -253,8 +255,8 @@ impl<'h> KnownOrder<'h> {
     pub(crate) fn inversions_by_key(&self, guarantee: Guarantee) -> Vec<Inversion> {
         // The binding operation with the highest version, by session, key and absence of a value. The
         // session `None` stands for all completed operations.
-        let mut floors: BTreeMap<(Option<u32>, u32, bool), u32> = BTreeMap::new();
-        let raise = |floors: &mut BTreeMap<_, u32>, session, at: u32| {
+        let mut floors: SortedMap<(Option<u32>, u32, bool), u32> = SortedMap::new();
+        let raise = |floors: &mut SortedMap<_, u32>, session, at: u32| {
             let floor = floors.entry((session, self.graph.op(at).key, self.graph.op(at).absent)).or_insert(at);
             *floor = std::cmp::max_by_key(*floor, at, |node| self.bounds[*node as usize].version.0);
         };

@@ -1,6 +1,6 @@
 //! A uniform view of any case's operations for timelines: each has an interval and a label.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::SortedMap;
 
 use crate::checker::case::Case;
 use crate::history::event::{Function, OpIndex, Operation, Outcome, ProcessId};
@@ -77,7 +77,7 @@ impl<'c> RenderedOperations<'c> {
         let spans = operations.iter().map(span).collect();
 
         let history = transactions(case).ok();
-        let ids: BTreeMap<OpIndex, TransactionId> = history
+        let ids: SortedMap<OpIndex, TransactionId> = history
             .iter()
             .flat_map(|history| history.iter().map(|(id, transaction)| (transaction.index, id)))
             .collect();

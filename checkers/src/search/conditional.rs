@@ -4,9 +4,8 @@
 //! operations. Their violations are therefore certain, and this search confirms their other verdicts
 //! on the keys that have conditions.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use fixedbitset::FixedBitSet;
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::check::{ObjectResult, PriorCounts, check_object, check_objects};
 use super::counterexample::{Core, Why};
@@ -120,7 +119,7 @@ impl Register {
     fn check_sessions(&self, budget: &Budget) -> ObjectResult {
         let count = self.calls.len();
         let mut open: Vec<_> = self.initial.iter().map(|state| (*state, FixedBitSet::with_capacity(count))).collect();
-        let (mut visited, mut stuck) = (BTreeSet::new(), 0);
+        let (mut visited, mut stuck) = (SortedSet::new(), 0);
 
         while let Some((state, done)) = open.pop() {
             let Some(missing) = done.zeroes().find(|at| self.calls[*at].ended.is_some()) else {
@@ -163,7 +162,7 @@ impl Register {
             }
         }
 
-        let mut replaced = BTreeMap::new();
+        let mut replaced = SortedMap::new();
         let mut completed =
             self.calls.iter().enumerate().filter(|(_, it)| it.ended.is_some() && writes[NIL as usize] == 0);
         completed.find_map(|(at, call)| match call.call {
@@ -192,7 +191,7 @@ pub(crate) fn registers(recording: &Recording) -> Vec<Object<Register>> {
     }
     let may_start_at_zero = !recording.reading.starts_empty && !recording.records.iter().any(is_nil_read);
 
-    let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
+    let mut keys: SortedMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = SortedMap::new();
     for operation in recording.operations().unwrap_or_default().all {
         let matters = match operation.outcome {
             Outcome::Ok => true,
@@ -242,9 +241,9 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
     let has_versions = operations.iter().any(|it| matches!(condition(it), Some(Condition::Version(_))));
 
     // All values that nothing reads or expects share one number, which makes their writes equivalent.
-    let mut numbers = BTreeMap::from([(&Datum::Nil, NIL)]);
-    let mut first_reads = BTreeMap::new();
-    let mut writes: BTreeMap<&Datum, usize> = BTreeMap::new();
+    let mut numbers = SortedMap::from_iter([(&Datum::Nil, NIL)]);
+    let mut first_reads = SortedMap::new();
+    let mut writes: SortedMap<&Datum, usize> = SortedMap::new();
     for operation in operations {
         let expected = if let Some(Condition::Value(value)) = condition(operation) { Some(value) } else { None };
         let read = operation.result().filter(|_| is_read(operation));
@@ -270,7 +269,7 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
     };
     let version_of = |write: &RecordedOperation<'_>| version(write).or_else(|| version(witness(write)?));
     let unversioned = operations.iter().filter(|it| it.outcome != Outcome::Fail && version_of(it).is_none());
-    let unversioned: BTreeSet<&Datum> = unversioned.filter_map(stored).filter(|value| !value.is_nil()).collect();
+    let unversioned: SortedSet<&Datum> = unversioned.filter_map(stored).filter(|value| !value.is_nil()).collect();
 
     let call = |operation: &RecordedOperation<'_>| {
         let condition = condition(operation).map(|condition| match condition {
@@ -293,7 +292,7 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
         Called { call, began: operation.began.into(), ended: ended.map(u64::from), optional: false }
     };
 
-    let mut latest = BTreeMap::new();
+    let mut latest = SortedMap::new();
     let predecessor = |(at, operation): (usize, &RecordedOperation<'_>)| match operation.outcome {
         Outcome::Info => latest.get(&operation.client()).copied(),
         Outcome::Ok | Outcome::Fail => latest.insert(operation.client(), at),

@@ -19,6 +19,8 @@
 
 use std::hash::Hash;
 
+use hearsay_support::internal::OrderBy;
+
 use super::state_space::{ModelSpace, StateSpace, States, Usage};
 use super::trail::{self, EMPTY_TRAIL, Trails};
 use crate::util::hash::{Table, hash_pair};
@@ -248,7 +250,7 @@ impl ConfigSet {
 
 /// Retains the `width` configurations that follow the heuristic order best.
 fn keep_likeliest(configs: &mut Vec<Config>, width: usize) {
-    configs.sort_by_key(|config| (config.inversions, config.used.count_ones()));
+    configs.order_by_number(|config| u64::from(config.inversions) << 32 | u64::from(config.used.count_ones()));
     configs.truncate(width);
 }
 

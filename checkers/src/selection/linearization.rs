@@ -14,8 +14,7 @@
 //!
 //! Transactions have a single order for all keys (`transactions::serial_order`).
 
-use std::collections::BTreeSet;
-
+use hearsay_support::internal::{OrderBy, SortedSet};
 use hearsay_support::parallel;
 
 use super::preparation::{PreparedCase, as_registers};
@@ -55,7 +54,7 @@ pub fn linearizations(case: &Case, checker: &str, options: &CheckOptions) -> Vec
     } else {
         Vec::new()
     };
-    found.sort_by(|a, b| a.key.cmp(&b.key));
+    found.order_by(|a, b| a.key.cmp(&b.key));
     found
 }
 
@@ -99,7 +98,7 @@ fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
     let any_nil = objects.iter().any(saw_nil);
 
     let budget = &options.budget;
-    let conditional_keys: BTreeSet<_> = conditional.iter().map(|object| &object.key).collect();
+    let conditional_keys: SortedSet<_> = conditional.iter().map(|object| &object.key).collect();
     objects.retain(|object| !conditional_keys.contains(&object.key));
     let with_conditions = parallel::map(&conditional, options.threads, |object| {
         let Register { model, initial, calls, .. } = &object.calls;

@@ -22,4 +22,4 @@ mod reused_processes;
 pub(crate) mod sessions;
 pub(crate) mod uncertain_order;
 pub(crate) mod unrecognized;
-mod vocabularies;
+pub(crate) mod vocabularies;

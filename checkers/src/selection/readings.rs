@@ -1,7 +1,7 @@
 //! The rule for ambiguous files: a verdict stands only if every plausible reading shares it.
 //! Otherwise it is `unknown`, and names the option that selects each reading.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::SortedMap;
 
 use crate::checker::case::Case;
 use crate::checker::per_key::has_nothing_to_judge;
@@ -103,7 +103,7 @@ impl<E> Comparison<'_, E> {
         let (mut recording, open) = (self.alternatives.reread)(answers);
         let identity = |record: &Record| (record.line, record.time, record.process.clone());
         let known = self.first.reading.known.iter();
-        let known: BTreeMap<_, _> =
+        let known: SortedMap<_, _> =
             known.map(|(at, fact)| (identity(&self.first.records[*at as usize]), *fact)).collect();
         let invocations = (0..).zip(&recording.records).filter(|(_, record)| record.kind == EventType::Invoke);
         recording.reading.known = invocations.filter_map(|(at, it)| Some((at, *known.get(&identity(it))?))).collect();

@@ -2,7 +2,7 @@
 //!
 //! The forms of a history start a new session there, because the linearizability checks need that.
 
-use std::collections::BTreeSet;
+use hearsay_support::internal::SortedSet;
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, TimeOrder};
@@ -30,7 +30,7 @@ pub(super) fn check(checker: &Checker, case: &Case, options: &CheckOptions) -> V
 
 fn reuses_a_process(case: &Case) -> bool {
     fn any_follows_a_timeout<P: Ord>(mut steps: impl Iterator<Item = (P, bool)>) -> bool {
-        let mut retired = BTreeSet::new();
+        let mut retired = SortedSet::new();
         steps.any(
             |(process, is_indeterminate)| {
                 if is_indeterminate { !retired.insert(process) } else { retired.contains(&process) }

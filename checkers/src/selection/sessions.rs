@@ -4,7 +4,7 @@
 //! client's session continues. The indeterminate operation follows the earlier operations of its
 //! session, and no later operation has to reflect it.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::SortedMap;
 
 use super::check::{judge, note_alias};
 use super::lattice::implies;
@@ -173,7 +173,7 @@ fn registers_by_session(case: &Case, semantics: &Semantics) -> Registers {
 /// `None` if every process already is a session.
 fn with_a_process_per_session(case: &Case, semantics: &Semantics) -> Option<Case> {
     let original = case.recording.as_ref().filter(|_| !semantics.sessions.is_empty())?;
-    let mut numbers = BTreeMap::new();
+    let mut numbers = SortedMap::new();
     for operation in original.operations().ok()?.all {
         let Some(session) = semantics.sessions.get(&operation.index()) else { continue };
         let records = [Some(operation.invocation), operation.completion].into_iter().flatten();

@@ -53,8 +53,13 @@ pub(crate) fn of(checker: &Checker) -> Option<&'static Vocabulary> {
     })
 }
 
+/// Whether a model has a vocabulary, or needs none.
+pub fn declares_its_functions(checker: &Checker) -> bool {
+    of(checker).is_none_or(|vocabulary| !vocabulary.signatures.is_empty())
+}
+
 /// Whether two models check the same kind of workload.
-pub(crate) fn have_same_functions(first: &Checker, second: &Checker) -> bool {
+pub fn have_same_functions(first: &Checker, second: &Checker) -> bool {
     match (of(first), of(second)) {
         (Some(first), Some(second)) => first.shares_functions_with(second),
         (first, second) => first.is_none() && second.is_none(),
@@ -137,26 +142,4 @@ fn normalized_name(operation: &RecordedOperation<'_>) -> String {
 fn is_one_of(operation: &RecordedOperation<'_>, names: &str) -> bool {
     let name = normalized_name(operation);
     names.split_ascii_whitespace().any(|known| known == name)
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::selection::registry;
-
-    #[test]
-    fn models_of_one_workload_have_the_same_functions() {
-        let groups = [["queue", "total-queue"], ["linearizable", "regular"], ["set", "set-full"]];
-        for (first, second) in groups.iter().flat_map(|first| groups.iter().map(move |second| (first, second))) {
-            let [a, b] = [first[0], second[1]].map(|name| registry::find(name).unwrap());
-            assert_eq!(super::have_same_functions(a, b), first == second, "{} and {}", a.name, b.name);
-            assert_eq!(super::have_same_functions(b, a), first == second, "{} and {}", b.name, a.name);
-        }
-    }
-
-    #[test]
-    fn every_model_declares_its_functions() {
-        for checker in registry::checkers() {
-            assert!(super::of(checker).is_none_or(|op| !op.signatures.is_empty()), "{}", checker.name);
-        }
-    }
 }

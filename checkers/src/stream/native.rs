@@ -3,8 +3,9 @@
 //! Their reader is several times faster than the importer, but it assumes that registers start
 //! empty. Other programs can write the same fields, so that assumption has to be tested.
 
-use std::collections::BTreeSet;
 use std::io::{BufRead, Read};
+
+use hearsay_support::internal::SortedSet;
 
 use crate::formats::import::options::Settings;
 use crate::history::event::{EventType, Function, History, Outcome};
@@ -65,7 +66,7 @@ pub(super) fn may_blame_initial_zero(verdicts: &[Verdict], lines: impl BufRead) 
         return false;
     }
 
-    let (mut zeroed_keys, mut has_early_zero) = (BTreeSet::new(), false);
+    let (mut zeroed_keys, mut has_early_zero) = (SortedSet::new(), false);
     let read = read_events(lines, |event| {
         match (event.kind, event.f, event.value) {
             // The error ends the pass, usually within its first lines.

@@ -3,6 +3,8 @@
 //! Other crates construct a [`Verdict`] from its fields, so a new field would break them. Like the
 //! reason of an unknown verdict, the edges are therefore stored in [`Verdict::evidence`].
 
+use hearsay_support::internal::OrderBy;
+
 use super::{Judgement, Verdict};
 use crate::history::event::OpIndex;
 
@@ -28,7 +30,7 @@ impl Verdict {
         }
 
         let mut entries: Vec<_> = self.evidence.iter().collect();
-        entries.sort_by(|a, b| a.1.total_cmp(b.1));
+        entries.order_by(|a, b| a.1.total_cmp(b.1));
         let edge = |(name, position): (&String, &f64)| {
             let (from, to) = name.strip_prefix(PREFIX)?.split_once(':')?;
             let sentence = self.explanation.get(*position as usize)?;

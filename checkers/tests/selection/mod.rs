@@ -2,6 +2,7 @@
 
 mod agreement;
 mod applicable;
+mod declared_functions;
 mod fit;
 mod lattice;
 mod stores;

@@ -6,7 +6,7 @@
 //! break the chain are a long fork. The verdict is unknown if a key is written twice or read with
 //! two values, or if no group was read twice.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;
@@ -48,11 +48,11 @@ type State<'d> = Vec<(&'d Datum, &'d Datum)>;
 /// chain.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     // For each group of keys, the distinct results, each with the first read that returned it.
-    let mut groups: BTreeMap<Vec<&Datum>, BTreeMap<State<'_>, &RecordedOperation<'_>>> = BTreeMap::new();
-    let mut written: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
+    let mut groups: SortedMap<Vec<&Datum>, SortedMap<State<'_>, &RecordedOperation<'_>>> = SortedMap::new();
+    let mut written: SortedMap<&Datum, &RecordedOperation<'_>> = SortedMap::new();
     let (mut reads, mut others) = (0_u64, 0_u64);
     // The number of reads of each group, including reads with equal results.
-    let mut reads_of: BTreeMap<Vec<&Datum>, u64> = BTreeMap::new();
+    let mut reads_of: SortedMap<Vec<&Datum>, u64> = SortedMap::new();
 
     for operation in operations {
         let Some(all) = micro_operations(operation.value()).filter(|all| !all.is_empty()) else { continue };
@@ -60,7 +60,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             if operation.is_ok() {
                 reads += 1;
                 let mut state: State<'_> = all.iter().map(|(_, key, value)| (*key, *value)).collect();
-                state.sort();
+                state.order_by(Ord::cmp);
                 state.dedup();
                 let keys: Vec<&Datum> = state.iter().map(|(key, _)| *key).collect();
                 *reads_of.entry(keys.clone()).or_default() += 1;

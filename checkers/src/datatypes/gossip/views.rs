@@ -23,7 +23,9 @@
 //! *symmetric* if each node appears in the active views of all its active peers. The *in-degree* of
 //! a node is the number of active views that contain it.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
+
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::members::{self, Status, name};
 use crate::checker::case::Case;
@@ -64,7 +66,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             "This model needs a history of general operations and values, and the input has none.",
         );
     };
-    let verdict = check_views(recording, &options.data, &BTreeSet::new());
+    let verdict = check_views(recording, &options.data, &SortedSet::new());
     if verdict.judgement != Judgement::Violated {
         return verdict;
     }
@@ -87,8 +89,8 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
 /// Returns the nodes that did not answer their last request, that do not list themselves as alive,
 /// or that by their times missed the last round of samples and are not in the newest view.
-fn possibly_stopped(recording: &Recording) -> BTreeSet<String> {
-    let mut replies: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+fn possibly_stopped(recording: &Recording) -> SortedSet<String> {
+    let mut replies: SortedMap<String, Vec<usize>> = SortedMap::new();
     for (at, record) in recording.records.iter().enumerate() {
         if &*record.f == "view" && record.kind != EventType::Invoke {
             replies.entry(node_of(record)).or_default().push(at);
@@ -128,7 +130,7 @@ struct Sample<'r> {
     active: Vec<String>,
     passive: Vec<String>,
     /// The peers that may or may not be active, each with its status.
-    unclear: BTreeMap<String, &'r Datum>,
+    unclear: SortedMap<String, &'r Datum>,
     is_member_list: bool,
     /// Whether the node lists itself, but not as alive.
     may_have_left: bool,
@@ -145,7 +147,7 @@ impl<'r> Sample<'r> {
         let value = &record.value;
         let (active, passive) = (value.get("active"), value.get("passive"));
         let is_member_list = active.or(passive).is_none() && !value.entries().is_some_and(<[_]>::is_empty);
-        let (active, passive, unclear) = (names(active)?, names(passive)?, BTreeMap::new());
+        let (active, passive, unclear) = (names(active)?, names(passive)?, SortedMap::new());
         let mut sample = Sample { record, active, passive, unclear, is_member_list, may_have_left: false };
 
         for (peer, status) in if is_member_list { members::parse(value)? } else { Vec::new() } {
@@ -176,11 +178,11 @@ fn node_of(record: &Record) -> String {
 
 /// Checks each sample by itself, and then checks and measures the graph of the last active views.
 /// The graph omits the `stopped` nodes.
-fn check_views(recording: &Recording, options: &DataOptions, stopped: &BTreeSet<String>) -> Verdict {
+fn check_views(recording: &Recording, options: &DataOptions, stopped: &SortedSet<String>) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
-    let mut last: BTreeMap<String, Sample<'_>> = BTreeMap::new();
+    let mut last: SortedMap<String, Sample<'_>> = SortedMap::new();
     let mut samples = 0_u64;
-    let mut crashed = BTreeSet::new();
+    let mut crashed = SortedSet::new();
     let mut malformed = None;
     let mut violations = Violations { verdict: &mut verdict, message: None };
     for record in &recording.records {
@@ -208,11 +210,11 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &BTreeSet<
 
     last.retain(|node, _| !stopped.contains(node));
     let nodes: Vec<&String> = last.keys().collect();
-    let index: BTreeMap<&str, usize> = nodes.iter().enumerate().map(|(at, node)| (node.as_str(), at)).collect();
+    let index: SortedMap<&str, usize> = nodes.iter().enumerate().map(|(at, node)| (node.as_str(), at)).collect();
     let mut in_degree = vec![0_u64; nodes.len()];
-    let mut neighbors: Vec<BTreeSet<usize>> = vec![BTreeSet::new(); nodes.len()];
-    let mut unsampled: BTreeSet<&str> = BTreeSet::new();
-    let links: BTreeSet<(&String, &String)> =
+    let mut neighbors: Vec<SortedSet<usize>> = vec![SortedSet::new(); nodes.len()];
+    let mut unsampled: SortedSet<&str> = SortedSet::new();
+    let links: SortedSet<(&String, &String)> =
         last.iter().flat_map(|(node, sample)| sample.possible_peers().map(move |peer| (node, peer))).collect();
     for (at, (node, sample)) in last.iter().enumerate() {
         for peer in sample.possible_peers() {
@@ -281,7 +283,7 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &BTreeSet<
 }
 
 /// Records the in-degrees, clustering and path lengths of the graph of active views.
-fn measure_graph(in_degree: &[u64], neighbors: &[BTreeSet<usize>], verdict: &mut Verdict) {
+fn measure_graph(in_degree: &[u64], neighbors: &[SortedSet<usize>], verdict: &mut Verdict) {
     if !in_degree.is_empty() {
         let mean = in_degree.iter().sum::<u64>() as f64 / in_degree.len() as f64;
         verdict.count("in_degree_min", in_degree.iter().copied().min().unwrap_or_default());
@@ -296,7 +298,7 @@ fn measure_graph(in_degree: &[u64], neighbors: &[BTreeSet<usize>], verdict: &mut
 }
 
 /// Returns the verdict for valid views, which holds only if at least two nodes reported.
-fn conclude_without_violations(samples: u64, last: &BTreeMap<String, Sample<'_>>, verdict: Verdict) -> Verdict {
+fn conclude_without_violations(samples: u64, last: &SortedMap<String, Sample<'_>>, verdict: Verdict) -> Verdict {
     for (node, sample) in last {
         if let Some((peer, status)) = sample.unclear.iter().find(|(peer, _)| last.contains_key(*peer)) {
             let reason = format!(
@@ -357,7 +359,7 @@ impl Violations<'_> {
             if view.iter().any(|peer| peer == node) {
                 self.found("self", &[sample.record], format!("Node {node} has itself in its {part} view ({index})."));
             }
-            let mut once = BTreeSet::new();
+            let mut once = SortedSet::new();
             if let Some(twice) = view.iter().find(|peer| !once.insert(peer.as_str())) {
                 self.found(
                     "twice",
@@ -382,7 +384,7 @@ impl Violations<'_> {
 }
 
 /// Returns the connected components of an undirected graph.
-fn components(neighbors: &[BTreeSet<usize>]) -> Vec<Vec<usize>> {
+fn components(neighbors: &[SortedSet<usize>]) -> Vec<Vec<usize>> {
     let mut seen = vec![false; neighbors.len()];
     let mut components = Vec::new();
     for start in 0..neighbors.len() {
@@ -406,8 +408,8 @@ fn components(neighbors: &[BTreeSet<usize>]) -> Vec<Vec<usize>> {
 
 /// Returns the clustering coefficient: the mean fraction of a node's neighbor pairs that are
 /// linked.
-fn clustering(neighbors: &[BTreeSet<usize>]) -> f64 {
-    let coefficient = |peers: &BTreeSet<usize>| {
+fn clustering(neighbors: &[SortedSet<usize>]) -> f64 {
+    let coefficient = |peers: &SortedSet<usize>| {
         let peers: Vec<usize> = peers.iter().copied().take(CLUSTERING_PEERS_MAX).collect();
         let pairs = peers.len() * peers.len().saturating_sub(1) / 2;
         let linked = peers
@@ -421,7 +423,7 @@ fn clustering(neighbors: &[BTreeSet<usize>]) -> f64 {
 
 /// Returns the mean and the maximum distance between nodes that can reach each other. Returns
 /// `None` if there is no such pair.
-fn path_length(neighbors: &[BTreeSet<usize>]) -> Option<(f64, u64)> {
+fn path_length(neighbors: &[SortedSet<usize>]) -> Option<(f64, u64)> {
     let step = neighbors.len().div_ceil(PATH_SOURCES_MAX).max(1);
     let (mut sum, mut pairs, mut longest) = (0_u64, 0_u64, 0_u64);
     for source in (0..neighbors.len()).step_by(step) {

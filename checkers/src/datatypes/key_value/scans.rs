@@ -21,6 +21,8 @@
 
 use std::collections::BTreeMap;
 
+use hearsay_support::internal::SortedMap;
+
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
@@ -120,7 +122,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         let last_key = if rows.len() >= limit { rows.last().map(|(key, _)| *key) } else { None };
         let in_range = changes_by_key.range(prefix..).take_while(|(key, _)| key.starts_with(prefix));
         let in_range = in_range.filter(|(key, _)| limit > 0 && last_key.is_none_or(|last_key| **key <= last_key));
-        let returned: BTreeMap<&str, &Datum> = rows.iter().copied().collect();
+        let returned: SortedMap<&str, &Datum> = rows.iter().copied().collect();
         for (key, changes) in in_range {
             let ended = scan.ended.expect("a successful scan has ended");
             match returned.get(key) {
@@ -208,7 +210,7 @@ fn find_surviving_write<'c, 'o, 'r>(
 /// Counts the violations by kind and explains the first of each kind.
 fn report_violations(violations: &[Violation<'_, '_>], verdict: &mut Verdict) {
     verdict.judgement = Judgement::Violated;
-    let mut kinds: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut kinds: SortedMap<&str, u64> = SortedMap::new();
     violations.iter().for_each(|violation| *kinds.entry(violation.kind).or_default() += 1);
     kinds.iter().for_each(|(kind, count)| verdict.found(kind, *count));
     for kind in kinds.keys() {

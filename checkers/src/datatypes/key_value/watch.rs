@@ -19,7 +19,7 @@
 mod deletes;
 mod stalls;
 
-use std::collections::{BTreeMap, BTreeSet};
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use crate::checker::case::Case;
 use crate::checker::per_key::{self, operation_label};
@@ -108,7 +108,7 @@ struct Fork<'o, 'r> {
 struct Changes<'o, 'r> {
     all: Vec<Change<'o, 'r>>,
     /// Which changes each process saw.
-    seen_by: BTreeSet<(ProcessId, u32)>,
+    seen_by: SortedSet<(ProcessId, u32)>,
     forks: Vec<Fork<'o, 'r>>,
     /// The number of times that a process saw one change after another.
     links: u64,
@@ -138,9 +138,9 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
     let writes = all.len() as u64;
     // Other functions may write, too.
     let are_all_known = writes > 0 && operations.iter().all(has_known_function);
-    let mut changes = Changes { all, seen_by: BTreeSet::new(), forks: Vec::new(), links: 0 };
+    let mut changes = Changes { all, seen_by: SortedSet::new(), forks: Vec::new(), links: 0 };
     let mut violations: Vec<Violation<'_, '_>> = Vec::new();
-    let mut last_seen: BTreeMap<ProcessId, u32> = BTreeMap::new();
+    let mut last_seen: SortedMap<ProcessId, u32> = SortedMap::new();
     let mut sightings = deletes::Sightings::default();
     let mut watches = 0;
     for watch in operations.iter().filter(|operation| is_watch(operation.f()) && operation.is_ok()) {
@@ -271,9 +271,9 @@ fn record_final_watch<'o, 'r>(change: &mut Change<'o, 'r>, watch: &'o RecordedOp
 /// The error describes a value that was written twice.
 fn number_writes<'o, 'r>(
     operations: &'o [RecordedOperation<'r>],
-) -> Result<(Vec<Change<'o, 'r>>, BTreeMap<&'r Datum, u32>), String> {
+) -> Result<(Vec<Change<'o, 'r>>, SortedMap<&'r Datum, u32>), String> {
     let mut all: Vec<Change<'_, '_>> = Vec::new();
-    let mut numbers: BTreeMap<&Datum, u32> = BTreeMap::new();
+    let mut numbers: SortedMap<&Datum, u32> = SortedMap::new();
     for write in possible_operations(operations, Function::Write) {
         if let Some(before) = numbers.insert(write.argument(), all.len() as u32) {
             let first = all[before as usize].write.expect("only writes have been added so far");
@@ -324,7 +324,7 @@ fn explain_repeated<'o, 'r>(watch: &'o RecordedOperation<'r>, seen: &Datum) -> V
 /// Returns an event whose value no client tried to write.
 fn find_unmatched_event<'r>(operations: &[RecordedOperation<'r>]) -> Option<&'r Datum> {
     let writes = operations.iter().filter(|operation| register_function(operation.f()) == Some(Function::Write));
-    let written: BTreeSet<&Datum> = writes.map(RecordedOperation::argument).collect();
+    let written: SortedSet<&Datum> = writes.map(RecordedOperation::argument).collect();
 
     let watches = operations.iter().filter(|operation| is_watch(operation.f()));
     watches.filter_map(events).flatten().find(|event| !written.contains(event))

@@ -9,6 +9,8 @@
 //! [`crate::datatypes::locks::mutex`] treats them as violations. The verdict is unknown if fewer
 //! than two acquires returned a token.
 
+use hearsay_support::internal::OrderBy;
+
 use super::check::check_each_lock;
 use super::holders::{Rules, Violation, analyze};
 use super::operations::{self, LockOperation, LockOperations};
@@ -58,7 +60,7 @@ fn find_equal_tokens(
     releases.iter_mut().for_each(|ends| ends.sort_unstable());
 
     let mut by_token: Vec<usize> = (0..granted.len()).collect();
-    by_token.sort_by_key(|at| (granted[*at].1, granted[*at].0.ended()));
+    by_token.order_by_key(|at| (granted[*at].1, granted[*at].0.ended()));
 
     let mut violations = Vec::new();
     for same_token in by_token.chunk_by(|a, b| granted[*a].1 == granted[*b].1) {
@@ -87,7 +89,7 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
     let granted: Vec<(&LockOperation<'_, '_>, i64)> =
         lock_ops.all.iter().filter_map(|op| Some((op, op.token?))).collect();
     let mut ended: Vec<usize> = (0..granted.len()).collect();
-    ended.sort_by_cached_key(|at| granted[*at].0.ended());
+    ended.order_by_key(|at| granted[*at].0.ended());
     verdict.count("tokens", granted.len() as u64);
 
     // Each entry has the kind of violation and the indices of two acquires in `granted`.
@@ -105,7 +107,7 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
         }
     }
 
-    violations.sort_by_cached_key(|(_, _, after)| granted[*after].0.ended());
+    violations.order_by_key(|(_, _, after)| granted[*after].0.ended());
     if let Some((kind, before, after)) = violations.first() {
         verdict.violations = violations.len() as u64;
         verdict.found(kind, violations.iter().filter(|(other, ..)| other == kind).count() as u64);

@@ -2,6 +2,8 @@
 //!
 //! The other rules are those of [`crate::datatypes::locks::mutex`]. The depth is unlimited.
 
+use hearsay_support::internal::SortedMap;
+
 use super::check::check_locks;
 use super::holders::Rules;
 use super::operations::{self, ValueRole, key_by_lock, lock_operations};
@@ -36,7 +38,7 @@ fn has_reentry(recording: &Recording) -> bool {
     let value_role = ValueRole::of(recording);
     let recording = key_by_lock(recording, value_role);
     let Ok(operations) = recording.operations() else { return false };
-    let mut operations_by_lock = std::collections::BTreeMap::new();
+    let mut operations_by_lock = SortedMap::new();
     for operation in operations.all {
         operations_by_lock.entry(operation.key().cloned()).or_insert_with(Vec::new).push(operation);
     }

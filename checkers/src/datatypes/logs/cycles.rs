@@ -11,7 +11,7 @@
 //! indirect predecessors starts. One topological sort checks both conditions (Kahn, *Topological
 //! sorting of large networks*, 1962). A message that several steps sent creates no edge.
 
-use std::collections::BTreeSet;
+use hearsay_support::internal::SortedSet;
 
 use super::messages::Messages;
 use super::offsets::Order;
@@ -143,7 +143,7 @@ fn find_poll_cycle(edges: &[Edge], in_degree: &[u32]) -> Option<Vec<Edge>> {
     // Every remaining step has a remaining predecessor, so walking backwards reaches a cycle.
     let mut incoming_edge = vec![None; in_degree.len()];
     remaining.iter().for_each(|edge| incoming_edge[edge.to] = Some(*edge));
-    let (mut path, mut seen): (Vec<Edge>, BTreeSet<usize>) = (Vec::new(), BTreeSet::new());
+    let (mut path, mut seen): (Vec<Edge>, SortedSet<usize>) = (Vec::new(), SortedSet::new());
     let mut at = remaining.first()?.to;
     while seen.insert(at) {
         let edge = incoming_edge[at]?;

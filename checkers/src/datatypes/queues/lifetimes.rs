@@ -6,7 +6,7 @@
 //! inserted. Every container is violated by an element that is returned without being inserted,
 //! before its insertion began, or more often than it was inserted.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::interval_cover::chain;
 use crate::checker::per_key;
@@ -102,7 +102,7 @@ pub(super) fn elements<'o, 'r>(
     newest_first: bool,
 ) -> Result<Elements<'o, 'r>, ElementViolation<'o, 'r>> {
     let mut elements = Elements::default();
-    let mut by_name: BTreeMap<&Datum, Vec<usize>> = BTreeMap::new();
+    let mut by_name: SortedMap<&Datum, Vec<usize>> = SortedMap::new();
     let not_failed = || operations.iter().filter(|operation| operation.outcome != Outcome::Fail);
     for inserted in not_failed().filter(|operation| classify(operation.f()) == Some(ElementOperation::Insert)) {
         let name = name_inserted(inserted.argument());
@@ -114,11 +114,10 @@ pub(super) fn elements<'o, 'r>(
         elements.lifetimes.push(Lifetime { inserted, removed: None, removal: (NEVER, NEVER), peeks: Vec::new() });
     }
     for lifetimes in by_name.values_mut().filter(|lifetimes| lifetimes.len() > 1) {
-        lifetimes
-            .sort_by_cached_key(|at| (end(elements.lifetimes[*at].inserted), begin(elements.lifetimes[*at].inserted)));
+        lifetimes.order_by_key(|at| (end(elements.lifetimes[*at].inserted), begin(elements.lifetimes[*at].inserted)));
     }
 
-    let mut removals: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
+    let mut removals: SortedMap<&Datum, Vec<&RecordedOperation<'_>>> = SortedMap::new();
     for operation in not_failed() {
         let Some(kind) = classify(operation.f()).filter(|kind| *kind != ElementOperation::Insert) else { continue };
         let Some(result) = operation.result() else {
@@ -177,7 +176,7 @@ fn find_excess_removals<'o, 'r>(
     let mut began: Vec<u64> = lifetimes.iter().map(|at| begin(all[*at].inserted)).collect();
     began.sort_unstable();
     let mut removals = removals.to_vec();
-    removals.sort_by_cached_key(|removal| end(removal));
+    removals.order_by_key(|removal| end(removal));
     let is_wrong = |at: &usize| began.get(*at).is_none_or(|began| *began > end(removals[*at]));
     let first = (0..removals.len()).find(is_wrong)?;
     Some(removals[first.saturating_sub(1)..=first].to_vec())

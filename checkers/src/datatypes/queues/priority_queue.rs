@@ -14,7 +14,8 @@
 //! The verdict is unknown if no removal or peek completed.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::interval_cover::Cover;
 use super::lifetimes::{
@@ -180,7 +181,7 @@ impl ElementFormat {
             if self.is_max { order.reverse() } else { order }
         };
         let mut sorted: Vec<usize> = (0..elements.len()).collect();
-        sorted.sort_by(|a, b| compare(*a, *b));
+        sorted.order_by(|a, b| compare(*a, *b));
         let mut ranks = vec![0; elements.len()];
         for pair in sorted.windows(2) {
             ranks[pair[1]] = ranks[pair[0]] + usize::from(compare(pair[0], pair[1]) != Ordering::Equal);
@@ -277,7 +278,7 @@ struct Violation<'o, 'r> {
 fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Violation<'o, 'r>> {
     let lifetimes = &elements.lifetimes;
     let mut in_order: Vec<usize> = (0..lifetimes.len()).collect();
-    in_order.sort_by_cached_key(|at| ranks[*at]);
+    in_order.order_by_key(|at| ranks[*at]);
 
     let mut cover = Cover::default();
     let mut violations = Vec::new();
@@ -310,7 +311,7 @@ fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Viola
             violations.push(Violation { lifetime: None, operation: found, is_definite: true });
         }
     }
-    violations.sort_by_cached_key(|violation| end(violation.operation));
+    violations.order_by_key(|violation| end(violation.operation));
     violations
 }
 
@@ -353,7 +354,7 @@ fn explain(
 struct Queue {
     form: ElementFormat,
     /// The rank and number of each element, by its identity.
-    elements: BTreeMap<Datum, (usize, u32)>,
+    elements: SortedMap<Datum, (usize, u32)>,
 }
 
 impl Queue {
@@ -361,7 +362,7 @@ impl Queue {
     fn of(recording: &Recording, form: ElementFormat) -> Option<Queue> {
         let operations = recording.operations().ok()?.all;
         let inserts = operations.iter().filter(|operation| classify(operation.f()) == Some(ElementOperation::Insert));
-        let inserted: BTreeMap<&Datum, &Datum> =
+        let inserted: SortedMap<&Datum, &Datum> =
             inserts.map(|operation| (form.name(operation.argument()), operation.argument())).collect();
         let ranks = form.ranks(&inserted.values().copied().collect::<Vec<_>>());
         let mut distinct_ranks = ranks.clone();

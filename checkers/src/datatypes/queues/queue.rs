@@ -8,7 +8,7 @@
 //!
 //! A dequeue may return a list of elements, which is called a *batch*.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;
@@ -61,7 +61,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 
 /// Distinguishes batches from elements that are lists themselves.
 pub(crate) struct Batches<'r> {
-    enqueued_lists: BTreeSet<&'r Datum>,
+    enqueued_lists: SortedSet<&'r Datum>,
 }
 
 impl<'r> Batches<'r> {
@@ -91,7 +91,8 @@ impl<'r> Batches<'r> {
 /// Finds dequeues that return parts of enqueued lists, which suggests that those lists are batches.
 fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
     let batches = Batches::of(operations);
-    let mut parts: BTreeSet<&Datum> = batches.enqueued_lists.iter().filter_map(|list| list.items()).flatten().collect();
+    let mut parts: SortedSet<&Datum> =
+        batches.enqueued_lists.iter().filter_map(|list| list.items()).flatten().collect();
     for enqueue in operations.iter().filter(|op| op.f() == "enqueue") {
         parts.remove(enqueue.argument());
     }
@@ -118,10 +119,10 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             _ => {}
         }
     }
-    events.sort_by_cached_key(|(position, is_dequeue, _)| (u64::from(*position), u64::from(*is_dequeue)));
+    events.order_by_key(|(position, is_dequeue, _)| (u64::from(*position), u64::from(*is_dequeue)));
 
-    let mut queued: BTreeMap<&Datum, u64> = BTreeMap::new();
-    let mut last_dequeues: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
+    let mut queued: SortedMap<&Datum, u64> = SortedMap::new();
+    let mut last_dequeues: SortedMap<&Datum, &RecordedOperation<'_>> = SortedMap::new();
     let (mut enqueues, mut dequeues) = (0_u64, 0_u64);
     // Each entry has an element, its invalid dequeue, and its previous dequeue if there was one.
     let mut violations: Vec<(&Datum, &RecordedOperation<'_>, Option<&RecordedOperation<'_>>)> = Vec::new();

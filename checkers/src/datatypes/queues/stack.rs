@@ -8,7 +8,7 @@
 //! other indeterminate pops) use the linearizability search within its budget, and the verdict says
 //! so. The verdict is unknown if no pop or peek completed.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::interval_cover::Cover;
 use super::lifetimes::{
@@ -188,7 +188,7 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
 
     verdict.found("not-on-top", 1);
     let mut all: Vec<usize> = (0..lifetimes.len()).filter(|at| lifetimes[*at].inside().is_some()).collect();
-    all.sort_by_cached_key(|at| (lifetimes[*at].removal.0, *at));
+    all.order_by_key(|at| (lifetimes[*at].removal.0, *at));
     let fail = |chosen: &[usize]| {
         !is_nested(&chosen.iter().filter_map(|at| push_pop_times(&lifetimes[*at])).collect::<Vec<_>>())
     };
@@ -200,7 +200,7 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
         );
     };
 
-    needed.sort_by_cached_key(|at| begin(lifetimes[*at].inserted));
+    needed.order_by_key(|at| begin(lifetimes[*at].inserted));
     for at in &needed {
         verdict.involve(lifetimes[*at].inserted.index());
         if let Some(pop) = lifetimes[*at].removed {
@@ -217,7 +217,7 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
         ));
     }
 
-    needed.sort_by_cached_key(|at| lifetimes[*at].removal);
+    needed.order_by_key(|at| lifetimes[*at].removal);
     for at in &needed {
         let element = lifetimes[*at].inserted.argument();
         verdict.explanation.push(match lifetimes[*at].removed {
@@ -235,12 +235,12 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
 
 /// The sequential stack that the linearizability search uses. It interns the elements.
 struct Stack {
-    elements: BTreeMap<Datum, u32>,
+    elements: SortedMap<Datum, u32>,
 }
 
 impl Stack {
     fn of(case: &Case) -> Stack {
-        let mut elements = BTreeMap::new();
+        let mut elements = SortedMap::new();
         for record in case.recording.iter().flat_map(Recording::client_records) {
             let next = elements.len() as u32;
             elements.entry(record.value.clone()).or_insert(next);

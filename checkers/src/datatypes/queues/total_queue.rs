@@ -11,7 +11,7 @@
 //! verdict. So does a history without an acknowledged enqueue or without a dequeue. If dequeues
 //! return batches, an indeterminate one may also have taken any number.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::SortedMap;
 
 use super::queue::{self, Batches};
 use crate::checker::case::Case;
@@ -58,7 +58,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 
 /// Whether the history drains a queue, or finds one empty after its last acknowledged enqueue.
 fn is_drained(recording: &Recording) -> bool {
-    let mut queues: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
+    let mut queues: SortedMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = SortedMap::new();
     for operation in recording.operations().unwrap_or_default().all {
         queues.entry(operation.key()).or_default().push(operation);
     }
@@ -110,7 +110,7 @@ fn check_key(
     has_batches: bool,
 ) -> Verdict {
     let (emptied, batches) = (last_found_empty(operations), Batches::of(operations));
-    let mut elements: BTreeMap<&Datum, Element<'_, '_>> = BTreeMap::new();
+    let mut elements: SortedMap<&Datum, Element<'_, '_>> = SortedMap::new();
     let (mut indeterminate_dequeues, mut has_indeterminate_drain) = (0_u64, false);
     for operation in operations {
         match (operation.f(), operation.outcome) {
@@ -213,7 +213,7 @@ fn check_key(
 }
 
 /// Reports the dequeues of elements that no client enqueued.
-fn report_unexpected(elements: &BTreeMap<&Datum, Element<'_, '_>>, unexpected: u64, verdict: &mut Verdict) {
+fn report_unexpected(elements: &SortedMap<&Datum, Element<'_, '_>>, unexpected: u64, verdict: &mut Verdict) {
     let mut never_enqueued = elements.iter().filter(|(_, element)| element.attempts == 0);
     verdict.found("unexpected", unexpected);
     verdict.violations += unexpected;

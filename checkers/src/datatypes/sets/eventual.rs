@@ -19,7 +19,7 @@
 //! if no node was read after the last change, or if a node was asked and never answered. This model
 //! is a default only for the workloads in [`crate::selection::promised`].
 
-use std::collections::{BTreeMap, BTreeSet};
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use super::elements::{Elements, Operation, Premises, elements};
 use super::history::contents;
@@ -76,10 +76,10 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 type FinalReads<'o, 'r> = Vec<(String, Operation<'o, 'r>)>;
 
 /// For each element that must be absent at the end, the removal that requires this.
-type Removals<'o, 'r> = BTreeMap<&'r Datum, Operation<'o, 'r>>;
+type Removals<'o, 'r> = SortedMap<&'r Datum, Operation<'o, 'r>>;
 
 /// A node's name, its final read, and the elements that the read returned.
-type Contents<'o, 'r> = (&'o str, Operation<'o, 'r>, BTreeSet<&'r Datum>);
+type Contents<'o, 'r> = (&'o str, Operation<'o, 'r>, SortedSet<&'r Datum>);
 
 /// Returns the name of the node that served a read, or else the name of its process.
 fn reader(read: &RecordedOperation<'_>) -> String {
@@ -105,7 +105,7 @@ fn find_final_reads<'o, 'r>(
     let mut last = FinalReads::new();
     if case.is_run() {
         let successful = reads.iter().filter(|read| read.is_ok() && is_late(read));
-        last.extend(successful.map(|read| (reader(read), *read)).collect::<BTreeMap<_, _>>());
+        last.extend(successful.map(|read| (reader(read), *read)).collect::<SortedMap<_, _>>());
     } else {
         let summaries: Vec<_> = reads.iter().map(|read| OperationSummary::of(read)).collect();
         let attempts: Vec<_> = reads
@@ -128,7 +128,7 @@ fn find_final_reads<'o, 'r>(
                 Finality::Early | Finality::Intermediate => {}
             }
         }
-        last.sort_by(|(first, _), (second, _)| first.cmp(second));
+        last.order_by(|(first, _), (second, _)| first.cmp(second));
     }
 
     let silent = asked.into_iter().map(reader).find(|name| last.binary_search_by(|(node, _)| node.cmp(name)).is_err());
@@ -215,7 +215,7 @@ fn check_set<'o, 'r: 'o>(
     last: &FinalReads<'o, 'r>,
     mut verdict: Verdict,
 ) -> Verdict {
-    let by_element: BTreeMap<&Datum, &RecordedOperation<'_>> =
+    let by_element: SortedMap<&Datum, &RecordedOperation<'_>> =
         adds.iter().filter(|add| add.outcome != Outcome::Fail).map(|add| (add.argument(), *add)).collect();
     let contents: Vec<Contents<'_, '_>> = last
         .iter()
@@ -237,7 +237,7 @@ fn check_set<'o, 'r: 'o>(
         .flat_map(|read| read.value().items().unwrap_or_default())
         .filter(|element| by_element.contains_key(element));
     let acknowledged = adds.iter().filter(|add| add.is_ok()).map(|add| add.argument());
-    let required: BTreeSet<&Datum> = acknowledged.chain(seen).filter(|element| !may_be_removed(element)).collect();
+    let required: SortedSet<&Datum> = acknowledged.chain(seen).filter(|element| !may_be_removed(element)).collect();
 
     let count_nodes_without =
         |element: &Datum| contents.iter().filter(move |(_, _, contents)| !contents.contains(element)).count();
@@ -246,15 +246,15 @@ fn check_set<'o, 'r: 'o>(
         .copied()
         .filter(|element| count_nodes_without(element) > 0)
         .partition(|element| count_nodes_without(element) == contents.len());
-    let unexpected: BTreeSet<&Datum> = reads
+    let unexpected: SortedSet<&Datum> = reads
         .flat_map(|read| read.value().items().unwrap_or_default())
         .filter(|element| !by_element.contains_key(element))
         .collect();
     let repeated_elements = |read: &RecordedOperation<'r>| {
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         read.value().items().unwrap_or_default().iter().filter(move |element| !seen.insert(*element))
     };
-    let duplicated: BTreeSet<&Datum> = last.iter().flat_map(|(_, read)| repeated_elements(read)).collect();
+    let duplicated: SortedSet<&Datum> = last.iter().flat_map(|(_, read)| repeated_elements(read)).collect();
 
     let explain_add = |verdict: &mut Verdict, element: &Datum| {
         let add = elements.get(element).and_then(|state| state.required_by(slowest)).unwrap_or(by_element[element]);
@@ -396,7 +396,7 @@ fn check_counter(adds: &[&RecordedOperation<'_>], last: &FinalReads<'_, '_>, mut
     };
     verdict.found("wrong-sum", impossible_reads.len() as u64);
     verdict.involve(first.index());
-    let numbers: BTreeSet<i128> = last.iter().map(|(_, operation)| read(operation)).collect();
+    let numbers: SortedSet<i128> = last.iter().map(|(_, operation)| read(operation)).collect();
     verdict.liveness = numbers.len() > 1;
     verdict.explanation.push(format!("The expected total of the adds is {expected}."));
     let likely_cause =

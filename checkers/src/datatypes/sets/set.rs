@@ -11,7 +11,7 @@
 //! CockroachDB). Every final read ([`crate::checker::final_reads`]) must pass, and the verdict is
 //! unknown if only early reads succeeded.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::history::{Read, SetHistory, is_add};
 use super::removals;
@@ -175,7 +175,7 @@ pub(super) fn account_for_final_reads(history: &SetHistory, last: Option<&Read>,
         *finality == Finality::Final || (*finality == Finality::Latest && read.node.is_some())
     });
     reads.retain(|(read, _)| last.is_none_or(|last| !std::ptr::eq(*read, last)));
-    reads.sort_by_key(|(_, finality)| *finality != Finality::Final);
+    reads.order_by_key(|(_, finality)| *finality != Finality::Final);
 
     for (read, finality) in reads {
         // `set-full` has its own rules for everything except missing elements.
@@ -221,7 +221,7 @@ fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdic
         }
     }
 
-    let mut unexpected: BTreeMap<&Datum, u64> = BTreeMap::new();
+    let mut unexpected: SortedMap<&Datum, u64> = SortedMap::new();
     for element in elements {
         match adds.get_mut(*element as usize) {
             Some((_, times)) => *times += 1,

@@ -16,7 +16,8 @@
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
+
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::datum::Text;
 use super::{Process, Record};
@@ -32,7 +33,7 @@ pub(crate) const SYNTHETIC_PROCESS_BASE: u64 = 1 << 61;
 
 /// The names of the named processes that are clients.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Clients(BTreeSet<Text>);
+pub(crate) struct Clients(SortedSet<Text>);
 
 impl Clients {
     /// Finds the named clients in the records.
@@ -86,7 +87,7 @@ pub(crate) fn is_nemesis(name: &str) -> bool {
 
 /// Scans the records for named clients, by the rules in the module documentation.
 fn names(records: &[Record]) -> Clients {
-    let (mut clients, mut nodes, mut invokers) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let (mut clients, mut nodes, mut invokers) = (SortedSet::new(), SortedSet::new(), SortedSet::new());
     for record in records {
         let Process::Named(name) = &record.process else { continue };
         if matches!(record.f.as_ref(), "view" | "deliver") {
@@ -98,7 +99,7 @@ fn names(records: &[Record]) -> Clients {
     }
 
     clients.retain(|name| !nodes.contains(name));
-    clients.append(&mut invokers);
+    clients.extend(invokers);
     Clients(clients)
 }
 
@@ -108,12 +109,12 @@ pub(crate) struct ByProcess<'r, T> {
     /// The values of processes whose number is below [`DENSE_MAX`], indexed by that number.
     dense: Vec<T>,
     /// The values of named processes and of processes with larger numbers.
-    others: BTreeMap<Cow<'r, Process>, T>,
+    others: SortedMap<Cow<'r, Process>, T>,
 }
 
 impl<T> Default for ByProcess<'_, T> {
     fn default() -> Self {
-        ByProcess { dense: Vec::new(), others: BTreeMap::new() }
+        ByProcess { dense: Vec::new(), others: SortedMap::new() }
     }
 }
 

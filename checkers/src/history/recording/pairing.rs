@@ -10,8 +10,7 @@
 //! list. The models identify clients by number. A client without a usable number is given a
 //! synthetic one, which is called its `code`.
 
-use std::collections::BTreeMap;
-
+use hearsay_support::internal::SortedMap;
 use thiserror::Error;
 
 use super::anonymous::{CompletionMatch, Unnamed};
@@ -249,7 +248,7 @@ impl<'r> Pairing<'r> {
         &mut self,
         record: &'r Record,
         position: u32,
-        open: &mut BTreeMap<u64, u32>,
+        open: &mut SortedMap<u64, u32>,
     ) -> Result<(), PairingError> {
         let operation = match open.remove(&record.index) {
             Some(operation) => operation,
@@ -306,7 +305,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
     let clients = LazyClients::new(records);
     let mut states: ByProcess<'_, ProcessState> = ByProcess::default();
     let mut unnamed = Unnamed::default();
-    let mut open_by_index = BTreeMap::new();
+    let mut open_by_index = SortedMap::new();
 
     for (position, record) in records.iter().enumerate().filter(|(_, record)| clients.has(&record.process)) {
         let position = position as u32;

@@ -8,6 +8,8 @@
 //! untimed                                # times mean nothing between processes
 //! ```
 
+use hearsay_support::internal::OrderBy;
+
 use super::{MicroOp, TransactionHistory, TransactionHistoryBuilder, Value};
 use crate::history::event::{OpIndex, Outcome, ProcessId};
 
@@ -44,7 +46,7 @@ pub fn transactions(text: &str) -> Result<TransactionHistory, String> {
         events.push((*from, at * 2));
         events.extend(to.map(|to| (to, at * 2 + 1)));
     }
-    events.sort_unstable();
+    events.order_by(Ord::cmp);
     for (at, from, to, code) in lines {
         let index = events.binary_search(&(from, at * 2)).expect("the event was added above") as u64;
         line(&mut builder, index, (from, to), code).map_err(|problem| format!("line {}: {problem}", at + 1))?;

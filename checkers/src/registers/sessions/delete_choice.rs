@@ -7,6 +7,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_support::internal::OrderBy;
+
 use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
 use crate::verdict::reason::Inconclusive;
 
@@ -37,7 +39,7 @@ pub(super) fn refute(
     let mut order: Vec<usize> = (0..deletes.len()).collect();
     let (mut dead_ends, mut allowed) = (vec![0_u64; deletes.len()], FIRST_DEAD_ENDS);
     loop {
-        order.sort_by_key(|gap| (deletes[*gap].len() > 1, Reverse(dead_ends[*gap])));
+        order.order_by_key(|gap| (deletes[*gap].len() > 1, Reverse(dead_ends[*gap])));
         let mut levels = vec![Level::default(); order.len()];
         // The levels that have chosen each delete, in ascending order.
         let mut users = BTreeMap::<usize, Vec<usize>>::new();

@@ -10,9 +10,8 @@
 //! deletes can explain a missing value, the read then gets a *placeholder*: an unknown blind delete, for which
 //! the same rules collect the survivors. `delete_choice` replaces the placeholders with real deletes.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use fixedbitset::FixedBitSet;
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use super::delete_choice;
 use crate::checker::semantics::Semantics;
@@ -65,11 +64,11 @@ struct Context {
 #[derive(Default)]
 struct Inferred {
     /// For each write, the blind deletes that did not remove it, and the latest read that proved so.
-    survived: BTreeMap<OpIndex, (FixedBitSet, OpIndex)>,
+    survived: SortedMap<OpIndex, (FixedBitSet, OpIndex)>,
     /// The delete that a read observed.
-    observed: BTreeMap<OpIndex, OpIndex>,
+    observed: SortedMap<OpIndex, OpIndex>,
     /// The time by which a delete had taken effect, if only that delete explains some read.
-    applied_by: BTreeMap<OpIndex, u64>,
+    applied_by: SortedMap<OpIndex, u64>,
     has_grown: bool,
 }
 
@@ -118,13 +117,13 @@ struct Replay<'h> {
     /// The writes and deletes that have begun and did not fail, each with the writes that it replaces.
     changes: Vec<(&'h Operation, FixedBitSet)>,
     /// The position of each write, by its value.
-    writes: BTreeMap<u64, usize>,
+    writes: SortedMap<u64, usize>,
     deletes: Vec<usize>,
     blind: FixedBitSet,
     /// The knowledge that a reader of a change takes over from its writer.
-    inherited: BTreeMap<Change<'h>, Knowledge>,
+    inherited: SortedMap<Change<'h>, Knowledge>,
     inferred: Inferred,
-    sessions: BTreeMap<ProcessId, Session>,
+    sessions: SortedMap<ProcessId, Session>,
     all_reads: Knowledge,
     possibly_stale: u64,
     /// Whether several deletes can explain some missing write.
@@ -156,11 +155,11 @@ pub(crate) fn check(
     let mut steps: Vec<Step<'_>> =
         history.operations.iter().map(|operation| Step { operation, values: None }).collect();
     steps.extend(reads.map(|operation| Step { operation, values: Some(values_read(operation)) }));
-    steps.sort_by_key(|Step { operation, values }| {
+    steps.order_by_key(|Step { operation, values }| {
         (operation.completed.filter(|_| values.is_some()).unwrap_or(operation.invoked), operation.index)
     });
     let all: Vec<&Step<'_>> = steps.iter().collect();
-    let mut keys: BTreeMap<&str, Vec<&Step<'_>>> = BTreeMap::new();
+    let mut keys: SortedMap<&str, Vec<&Step<'_>>> = SortedMap::new();
     steps.iter().for_each(|step| keys.entry(&step.operation.key).or_default().push(step));
 
     let steps_of =
@@ -428,7 +427,7 @@ impl<'h> Replay<'h> {
         for Gap { deletes, .. } in &mut gaps {
             deletes.retain(|delete| self.blind.contains(*delete));
             // The delete that ends first is of the least use to later gaps.
-            deletes.sort_by_key(|delete| (self.changes[*delete].0.completed.unwrap_or(u64::MAX), *delete));
+            deletes.order_by_key(|delete| (self.changes[*delete].0.completed.unwrap_or(u64::MAX), *delete));
         }
 
         let deletes: Vec<&[usize]> = gaps.iter().map(|gap| &gap.deletes[..]).collect();
@@ -436,7 +435,7 @@ impl<'h> Replay<'h> {
         let refuted = delete_choice::refute(&deletes, |a, b| excludes(a, b) || excludes(b, a), budget, steps)?;
         Ok(refuted.and_then(|refuted| {
             let Gap { read, write, .. } = gaps[*refuted.last()?];
-            let operations: BTreeSet<_> = refuted.iter().flat_map(|gap| [gaps[*gap].write.index, gaps[*gap].read.index]).collect();
+            let operations: SortedSet<_> = refuted.iter().flat_map(|gap| [gaps[*gap].write.index, gaps[*gap].read.index]).collect();
             let (Operation { key, process, index, .. }, value) = (read, write.value?);
             let sentence = format!(
                 "Key {key}: a read by {process} ({index}) lacks the sibling {value} ({}), which it must reflect. Several \

@@ -13,7 +13,9 @@
 //! times say little about the position of an unobserved delete. A last attempt therefore repairs an
 //! order by repeatedly moving a delete to where a read needs one. Each order costs O(n log n).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use super::graph::{Node, Version, VersionGraph, Visit};
 use crate::checker::guarantee::Guarantee;
@@ -52,7 +54,7 @@ pub(crate) fn explains_reads_by_moving_deletes(graph: &VersionGraph<'_>, guarant
 pub(crate) fn explains_reads_by_reported_versions(graph: &VersionGraph<'_>, guarantee: Guarantee) -> bool {
     let version = |position: u32| graph.semantics.versions.get(graph.history.operation(position).index);
     let mut changes: Vec<(usize, &Node)> = graph.nodes.iter().enumerate().collect();
-    changes.sort_by_key(|(_, node)| node.begun);
+    changes.order_by_key(|(_, node)| node.begun);
 
     // A change without a version starts next to the change that began before it.
     let (mut priority, mut previous) = (vec![0; graph.nodes.len()], 0);
@@ -69,7 +71,7 @@ pub(crate) fn explains_reads_by_reported_versions(graph: &VersionGraph<'_>, guar
 fn move_deletes(graph: &VersionGraph<'_>, guarantee: Guarantee, mut priority: Vec<u64>) -> bool {
     // Count the moves per read and delete. Rotating through the deletes stops two reads from
     // competing for the same one forever.
-    let mut moves = BTreeMap::<(OpIndex, u32), u32>::new();
+    let mut moves = SortedMap::<(OpIndex, u32), u32>::new();
     for _ in 0..(MOVE_VISITS_MAX / graph.visits.len().max(1)).clamp(1, MOVES_MAX) {
         let Some(ordered) = OrderedGraph::sort_by_priority(&priority, graph, guarantee) else {
             return false;
@@ -128,7 +130,7 @@ struct MissingDelete<'g> {
     /// The position after which the read needs a delete.
     floor: u64,
     /// The positions of the deletes that other `null` reads observed.
-    seen: BTreeSet<u64>,
+    seen: SortedSet<u64>,
 }
 
 /// A delete with its position in the version order and its node in the graph.
@@ -201,10 +203,10 @@ impl<'g> OrderedGraph<'g> {
         // the operations that completed before the current one.
         let mut ends = BTreeMap::<u64, u64>::new();
         let mut completed_floor = 0;
-        let mut session_floors = BTreeMap::new();
+        let mut session_floors = SortedMap::new();
         // For each delete position, the first read that advanced to it and that read's floor.
-        let mut first_observers = BTreeMap::<u64, (&Operation, u64)>::new();
-        let missing = |(read, floor), first_observers: &BTreeMap<u64, _>| MissingDelete {
+        let mut first_observers = SortedMap::<u64, (&Operation, u64)>::new();
+        let missing = |(read, floor), first_observers: &SortedMap<u64, _>| MissingDelete {
             read,
             floor,
             seen: first_observers.keys().copied().collect(),

@@ -14,6 +14,8 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
+use hearsay_support::internal::OrderBy;
+
 use crate::history::by_key::{KeyHistory, Origin};
 
 /// The kinds of steps, in their order at equal deadlines.
@@ -83,7 +85,7 @@ fn steps(key: &KeyHistory<'_>) -> Option<Vec<Step>> {
 /// Returns whether every `null` read gets a time at which the register is empty.
 fn sweep(steps: &[Step]) -> bool {
     let mut future_deletes: Vec<usize> = (0..steps.len()).filter(|at| steps[*at].kind == Kind::Delete).collect();
-    future_deletes.sort_by_key(|at| Reverse(steps[*at].begin));
+    future_deletes.order_by_key(|at| Reverse(steps[*at].begin));
     let mut unused_deletes = BinaryHeap::new();
     // While the register is empty, `since` is the time of the latest delete. Otherwise it is the time at which
     // the register stopped being empty.

@@ -115,7 +115,8 @@ impl Sources<'_> {
         let (op, row) = (graph.op(read), clocks.row(read));
         let last_value = |group| self.values.last(group, row[group.chain as usize]);
         let mut visible: Vec<u32> = self.values.groups(op.key).iter().filter_map(last_value).collect();
-        visible.sort_unstable_by_key(|value| Reverse(*value));
+        visible.sort_unstable();
+        visible.reverse();
 
         let has_chain = |delete: u32| sessions.chain[delete as usize] != NONE;
         let is_overwritten =

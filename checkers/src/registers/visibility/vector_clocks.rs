@@ -7,7 +7,7 @@
 //! form a prefix, so one counter per chain describes them. Time and memory are proportional to
 //! nodes times chains, and the caller checks this against the budget.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::SortedMap;
 
 use crate::history::event::Outcome;
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN};
@@ -36,7 +36,7 @@ pub(crate) struct SessionOrder {
     pub(crate) lengths: Vec<u32>,
     /// The indeterminate changes that directly follow a node but are not in its chain, because the
     /// session continued without waiting for them.
-    pub(crate) branches: BTreeMap<u32, Vec<u32>>,
+    pub(crate) branches: SortedMap<u32, Vec<u32>>,
 }
 
 impl SessionOrder {
@@ -49,7 +49,7 @@ impl SessionOrder {
             chain: vec![NONE; count],
             position: vec![0; count],
             lengths: Vec::new(),
-            branches: BTreeMap::new(),
+            branches: SortedMap::new(),
         };
 
         // For each session, the chain and last node of its reads and of its writes.

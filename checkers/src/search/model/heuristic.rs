@@ -10,7 +10,9 @@
 //! cannot cause a wrong verdict. A search with a size limit uses it only to choose which partial
 //! orders to keep, and any complete order that the search finds is valid.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
+
+use hearsay_support::internal::SortedMap;
 
 use super::Call;
 use crate::history::recording::datum::Datum;
@@ -60,7 +62,7 @@ pub(super) fn turns<M: SequentialModel<Call = Call>>(
 
 /// Pairs each put with its take. Equal values are paired in order of invocation.
 fn puts(calls: &[Called<Call>]) -> Vec<Put> {
-    let mut taken: BTreeMap<&Datum, VecDeque<usize>> = BTreeMap::new();
+    let mut taken: SortedMap<&Datum, VecDeque<usize>> = SortedMap::new();
     for (at, called) in calls.iter().enumerate() {
         let result = called.call.result.as_ref();
         if let Some(result) = result.filter(|result| !result.is_nil() && **result != called.call.argument) {

@@ -15,7 +15,7 @@
 //! Ambiguous splits never cause a violation, because the fallback reasons only about substrings and
 //! lengths. This module does not determine which of two equal appends a read contains.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::known_order::{Decided, Placed, contradiction};
 use crate::search::frontier::Called;
@@ -75,7 +75,7 @@ impl Work<'_> {
 /// The appended strings.
 struct Parts<'c> {
     /// The indices of the calls that appended each string.
-    calls: BTreeMap<&'c str, Vec<usize>>,
+    calls: SortedMap<&'c str, Vec<usize>>,
     /// The distinct lengths of the strings, in bytes.
     lengths: Vec<usize>,
 }
@@ -90,7 +90,7 @@ struct Parsed {
 
 impl<'c> Parts<'c> {
     fn new(calls: &'c [Called<AppendCall>]) -> Parts<'c> {
-        let mut calls_by_text: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        let mut calls_by_text: SortedMap<&str, Vec<usize>> = SortedMap::new();
         for (at, call) in calls.iter().enumerate() {
             if let AppendCall::Append(text) = &call.call
                 && !text.is_empty()
@@ -189,7 +189,7 @@ impl Appended<'_, '_> {
 
         // Match equal appends in order of completion. Success gives a valid order, but failure
         // proves nothing, because another matching may work.
-        let mut unmatched: BTreeMap<&str, std::vec::IntoIter<usize>> = BTreeMap::new();
+        let mut unmatched: SortedMap<&str, std::vec::IntoIter<usize>> = SortedMap::new();
         let mut is_unambiguous = true;
         let mut all: Vec<Placed> = Vec::with_capacity(self.calls.len());
         // The nth append gets position `2 * n`, and a read that ends with it gets `2 * n + 1`.
@@ -433,7 +433,7 @@ impl Appended<'_, '_> {
             until[at] = until[at].max(until[at - 1]);
         }
 
-        let texts: std::collections::BTreeSet<&str> = puts.iter().map(|(_, _, text)| *text).collect();
+        let texts: SortedSet<&str> = puts.iter().map(|(_, _, text)| *text).collect();
         let mut scanned_bytes = 0;
         for (read, text) in &self.reads {
             scanned_bytes += text.len() as u64 + texts.len() as u64;

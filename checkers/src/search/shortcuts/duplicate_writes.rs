@@ -21,7 +21,7 @@
 //! The algorithm takes O(n log n) time. An indeterminate write need not take effect if no read
 //! observed it. Compare-and-set is not supported.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::SortedMap;
 
 use super::two_atomic::{Access, TimingResult};
 
@@ -73,7 +73,7 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
     // Create the initial version, and then one version for each write.
     let mut versions =
         vec![Version { first_end: 0, last_begin: 0, first_end_access: usize::MAX, last_begin_access: usize::MAX }];
-    let mut value_writes: BTreeMap<Option<u64>, ValueWrites> = BTreeMap::new();
+    let mut value_writes: SortedMap<Option<u64>, ValueWrites> = SortedMap::new();
     value_writes.entry(initial).or_default().completed.push(Write { began: 0, ended: 0, version: INITIAL });
     let mut completed: Vec<(u64, u64)> = Vec::new();
     for (at, access) in accesses.iter().enumerate().filter(|(_, access)| !access.is_read) {

@@ -17,6 +17,8 @@
 
 use std::collections::VecDeque;
 
+use hearsay_support::internal::SortedMap;
+
 use super::{Components, Graph, INFERRED, PASS, RW, Rule, SESSION, TIME, WR, WW};
 use crate::transactions::budget::StepBudget;
 use crate::transactions::level::Cycles;
@@ -125,7 +127,7 @@ pub(crate) fn is_in_class(class: Cycles, cycle: &[Step]) -> bool {
 /// transactions.
 pub(crate) fn simple_cycle(mut walk: Vec<Step>, accept: &dyn Fn(&[Step]) -> bool) -> Option<Vec<Step>> {
     'again: loop {
-        let mut at_node = std::collections::BTreeMap::new();
+        let mut at_node = SortedMap::new();
         for (at, step) in walk.iter().enumerate() {
             if let Some(before) = at_node.insert(step.from, at) {
                 let inner = walk[before..at].to_vec();

@@ -11,7 +11,7 @@
 //! second wrote a later version of a key, *wr* if the second read a write of the first, and *rw* if
 //! the first read a version that the second overwrote.
 
-use std::collections::BTreeSet;
+use hearsay_support::internal::SortedSet;
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::observations::{ListRead, Observed, Writer, source, value_of};
@@ -42,9 +42,9 @@ pub(crate) struct Lists {
     /// A key that has more than `UNSEEN_MAX` unobserved writers, so that some edges are missing.
     pub(crate) truncated_key: Option<Key>,
     /// The keys whose longest read contains an element twice. The first occurrence counts.
-    pub(crate) repeated: BTreeSet<u32>,
+    pub(crate) repeated: SortedSet<u32>,
     /// The keys whose reads contradict each other.
-    pub(crate) disputed: BTreeSet<u32>,
+    pub(crate) disputed: SortedSet<u32>,
 }
 
 impl Lists {
@@ -215,7 +215,7 @@ fn check_elements(
 pub(crate) fn runs(history: &TransactionHistory, observed: &Observed, lists: &Lists, key: u32) -> (Vec<u32>, Vec<u32>) {
     let elements = history.list(lists.longest[key as usize]);
     let is_repeated = !lists.repeated.is_empty() && lists.repeated.contains(&key);
-    let mut visited = BTreeSet::new();
+    let mut visited = SortedSet::new();
     let mut order: Vec<u32> = Vec::new();
     let mut seen = Vec::with_capacity(elements.len() + 1);
     seen.push(0);

@@ -22,7 +22,7 @@
 //! Once a violation is proven, [`crate::transactions::isolation::shortest_cycle`] looks for a
 //! shorter cycle to report. If the budget runs out, the cycle at hand is reported.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::SortedMap;
 
 use super::duplicate_writes;
 use super::explanation::Reasons;
@@ -56,7 +56,7 @@ pub(crate) struct LevelChecker<'a> {
     /// The known version orders and their edges.
     pub(crate) lists: Lists,
     /// The anomalies that are not cycles.
-    pub(crate) findings: BTreeMap<Anomaly, Finding>,
+    pub(crate) findings: SortedMap<Anomaly, Finding>,
     /// The wr edges of the registers.
     reads_from: Vec<Edge>,
     /// Whether some written register has no known version order.
@@ -110,7 +110,7 @@ impl<'a> LevelChecker<'a> {
                 history,
                 observed,
                 lists: Lists::default(),
-                findings: BTreeMap::new(),
+                findings: SortedMap::new(),
                 reads_from: Vec::new(),
                 has_registers: false,
             };
@@ -601,7 +601,7 @@ impl<'a> LevelChecker<'a> {
     }
 
     /// Searches for each kind of cyclic anomaly separately, and adds those found to `findings`.
-    pub(crate) fn named_cycles(&self, findings: &mut BTreeMap<Anomaly, Finding>, options: &CheckOptions) {
+    pub(crate) fn named_cycles(&self, findings: &mut SortedMap<Anomaly, Finding>, options: &CheckOptions) {
         if self.observed.ambiguous.is_some() {
             return;
         }

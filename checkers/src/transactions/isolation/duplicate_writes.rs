@@ -10,7 +10,7 @@
 //! each session (the transactions of one client). Groups of transactions that share no key are
 //! searched separately. If the scope is sessions, the groups must also share no session.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use crate::history::event::Outcome;
 use crate::history::transactions::notation::operation_text;
@@ -103,7 +103,7 @@ pub(crate) fn check_level(
 
 /// Finds a read of a value that no transaction wrote, or that only aborted transactions wrote.
 fn find_read_without_writer(history: &TransactionHistory, is_forbidden: impl Fn(Anomaly) -> bool) -> Option<Finding> {
-    let mut may_be_committed: BTreeMap<(u32, i64), bool> = BTreeMap::new();
+    let mut may_be_committed: SortedMap<(u32, i64), bool> = SortedMap::new();
     for (id, transaction) in history.iter() {
         for operation in history.operations(id) {
             if let MicroOp::Write(key, value) | MicroOp::Append(key, value) = operation {
@@ -203,7 +203,7 @@ fn search(history: &TransactionHistory, scope: Scope, steps: u64, budget: &Budge
             Searched::OutOfBudget => is_complete = false,
         }
     }
-    all.sort_by_key(|(instant, _)| *instant);
+    all.order_by_key(|(instant, _)| *instant);
     if is_complete { Searched::Order(all.into_iter().map(|(_, id)| id).collect()) } else { Searched::OutOfBudget }
 }
 
@@ -237,7 +237,7 @@ fn groups(history: &TransactionHistory, scope: Scope) -> Vec<Vec<u32>> {
         }
         members.push((first, id.0));
     }
-    let mut groups: BTreeMap<usize, Vec<u32>> = BTreeMap::new();
+    let mut groups: SortedMap<usize, Vec<u32>> = SortedMap::new();
     for (key, id) in members {
         groups.entry(root(&mut parents, key)).or_default().push(id);
     }
@@ -318,24 +318,24 @@ struct Search<'h> {
     history: &'h TransactionHistory,
     scope: Scope,
     /// The transactions that have not been executed, in order of invocation.
-    waiting: BTreeSet<u32>,
+    waiting: SortedSet<u32>,
     /// The waiting transactions that committed, in order of completion.
-    required: BTreeSet<(u64, u32)>,
+    required: SortedSet<(u64, u32)>,
     /// For each transaction, the previous committed transaction of its session.
-    previous: BTreeMap<u32, u32>,
+    previous: SortedMap<u32, u32>,
     /// The indeterminate transactions that have been executed.
-    used: BTreeSet<u32>,
+    used: SortedSet<u32>,
     /// For each state hash, the values of `used` with which the state was reached. Reaching the
     /// state again with a superset cannot help, because fewer indeterminate transactions then
     /// remain available.
-    visited: BTreeMap<u128, Vec<Vec<u32>>>,
+    visited: SortedMap<u128, Vec<Vec<u32>>>,
 }
 
 impl<'h> Search<'h> {
     fn new(history: &'h TransactionHistory, scope: Scope, members: &[u32]) -> Search<'h> {
         let (waiting, required, previous, used, visited) = Default::default();
         let mut search = Search { history, scope, waiting, required, previous, used, visited };
-        let mut last: BTreeMap<u32, u32> = BTreeMap::new();
+        let mut last: SortedMap<u32, u32> = SortedMap::new();
         for &id in members {
             let Transaction { session, outcome, .. } = *history.transaction(TransactionId(id));
             search.waiting.insert(id);
@@ -356,7 +356,7 @@ impl<'h> Search<'h> {
 
     /// Moves a transaction between the waiting and the executed transactions, in either direction.
     fn toggle(&mut self, id: u32, state: &mut State) {
-        fn flip<T: Ord>(set: &mut BTreeSet<T>, item: T) {
+        fn flip<T: Ord>(set: &mut SortedSet<T>, item: T) {
             if !set.remove(&item) {
                 set.insert(item);
             }
@@ -392,7 +392,7 @@ impl<'h> Search<'h> {
                 return vec![id];
             }
         }
-        candidates.sort_by_key(|id| std::cmp::Reverse((self.end(*id), *id)));
+        candidates.order_by_key(|id| std::cmp::Reverse((self.end(*id), *id)));
         candidates
     }
 

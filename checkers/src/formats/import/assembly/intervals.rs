@@ -3,7 +3,7 @@
 //! Only times order such operations. The order of the rows means nothing, so operations with equal
 //! times overlap.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::SortedMap;
 
 use super::sort::{permute, sort_by_time};
 use crate::history::event::EventType;
@@ -18,7 +18,7 @@ pub(crate) fn order(records: &mut [Record]) -> bool {
     permute(records, pairs.into_iter().flat_map(|pair| [pair, pair + 1]).collect());
 
     // A client may give up on an operation and log that only after it has started the next one.
-    let mut next_starts: BTreeMap<Process, Option<u64>> = BTreeMap::new();
+    let mut next_starts: SortedMap<Process, Option<u64>> = SortedMap::new();
     for (number, [invocation, completion]) in records.as_chunks_mut().0.iter_mut().enumerate().rev() {
         (invocation.index, completion.index) = (number as u64, number as u64);
         if invocation.process != Process::Unnamed

@@ -10,8 +10,10 @@
 //! processes with equal times, invocations come first, so the operations overlap. If the order
 //! between processes cannot be determined, [`Recording::no_real_time`] is set.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
+
+use hearsay_support::internal::SortedMap;
 
 use crate::formats::import::fields::time::date;
 use crate::history::event::EventType;
@@ -254,7 +256,7 @@ const GROUPED_NOTE: &str = "The records are grouped by process and have neither 
 #[derive(Debug, Default)]
 pub(crate) struct ClientGrouping {
     /// The number of records of each client so far.
-    seen: BTreeMap<Process, u64>,
+    seen: SortedMap<Process, u64>,
     last: Option<(Process, u64)>,
     /// The number of clients with at least two operations.
     busy_clients: u64,
@@ -365,7 +367,7 @@ pub(crate) fn sort_by_time(records: &mut [Record]) -> bool {
 /// some operations that may overlap still do not.
 fn invocations_first(records: &[Record], same: &mut [(u64, u32)]) -> bool {
     let time = same[0].0;
-    let mut waiting: BTreeMap<(&Process, u32), VecDeque<u32>> = BTreeMap::new();
+    let mut waiting: SortedMap<(&Process, u32), VecDeque<u32>> = SortedMap::new();
     for (_, at) in same.iter() {
         let process = &records[*at as usize].process;
         // A record without a process is independent of all others.

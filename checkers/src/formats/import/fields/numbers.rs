@@ -5,7 +5,7 @@
 //! values are then equal exactly when their texts are equal, whether or not the file quoted them.
 //! [`settle`] makes the exceptions that depend on the complete history.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::SortedMap;
 
 use super::functions::{base, is_read, returns_value};
 use super::marks::Mark;
@@ -192,7 +192,7 @@ fn is_uniform<'r>(column: impl Iterator<Item = &'r Datum>) -> bool {
 fn two_spellings(records: &[Record], role: &str, get: fn(&Record) -> Option<&Datum>) -> Option<String> {
     let numbers =
         || records.iter().filter_map(|record| Some((record.line, get(record).filter(|value| is_number(value))?)));
-    let mut unusual: BTreeMap<Decimal, (u32, &Datum)> = BTreeMap::new();
+    let mut unusual: SortedMap<Decimal, (u32, &Datum)> = SortedMap::new();
     for (line, value) in numbers().filter(|(_, value)| !matches!(value, Datum::Int(_))) {
         if let Some(number) = decimal(&value.to_string()) {
             unusual.entry(number).or_insert((line, value));

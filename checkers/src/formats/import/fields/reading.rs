@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use hearsay_support::internal::SortedMap;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use thiserror::Error;
@@ -41,7 +42,7 @@ pub struct Reading {
     /// The standard functions that each name in the file may stand for.
     pub(crate) functions: BTreeMap<String, Vec<String>>,
     /// The meanings of errors and statuses. In a key, `*` matches any text.
-    pub(crate) errors: BTreeMap<String, Vec<ErrorMeaning>>,
+    pub(crate) errors: SortedMap<String, Vec<ErrorMeaning>>,
     pub(crate) conditions: Vec<Conditions>,
     pub(crate) versions: Vec<Versions>,
     pub(crate) totals: Vec<Totals>,

@@ -1,6 +1,6 @@
 //! Interprets operations that found nothing to read or to change.
 
-use std::collections::BTreeSet;
+use hearsay_support::internal::{OrderBy, SortedSet};
 
 use super::edits::{Edits, by_key};
 use crate::formats::import::fields::marks::Mark;
@@ -33,7 +33,7 @@ pub(super) fn observed<'r>(operation: &RecordedOperation<'r>) -> Option<&'r Datu
 pub(super) fn spelled_out<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
     edits.note("A result such as `missing` that no client wrote means that there was no value.");
     let arguments = operations.iter().filter(|operation| !functions::returns_value(operation.f()));
-    let written: BTreeSet<&Datum> =
+    let written: SortedSet<&Datum> =
         arguments.map(|operation| stored(operation).unwrap_or(operation.argument())).collect();
     if operations.iter().any(|operation| matches!(operation.f(), "append" | "generate") && operation.is_ok()) {
         return;
@@ -94,7 +94,7 @@ pub(super) struct RunningMax(Vec<(u64, u32)>);
 impl RunningMax {
     pub(super) fn new(entries: impl Iterator<Item = (u64, u32)>) -> RunningMax {
         let mut entries: Vec<_> = entries.collect();
-        entries.sort_unstable();
+        entries.order_by(Ord::cmp);
         for at in 1..entries.len() {
             entries[at].1 = entries[at].1.max(entries[at - 1].1);
         }

@@ -1,6 +1,6 @@
 //! Detects requests for several keys or elements at once, which the models would take for one.
 
-use std::collections::BTreeSet;
+use hearsay_support::internal::SortedSet;
 
 use super::absence::observed;
 use super::edits::Edits;
@@ -8,9 +8,9 @@ use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 
 pub(super) fn doubt<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    let keys: BTreeSet<&Datum> = operations.iter().filter_map(RecordedOperation::key).collect();
-    let elements: BTreeSet<&Datum> = operations.iter().filter_map(|it| observed(it)?.items()).flatten().collect();
-    let has_part = |list: &Datum, all: &BTreeSet<&Datum>| {
+    let keys: SortedSet<&Datum> = operations.iter().filter_map(RecordedOperation::key).collect();
+    let elements: SortedSet<&Datum> = operations.iter().filter_map(|it| observed(it)?.items()).flatten().collect();
+    let has_part = |list: &Datum, all: &SortedSet<&Datum>| {
         list.items().is_some_and(|parts| parts.iter().any(|it| all.contains(it)))
     };
     let is_batch = |it: &&RecordedOperation<'_>| {

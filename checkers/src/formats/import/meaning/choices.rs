@@ -2,7 +2,7 @@
 //!
 //! A step lists the meanings that the form of the log allows. It never consults a verdict.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use crate::formats::import::fields::reading::Reading;
 use crate::formats::import::fields::synonyms::Synonyms;
@@ -14,7 +14,7 @@ use crate::history::recording::datum::Text;
 pub(super) struct Source {
     pub(super) synonyms: Synonyms,
     /// The name in the records of each function name in the file.
-    pub(super) functions: BTreeMap<Text, Text>,
+    pub(super) functions: SortedMap<Text, Text>,
     /// Whether arguments and results share one field.
     pub(super) has_one_value: bool,
     /// Whether only its values suggest that a field holds the conditions of writes.
@@ -45,7 +45,7 @@ pub(super) struct Choices {
     /// All plausible meanings.
     pub(super) resolved: Reading,
     /// The names of the entries that applied to something.
-    pub(super) used: BTreeSet<String>,
+    pub(super) used: SortedSet<String>,
 }
 
 impl Choices {

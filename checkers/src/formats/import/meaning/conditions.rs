@@ -1,6 +1,6 @@
 //! Turns the expected values, expected versions and row counts of a log into conditions of writes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::absence::{observed, register_name, stored};
 use super::edits::Edits;
@@ -25,7 +25,7 @@ pub(super) fn attach<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits
         let is_filler = expected(it) == Some(&Datum::Int(0)) || Mark::Expected.of(it) == Some(it.argument());
         expected(it).is_some() && (!is_filler || functions::is_cas(it.f()) || is_refused(it))
     };
-    let users: BTreeSet<&str> = operations.iter().filter(uses_field).map(function_in_file).collect();
+    let users: SortedSet<&str> = operations.iter().filter(uses_field).map(function_in_file).collect();
     let has_users = !users.is_empty() || operations.iter().any(|it| functions::is_cas(it.f()));
     let is_conditional = |it: &&RecordedOperation<'r>| {
         expected(it).is_some()
@@ -83,7 +83,7 @@ fn doubt_unread_conditions<'r>(operations: &[RecordedOperation<'r>], edits: &mut
 /// Makes each delete that found its key conditional. A delete before any other operation on its key
 /// is exempt, because tests begin by removing the data of their previous run.
 fn require_deleted_keys<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    let mut first_ends = BTreeMap::new();
+    let mut first_ends = SortedMap::new();
     for operation in operations.iter().filter(|operation| operation.is_ok()) {
         let first_end = *first_ends.entry(operation.key()).or_insert(operation.ended);
         let is_delete = register_name(operation) == Some("delete") && operation.argument().is_nil();
@@ -98,8 +98,8 @@ type OfKey<'r> = (Option<&'r Datum>, &'r Datum);
 
 /// Returns the value of each version that is not a number, such as an ETag, and whether only one
 /// write stored that value.
-fn tagged_values<'r>(operations: &[RecordedOperation<'r>]) -> BTreeMap<OfKey<'r>, (&'r Datum, bool)> {
-    let mut writes: BTreeMap<OfKey<'r>, usize> = BTreeMap::new();
+fn tagged_values<'r>(operations: &[RecordedOperation<'r>]) -> SortedMap<OfKey<'r>, (&'r Datum, bool)> {
+    let mut writes: SortedMap<OfKey<'r>, usize> = SortedMap::new();
     for written in operations.iter().filter_map(|it| Some((it.key(), stored(it)?))) {
         *writes.entry(written).or_default() += 1;
     }

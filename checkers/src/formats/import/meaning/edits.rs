@@ -1,6 +1,6 @@
 //! Changes to a recording that are planned from its operations and then applied to its records.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::SortedMap;
 
 use super::choices::{Choices, Source};
 use crate::history::event::EventType;
@@ -21,13 +21,13 @@ pub(super) struct Edits<'r> {
 #[derive(Default)]
 pub(super) struct Changes {
     /// New records by the position of the record that they replace.
-    replaced: BTreeMap<usize, Record>,
+    replaced: SortedMap<usize, Record>,
     /// New records by the position of the record that they precede.
-    pub(super) inserted: BTreeMap<usize, Vec<Record>>,
+    pub(super) inserted: SortedMap<usize, Vec<Record>>,
     /// New records that precede all others.
     pub(super) prepended: Vec<Record>,
     /// The new name of each function.
-    pub(super) renamed: BTreeMap<Text, Text>,
+    pub(super) renamed: SortedMap<Text, Text>,
     /// The notes that are added if anything changes.
     notes: Vec<String>,
     /// The reason why a violation would not be certain.
@@ -138,7 +138,7 @@ impl Changes {
 
 /// Groups operations by their key, in invocation order.
 pub(super) fn by_key<'r>(operations: &[RecordedOperation<'r>]) -> impl Iterator<Item = Vec<RecordedOperation<'r>>> {
-    let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'r>>> = BTreeMap::new();
+    let mut keys: SortedMap<Option<&Datum>, Vec<RecordedOperation<'r>>> = SortedMap::new();
     for operation in operations {
         keys.entry(operation.key()).or_default().push(*operation);
     }

@@ -3,7 +3,7 @@
 //! An error that is not recognized may be the system's way to report an absent key or a false
 //! condition. Both meanings stay plausible, unless the rest of the log rules one out.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::absence::{observed, register_name, stored};
 use super::edits::Edits;
@@ -40,18 +40,18 @@ impl Group<'_> {
 #[derive(Default)]
 struct Evidence<'g> {
     /// The replies to writes that need no key. They do not mean that a key is absent.
-    of_plain_writes: BTreeSet<&'g str>,
+    of_plain_writes: SortedSet<&'g str>,
     /// The replies to reads. They do not mean that a condition is false.
-    of_reads: BTreeSet<&'g str>,
+    of_reads: SortedSet<&'g str>,
     /// The functions that report a false condition in a way that is recognized.
-    reporting_mismatches: BTreeSet<&'g str>,
+    reporting_mismatches: SortedSet<&'g str>,
     /// Whether reads report an absent key in a way that is recognized.
     reports_absence: bool,
 }
 
 pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
     let source = edits.source;
-    let mut groups: BTreeMap<String, Group<'r>> = BTreeMap::new();
+    let mut groups: SortedMap<String, Group<'r>> = SortedMap::new();
     for operation in operations {
         if let Some(reply) = Reply::of(operation) {
             let group = groups.entry(format!("{}: {}", function_in_file(operation), reply.summary));

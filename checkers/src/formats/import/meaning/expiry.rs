@@ -3,7 +3,7 @@
 //! A key may vanish once its time to live has passed since the write began, unless the write was
 //! certainly overwritten. Systems expire keys lazily, so a key may also outlive that time.
 
-use std::collections::BTreeSet;
+use hearsay_support::internal::SortedSet;
 
 use super::absence::{RunningMax, observed, register_name, stored};
 use super::edits::{Edits, by_key};
@@ -63,7 +63,7 @@ fn expire_register<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'
     let operations = operations.as_slice();
     let writes = || operations.iter().filter(|operation| stored(operation).is_some());
     let expiring = || writes().filter_map(|write| Some((write, Lifetime::of(write)?)));
-    let expiring_values: BTreeSet<&Datum> = expiring().filter_map(|(write, _)| stored(write)).collect();
+    let expiring_values: SortedSet<&Datum> = expiring().filter_map(|(write, _)| stored(write)).collect();
 
     // Each entry is the first position by which this operation or a later one shows an overwrite.
     let mut overwritten = vec![u32::MAX; operations.len() + 1];

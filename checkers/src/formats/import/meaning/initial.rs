@@ -1,7 +1,7 @@
 //! Decides the state of registers and counters at the start of a history. An initial value becomes
 //! a write that precedes every operation, so that all models take it into account.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::absence::{observed, register_name, stored};
 use super::edits::{Edits, by_key};
@@ -57,9 +57,9 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
 
     // If one key shows a value that exactly one write has, that write is its likely source.
     let mut seen: Vec<&Datum> = signs().map(|sign| &sign.value).collect();
-    seen.sort_unstable();
+    seen.order_by(Ord::cmp);
     let mut written: Vec<&Datum> = signs().take(1).flat_map(|_| operations.iter().filter_map(stored)).collect();
-    written.sort_unstable();
+    written.order_by(Ord::cmp);
     let is_unique =
         |all: &[&Datum], value| all.partition_point(|it| *it <= value) - all.partition_point(|it| *it < value) == 1;
     let sign = signs().find(|sign| {
@@ -101,7 +101,7 @@ fn register_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
     let early = || operations.iter().take_while(|operation| operation.began < first_change);
     let horizon = early().filter_map(|operation| operation.ended).max()?;
     let writes = || operations.iter().take_while(|it| it.began < horizon).filter(|it| stored(it).is_some());
-    let mut first_writes = BTreeMap::new();
+    let mut first_writes = SortedMap::new();
     for write in writes() {
         first_writes.entry(stored(write)).or_insert(write.began);
     }
@@ -159,7 +159,7 @@ fn excess_of_reads(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
         }
     }
     for sums in [&mut increments, &mut decrements] {
-        sums.sort_unstable();
+        sums.order_by(Ord::cmp);
         (1..sums.len()).for_each(|at| sums[at].1 += sums[at - 1].1);
     }
     let before =

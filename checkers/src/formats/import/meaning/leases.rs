@@ -3,7 +3,7 @@
 //! A lease begins no earlier than the acquire or renewal that requested it. If its owner has not
 //! begun to release the lock when the lease ends, a release is inserted at that time.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::edits::Edits;
 use super::expiry::{doubt_after_expiry, unit_caveat};
@@ -29,7 +29,7 @@ pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &
     let Some(holds) = holds(operations).filter(|_| is_ordered && recording.has_sessions()) else {
         return doubt_after_expiry(operations, edits);
     };
-    let mut sessions: BTreeMap<&Process, Vec<usize>> = BTreeMap::new();
+    let mut sessions: SortedMap<&Process, Vec<usize>> = SortedMap::new();
     for (position, record) in records.iter().enumerate() {
         sessions.entry(&record.process).or_default().push(position);
     }
@@ -63,7 +63,7 @@ pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &
         let record = |kind| Record { kind, time, f: "release".into(), ..acquire.invocation.clone() };
         edits.changes.inserted.entry(at).or_default().extend([record(EventType::Invoke), record(EventType::Ok)]);
     }
-    edits.changes.inserted.values_mut().for_each(|records| records.sort_by_key(|record| record.time));
+    edits.changes.inserted.values_mut().for_each(|records| records.order_by_key(|record| record.time));
 }
 
 /// Makes violations uncertain if a lock was held for longer than a timeout that may be its lease.
@@ -84,7 +84,7 @@ pub(super) fn doubt_after_timeout<'r>(operations: &[RecordedOperation<'r>], edit
 /// Matches releases and renewals to acquires. Returns `None` if a lock is acquired reentrantly, or if
 /// an owner may act through several processes.
 fn holds<'r>(operations: &[RecordedOperation<'r>]) -> Option<Vec<Hold<'r>>> {
-    let mut open: BTreeMap<(&Process, Option<&Datum>), Hold<'r>> = BTreeMap::new();
+    let mut open: SortedMap<(&Process, Option<&Datum>), Hold<'r>> = SortedMap::new();
     let mut holds = Vec::new();
 
     for operation in operations.iter().filter(|operation| operation.outcome != Outcome::Fail) {

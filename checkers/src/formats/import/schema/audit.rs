@@ -4,7 +4,7 @@
 //! and without the outcome, a timeout looks like a success. The error names the fields and the
 //! `--map` option that settles the question.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::mapping::{Layout, Mapping, Use, names_failure};
 use super::profile::{Profile, Sample};
@@ -94,7 +94,7 @@ struct Usage {
     /// 0 in such writes.
     zeros_in_swaps: u64,
     /// Values in completions, until one repeats.
-    seen: BTreeSet<Datum>,
+    seen: SortedSet<Datum>,
     repeats: bool,
 }
 
@@ -358,7 +358,7 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
         let mut times = times();
         let is_time = |name: &&str| {
             let field = fields.all.iter().position(|field| *field.name == **name).unwrap_or_default();
-            sample.values(field).collect::<BTreeSet<_>>().len() * 10 > sample.rows.len() * 9
+            sample.values(field).collect::<SortedSet<_>>().len() * 10 > sample.rows.len() * 9
         };
         if times.iter().any(is_time) {
             times.retain(is_time);
@@ -422,7 +422,7 @@ fn check_key(fields: &Fields, mapping: &Mapping, sample: &Sample, map: &FieldMap
     }
     let key_fields: Vec<usize> = mapping.fields(Role::Key).collect();
     let divides = |field: &usize| {
-        let (mut scopes, mut written, mut read) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
+        let (mut scopes, mut written, mut read) = (SortedMap::new(), SortedSet::new(), SortedSet::new());
         let mut differs = false;
         for row in &sample.rows {
             let Some(scope) = row.get(*field).filter(|scope| !scope.is_nil()) else { continue };
@@ -435,7 +435,7 @@ fn check_key(fields: &Fields, mapping: &Mapping, sample: &Sample, map: &FieldMap
             let side = if functions::returns_value(mapping.function(row)) { &mut read } else { &mut written };
             side.extend(values.map(|cell| ((key.clone(), &cell.value), scope)));
         }
-        let anywhere: BTreeSet<_> = written.iter().map(|(value, _)| value).collect();
+        let anywhere: SortedSet<_> = written.iter().map(|(value, _)| value).collect();
         let crossings = read.difference(&written).filter(|(value, _)| anywhere.contains(value)).count();
 
         // Redis numbers its databases.

@@ -1,7 +1,7 @@
 //! Finds the field in which a write states its condition, whatever that field is called. Without it,
 //! a write that ignored its condition would pass.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::audit::{is_metadata, names_status};
 use super::flatten;
@@ -143,7 +143,7 @@ impl<'s> Rows<'s> {
     /// Compares a field of the writes with the `sources` of all operations.
     fn overlap(&self, field: usize, sources: &[usize]) -> Overlap {
         let value = |row: &'s Row| self.values.iter().find_map(|field| filled(row, *field));
-        let mut seen = BTreeMap::new();
+        let mut seen = SortedMap::new();
         for row in self.writes.iter().chain(&self.others) {
             seen.extend(sources.iter().filter_map(|source| Some(((self.key(row), filled(row, *source)?), value(row)))));
         }
@@ -163,7 +163,7 @@ impl<'s> Rows<'s> {
     fn marks_creations(&self, field: usize) -> bool {
         let (flagged, plain): (Vec<&Row>, Vec<&Row>) = self.writes.iter().partition(|row| filled(row, field).is_some());
         let deletes = plain.iter().filter(|row| functions::is_delete(self.mapping.function(row))).count();
-        let keys: BTreeSet<_> = flagged.iter().map(|row| self.key(row)).collect();
+        let keys: SortedSet<_> = flagged.iter().map(|row| self.key(row)).collect();
         let is_constant = flagged.iter().all(|row| row.get(field) == flagged[0].get(field));
 
         let has_reply = |row: &Row| {

@@ -3,7 +3,7 @@
 //! A skipped operation could hide a violation or cause one. A line is therefore skipped only if
 //! neither its fields nor its text resemble an operation.
 
-use std::collections::BTreeSet;
+use hearsay_support::internal::SortedSet;
 
 use crate::formats::import::fields::roles::{FieldMap, Role, normalize, suggested_role};
 use crate::formats::import::fields::row::{Cell, Fields, Row};
@@ -21,11 +21,11 @@ pub(crate) struct Unrelated {
     /// Whether a record is a complete operation, so that no other record can report its outcome.
     has_intervals: bool,
     /// The functions of the sample, in lower case.
-    functions: BTreeSet<String>,
+    functions: SortedSet<String>,
     /// The keys of the sample, in lower case.
-    keys: BTreeSet<String>,
+    keys: SortedSet<String>,
     /// The messages with which the sample logs its operations.
-    messages: BTreeSet<Datum>,
+    messages: SortedSet<Datum>,
 }
 
 /// The lines of one file that were skipped.

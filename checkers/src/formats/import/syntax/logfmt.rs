@@ -4,7 +4,8 @@
 //! they are read like the cells of a table.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+
+use hearsay_support::internal::SortedMap;
 
 use super::cell;
 use crate::formats::import::error::ImportError;
@@ -112,14 +113,14 @@ pub(crate) fn is_operation(line: &[u8], map: &FieldMap) -> bool {
 pub(crate) struct Lines {
     map: FieldMap,
     /// For each function, the lowest number of cells in a complete line.
-    cells_min: BTreeMap<Datum, usize>,
+    cells_min: SortedMap<Datum, usize>,
     /// For each field, the length of the longest value with which it ended a line.
-    widths_max: BTreeMap<usize, usize>,
+    widths_max: SortedMap<usize, usize>,
 }
 
 impl Lines {
     pub(crate) fn new(map: &FieldMap) -> Lines {
-        Lines { map: map.clone(), cells_min: BTreeMap::new(), widths_max: BTreeMap::new() }
+        Lines { map: map.clone(), cells_min: SortedMap::new(), widths_max: SortedMap::new() }
     }
 
     /// Reads the next row. Returns `Next::Form(false)` at the end of the file.

@@ -3,6 +3,8 @@
 //! A bound is violated only by reads that are certainly stale, and it holds only if the unclassified
 //! reads cannot exceed it.
 
+use hearsay_support::internal::OrderBy;
+
 use super::measurement::Measurement;
 use crate::checker::case::Case;
 use crate::history::registers::RegisterOp;
@@ -152,7 +154,7 @@ fn describe_read(measured: &Measurement<'_>, read: &RegisterOp) -> String {
 }
 
 fn report_impossible(measured: Measurement<'_>, mut reads: Vec<&RegisterOp>) -> Verdict {
-    reads.sort_by_key(|read| read.index);
+    reads.order_by_number(|read| read.index.0);
     reads.dedup();
     let first = describe_read(&measured, reads[0]);
 

@@ -10,13 +10,13 @@
 //! first read of that value. Otherwise, a read that is fresh only if such a change took effect late is
 //! unclassified.
 
-use std::collections::BTreeMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use crate::history::event::OpIndex;
 use crate::history::registers::{OPEN, RegisterOp, Registers};
 
 /// The values of each read that returned several siblings.
-pub(super) type Siblings = BTreeMap<OpIndex, Vec<u64>>;
+pub(super) type Siblings = SortedMap<OpIndex, Vec<u64>>;
 
 /// A successful read that began after a change of its key had been acknowledged.
 pub(super) struct Sample<'h> {
@@ -44,7 +44,7 @@ pub(super) struct Reads<'h> {
 /// Classifies the reads. `siblings` is set if the registers keep concurrent values.
 pub(super) fn classify<'h>(registers: &'h Registers, siblings: Option<&Siblings>) -> Reads<'h> {
     let mut ops: Vec<&RegisterOp> = registers.ops.iter().filter(|op| op.is_read() || op.is_change()).collect();
-    ops.sort_by_key(|op| (op.key, op.invoked));
+    ops.sort_by_cached_key(|op| (op.key, op.invoked));
 
     let mut reads = Reads::default();
     for ops in ops.chunk_by(|one, next| one.key == next.key) {
@@ -66,7 +66,7 @@ fn classify_key<'h>(ops: &[&'h RegisterOp], siblings: Option<&Siblings>, found: 
     }
 
     let mut by_end: Vec<usize> = (0..changes.len()).collect();
-    by_end.sort_by_key(|at| changes[*at].completed);
+    by_end.order_by_number(|at| changes[*at].completed);
     let mut by_end = by_end.into_iter().peekable();
     let (mut acknowledged, mut latest) = (FenwickTree::new(changes.len()), None);
 
@@ -122,7 +122,7 @@ struct Sources(Vec<Source>);
 impl Sources {
     fn new(changes: &[&RegisterOp], reads: &[&RegisterOp], siblings: Option<&Siblings>) -> Sources {
         let indeterminate = changes.iter().filter(|change| change.completed == OPEN);
-        let mut first_reads: BTreeMap<u64, u64> = indeterminate.filter_map(|it| Some((it.value()?, OPEN))).collect();
+        let mut first_reads: SortedMap<u64, u64> = indeterminate.filter_map(|it| Some((it.value()?, OPEN))).collect();
         for read in reads {
             for value in values(read, siblings).flatten() {
                 first_reads.entry(value).and_modify(|first| *first = read.completed.min(*first));
@@ -130,7 +130,7 @@ impl Sources {
         }
 
         let mut by_value = changes.to_vec();
-        by_value.sort_by_key(|change| change.value());
+        by_value.order_by_key(|change| change.value());
         let mut sources = Vec::with_capacity(changes.len());
         for equal in by_value.chunk_by(|one, next| one.value() == next.value()) {
             let mut end = End::default();
