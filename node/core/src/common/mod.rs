@@ -1,6 +1,7 @@
 //! Types and helpers that every layer uses. This directory imports from no other.
 
 pub mod codec;
+pub(crate) mod collect;
 pub(crate) mod counters;
 pub(crate) mod coverage;
 pub(crate) mod hash;

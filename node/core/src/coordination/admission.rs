@@ -13,6 +13,7 @@ use super::zone_quorum::ZoneQuorum;
 use super::{Coordinator, Requester};
 use crate::api::client::Level;
 use crate::api::error::{ClientError, ClientErrorKind};
+use crate::common::collect::node_map;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, NodeMap};
 use crate::planted;
@@ -79,7 +80,7 @@ impl ReachableReplicas {
     /// to itself.
     pub(super) fn asked(&self) -> NodeMap<NodeId> {
         let fallbacks = self.fallbacks.iter().map(|fallback| (fallback.node, fallback.owner));
-        self.usable.iter().map(|&node| (node, node)).chain(fallbacks).collect()
+        node_map(self.usable.iter().map(|&node| (node, node)).chain(fallbacks))
     }
 
     /// Returns the replicas that are down and have no fallback.

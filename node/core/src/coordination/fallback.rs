@@ -41,9 +41,11 @@ pub(super) fn choose_fallbacks(cx: &Context<'_>, key: &Key, replicas: &[NodeId])
     // A pending owner receives the write anyway, and one acknowledgement cannot count for both
     // roles.
     let pending = cx.membership.pending_owners(key);
-    let mut free: Vec<NodeId> = successors.filter(|node| cx.is_usable(*node) && !pending.contains(node)).collect();
+    let usable = successors.filter(|node| cx.is_usable(*node) && !pending.contains(node));
     // A leaving node would have to transfer the hint immediately.
-    free.sort_by_key(|node| cx.membership.topology().phase(*node) == Some(Phase::Leaving));
+    let (leaving, mut free): (Vec<NodeId>, Vec<NodeId>) =
+        usable.partition(|node| cx.membership.topology().phase(*node) == Some(Phase::Leaving));
+    free.extend(leaving);
     let zone_of = |node| cx.membership.topology().zone_of(node);
     let substitute = |owner| {
         let position = free.iter().position(|node| zone_of(*node) == zone_of(owner))?;

@@ -27,6 +27,7 @@ pub mod topology;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
+use crate::common::collect::by_insertion;
 use crate::common::hash::{first_bytes, hash_of};
 use crate::common::types::{Key, NodeId};
 
@@ -123,8 +124,9 @@ impl Ring {
     }
 
     /// Builds a ring from the end token and preference list of each range.
-    fn from_lists(lists: BTreeMap<u64, Vec<NodeId>>, copies: usize) -> Ring {
+    fn from_lists(lists: Vec<(u64, Vec<NodeId>)>, copies: usize) -> Ring {
         assert!(!lists.is_empty(), "a ring needs at least one range");
+        debug_assert!(lists.is_sorted_by(|a, b| a.0 < b.0), "the ranges are in ascending order");
         let mut ring =
             Ring { ends: Vec::new(), preference: Vec::new(), starts: alloc::vec![0], copies, owned: BTreeMap::new() };
         for (end, nodes) in lists {
@@ -159,7 +161,7 @@ impl Ring {
             preference: Vec::with_capacity(places.len() * copies),
             starts: Vec::new(),
             copies,
-            owned: members.iter().map(|&node| (node, Vec::new())).collect(),
+            owned: by_insertion(members.iter().map(|&node| (node, Vec::new()))),
         };
         for (first, &(token, _)) in places.iter().enumerate() {
             if ring.ends.last() == Some(&token) {

@@ -229,7 +229,9 @@ impl<V: Joinable> ReadState<V> {
 
     /// Marks `nodes` as asked for the full value, and returns the step that asks them.
     fn ask_full(&mut self, nodes: Vec<NodeId>) -> Step<V> {
-        self.answers.extend(nodes.iter().map(|node| (*node, Answer::FullAsked)));
+        for node in &nodes {
+            self.answers.insert(*node, Answer::FullAsked);
+        }
         Step::AskFull(nodes)
     }
 

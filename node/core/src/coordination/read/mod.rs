@@ -44,6 +44,7 @@ use super::zone_quorum::ZoneQuorum;
 use super::{Coordinator, Operation, Requester, StartResult, Work};
 use crate::api::client::{ClientResponse, Level, ReadOptions};
 use crate::api::peer::{OperationId, ReadAnswer};
+use crate::common::collect::node_map;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, NodeMap, Time};
 use crate::coordination::admission::{Admitted, RequestedLevels};
@@ -129,7 +130,7 @@ impl Coordinator {
         let mut work = ReadState::<P> {
             needed,
             primaries,
-            fallbacks: fallbacks.into_iter().map(|fallback| (fallback.node, fallback.owner)).collect(),
+            fallbacks: node_map(fallbacks.into_iter().map(|fallback| (fallback.node, fallback.owner))),
             zones,
             retried: false,
             uncontacted,

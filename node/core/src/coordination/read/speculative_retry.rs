@@ -80,7 +80,9 @@ impl Coordinator {
 
         let (_, read) = self.read_in_flight::<P>(id).expect("looked up above");
         read.uncontacted.retain(|node| Some(*node) != next);
-        read.answers.extend(asks.iter().map(|node| (*node, Answer::FullAsked)));
+        for node in &asks {
+            read.answers.insert(*node, Answer::FullAsked);
+        }
         read.retried = true;
         let (needed, hopeful) = (read.needed, read.possible_answers());
 

@@ -30,6 +30,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use litemap::LiteMap;
 use rand::seq::SliceRandom;
 
 use self::pages::ScanPages;
@@ -43,6 +44,7 @@ use super::{Coordinator, Requester, StartResult, Work};
 use crate::api::client::{ClientResponse, Level, ReadOptions};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::peer::{OperationId, ScanAnswer};
+use crate::common::collect::sorted_distinct;
 use crate::common::coverage::CoverageProbe;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId};
@@ -69,7 +71,7 @@ pub(super) struct ScanState<P: Policy> {
     /// The result so far, as one read response per key.
     rows: BTreeMap<Key, ClientResponse>,
     /// The repairs that are needed, by key.
-    pub(super) stale_keys: BTreeMap<Key, StaleKey<P>>,
+    pub(super) stale_keys: LiteMap<Key, StaleKey<P>>,
     /// The keys that pages cannot decide and whose reads have not started.
     unread: Vec<Key>,
     /// The keys whose individual reads are in flight.
@@ -138,7 +140,7 @@ impl Coordinator {
             rounds: 0,
             bytes: 0,
             rows: BTreeMap::new(),
-            stale_keys: BTreeMap::new(),
+            stale_keys: LiteMap::new(),
             unread: Vec::new(),
             reading: BTreeSet::new(),
             is_starting: false,
@@ -400,9 +402,9 @@ impl Coordinator {
 }
 
 /// Returns the distinct preference lists of the ring.
-fn preference_lists(cx: &Context<'_>) -> BTreeSet<Vec<NodeId>> {
+fn preference_lists(cx: &Context<'_>) -> Vec<Vec<NodeId>> {
     let ring = cx.membership.ring();
-    ring.ranges().filter_map(|range| ring.range_replicas(range.id())).map(<[NodeId]>::to_vec).collect()
+    sorted_distinct(ring.ranges().filter_map(|range| ring.range_replicas(range.id())).map(<[NodeId]>::to_vec))
 }
 
 fn reachable_peers(cx: &Context<'_>) -> Vec<NodeId> {

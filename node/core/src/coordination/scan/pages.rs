@@ -14,6 +14,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use crate::api::peer::ScanAnswer;
+use crate::common::collect::{by_insertion, sorted_distinct};
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, NodeMap};
 use crate::coordination::read::digests::{Difference, difference};
@@ -61,7 +62,7 @@ pub(in crate::coordination) struct ScanPages<V> {
     needed: usize,
     pub(super) zones: ZoneQuorum,
     /// The distinct preference lists of the ring, or their parts in each zone, with the answers that each needs.
-    lists: BTreeSet<(Vec<NodeId>, usize)>,
+    lists: Vec<(Vec<NodeId>, usize)>,
     nodes: NodeMap<NodePages<V>>,
     /// The part of the range that is decided.
     decided: Covered,
@@ -73,11 +74,11 @@ impl<V: Joinable> ScanPages<V> {
         range: KeyRange,
         needed: usize,
         zones: ZoneQuorum,
-        lists: BTreeSet<Vec<NodeId>>,
+        lists: Vec<Vec<NodeId>>,
         planted: Planted,
     ) -> ScanPages<V> {
         let decided = Covered::Below(range.from.clone());
-        let lists = lists.iter().flat_map(|list| zones.groups(list, needed)).collect();
+        let lists = sorted_distinct(lists.iter().flat_map(|list| zones.groups(list, needed)));
         ScanPages { range, needed, zones, lists, nodes: NodeMap::new(), decided, planted }
     }
 
@@ -167,7 +168,7 @@ impl<V: Joinable> ScanPages<V> {
         let absent = V::default();
         let mut frontier = self.frontier();
         let keys = self.nodes.values().flat_map(|pages| pages.entries.keys());
-        let keys: BTreeSet<Key> = keys.filter(|key| frontier.covers(key)).cloned().collect();
+        let keys: BTreeSet<Key> = by_insertion(keys.filter(|key| frontier.covers(key)).cloned());
 
         let mut all = Vec::new();
         for key in keys {
@@ -266,8 +267,7 @@ mod tests {
     }
     /// Returns a scan with R = 2 that has contacted A and B.
     fn pages() -> ScanPages<Register> {
-        let mut pages =
-            ScanPages::new(KeyRange::default(), 2, ZoneQuorum::default(), BTreeSet::from([vec![A, B]]), Planted::NONE);
+        let mut pages = ScanPages::new(KeyRange::default(), 2, ZoneQuorum::default(), vec![vec![A, B]], Planted::NONE);
         for node in [A, B] {
             assert_eq!(pages.contact(node), KeyRange::default());
         }
@@ -300,7 +300,8 @@ mod tests {
 
     #[test]
     fn a_late_answer_does_not_reopen_decided_rows() {
-        let (c, lists) = (NodeId(3), BTreeSet::from([vec![A, B, NodeId(3)]]));
+        let c = NodeId(3);
+        let lists = vec![vec![A, B, c]];
         let mut pages = ScanPages::new(KeyRange::default(), 2, ZoneQuorum::default(), lists, Planted::NONE);
         for node in [A, B, c] {
             pages.contact(node);
@@ -339,7 +340,7 @@ mod tests {
 
     #[test]
     fn a_scan_selects_few_nodes_that_cover_every_list() {
-        let lists = BTreeSet::from([[1, 2, 3], [2, 3, 4], [3, 4, 1], [4, 1, 2]].map(|list| list.map(NodeId).to_vec()));
+        let lists = Vec::from([[1, 2, 3], [2, 3, 4], [3, 4, 1], [4, 1, 2]].map(|list| list.map(NodeId).to_vec()));
         let pages =
             ScanPages::<Register>::new(KeyRange::default(), 2, ZoneQuorum::default(), lists.clone(), Planted::NONE);
         let all = [1, 2, 3, 4].map(NodeId);

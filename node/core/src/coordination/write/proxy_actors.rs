@@ -23,9 +23,10 @@
 //! Limitation: a proxy actor cannot see the replicas' siblings, so several outages can exceed the
 //! usual sibling limit.
 
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
+
+use litemap::LiteMap;
 
 use super::forwarding::Seen;
 use crate::api::client::ClientResponse;
@@ -51,7 +52,7 @@ const PAYLOAD_MAX: usize = 256 << 10;
 #[derive(Debug, Default)]
 pub(in crate::coordination) struct ProxyActors {
     /// The last dot of the current actor for each preference list.
-    last_dots: BTreeMap<Vec<NodeId>, Dot>,
+    last_dots: LiteMap<Vec<NodeId>, Dot>,
     /// The number of actors that this process has created.
     count: u64,
 }

@@ -78,6 +78,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::{RangeId, Ring, Token, TokenRange};
+use crate::common::collect::sorted_distinct;
 use crate::common::hash::first_bytes;
 use crate::common::types::{Key, NodeId};
 use crate::config::zones::ZoneReplication;
@@ -326,7 +327,7 @@ impl Topology {
                 (target.unwrap_or_else(|| (*natural).clone()), former.unwrap_or_else(|| (*natural).clone()));
 
             let rings = [&*natural, &target, &former];
-            let ends: BTreeSet<u64> = rings.iter().flat_map(|ring| ring.ends.iter().copied()).collect();
+            let ends = sorted_distinct(rings.iter().flat_map(|ring| ring.ends.iter().copied()));
             // Lists the holders of the range that ends at `end`, without duplicates.
             let list = |end: u64| {
                 let mut list: Vec<NodeId> = Vec::new();
@@ -525,7 +526,7 @@ impl Topology {
         if !self.present().any(|member| is_new(&member)) {
             return None;
         }
-        let ends: BTreeSet<u64> = self.held().ends.iter().chain(&former.held().ends).copied().collect();
+        let ends = sorted_distinct(self.held().ends.iter().chain(&former.held().ends).copied());
         let mut has_missed = false;
         let list = |end: u64| {
             let (before, now) = (former.held().replicas_at(Token(end)), self.held().replicas_at(Token(end)));

@@ -15,6 +15,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::{ActorId, Dot, VersionVector};
+use crate::common::collect::by_insertion;
 
 const WORD: u64 = 64;
 
@@ -142,7 +143,7 @@ impl NodeClock {
 
     /// Returns a clock with only the entry of `actor`.
     pub fn entry(&self, actor: ActorId) -> NodeClock {
-        NodeClock(self.0.get(&actor).map(|entry| (actor, entry.clone())).into_iter().collect())
+        NodeClock(by_insertion(self.0.get(&actor).map(|entry| (actor, entry.clone()))))
     }
 
     /// Returns the bases as a version vector.
@@ -177,7 +178,7 @@ impl NodeClock {
 impl From<Vec<(ActorId, Entry)>> for NodeClock {
     /// Normalizes a deserialized clock.
     fn from(entries: Vec<(ActorId, Entry)>) -> NodeClock {
-        let mut clock = NodeClock(entries.into_iter().collect());
+        let mut clock = NodeClock(by_insertion(entries));
         for entry in clock.0.values_mut() {
             // Drop words whose dot counters would overflow.
             entry.words.retain(|index, word| *word != 0 && *index < u64::MAX / WORD);

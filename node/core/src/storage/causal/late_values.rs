@@ -16,10 +16,10 @@
 //! - A value is written twice if its acknowledgment is lost, and its recipient then loses the key or its disk.
 //! - A hint from a proxy actor is lost if the members retire its epoch before the evicted node delivers it.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use super::{ActorId, CausalStore, Container, Dot, NodeClock, VersionVector, codec};
+use crate::common::collect::sorted_distinct;
 use crate::common::types::{Key, NodeId, Value};
 use crate::storage::batch::WriteBatch;
 use crate::storage::disk_format;
@@ -33,8 +33,7 @@ impl CausalStore {
     /// Returns the filled containers that an evicted node hands over. The dot log names the deleted keys.
     pub(crate) fn containers_to_hand_over(&self) -> impl Iterator<Item = (&Key, Container)> {
         let logged = self.log.iter_after(None).map(|(_, key)| key);
-        let keys: BTreeSet<&Key> =
-            self.table.scan(None).map(|(key, _)| key).chain(self.bare.keys()).chain(logged).collect();
+        let keys = sorted_distinct(self.table.scan(None).map(|(key, _)| key).chain(self.bare.keys()).chain(logged));
 
         let last_shared = Dot { actor: self.writer, counter: self.counter_at_contact };
         let alias = ActorId::in_epoch(self.writer.node, u64::MAX, !self.writer.life);
@@ -42,11 +41,11 @@ impl CausalStore {
     }
 
     /// Returns the keys with a change by the current actor that some replica may lack.
-    pub(crate) fn keys_written_here(&self) -> BTreeSet<&Key> {
+    pub(crate) fn keys_written_here(&self) -> Vec<&Key> {
         let logged = self.log.iter_after(None).filter(|(dot, _)| dot.actor == self.writer).map(|(_, key)| key);
         let stored =
             self.table.scan(None).filter(|(_, container)| container.dots().any(|dot| dot.actor == self.writer));
-        logged.chain(stored.map(|(key, _)| key)).collect()
+        sorted_distinct(logged.chain(stored.map(|(key, _)| key)))
     }
 
     /// Restores the stored list of the late values that this store has written again.

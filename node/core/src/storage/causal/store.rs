@@ -28,6 +28,7 @@ use super::codec::CausalContent;
 use super::epochs::Epochs;
 use super::ring_changes::ChangedRing;
 use super::{ActorId, Container, Dot, DotLog, NodeClock, RangeClocks, VersionVector, Watermarks, codec};
+use crate::common::collect::sorted_distinct;
 use crate::common::counters::counters;
 use crate::common::types::{Key, NodeId, Value};
 use crate::planted;
@@ -333,7 +334,7 @@ impl CausalStore {
         }
 
         self.note_own_counter(container.vector().get(self.writer), container.vector().floor());
-        let new_dots: BTreeSet<Dot> = container.dots().chain(dots).filter(|dot| !self.clock.contains(*dot)).collect();
+        let new_dots = sorted_distinct(container.dots().chain(dots).filter(|dot| !self.clock.contains(*dot)));
         if planted!(self.planted, ClockBeforeFill) {
             new_dots.iter().for_each(|dot| self.record_dot(*dot, &key, durable));
         }

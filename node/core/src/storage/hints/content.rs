@@ -9,11 +9,11 @@
 //! gone. Containers need no expiry. The owner applies a container's value only if it has never
 //! accounted for the dot, and every delete that it has seen covers the dots that it removed.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use crate::common::collect::sorted_distinct;
 use crate::common::types::{Key, Version, WallTime};
 use crate::storage::causal::{Container, Dot, Update};
 use crate::storage::table::Record;
@@ -52,9 +52,9 @@ impl ContainerUpdate {
 
     /// Adds dots that the container accounts for, except those that it has values for.
     pub(crate) fn add_valueless_dots(&mut self, dots: Vec<Dot>) {
-        let all_dots: BTreeSet<Dot> = self.dots.drain(..).chain(dots).collect();
-        let dots_with_values: BTreeSet<Dot> = self.container.dots().collect();
-        self.dots = all_dots.difference(&dots_with_values).copied().collect();
+        self.dots = sorted_distinct(self.dots.drain(..).chain(dots));
+        let dots_with_values = sorted_distinct(self.container.dots());
+        self.dots.retain(|dot| dots_with_values.binary_search(dot).is_err());
         self.dots.drain(..self.dots.len().saturating_sub(DOTS_MAX));
     }
 

@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 
 use super::codec::{hint_key, hint_value};
 use super::content::{ContainerUpdate, HintContent};
+use crate::common::collect::by_insertion;
 use crate::common::counters::Counters;
 use crate::common::types::{Key, NodeId, NodeMap, Version, WallTime};
 use crate::planted;
@@ -217,7 +218,7 @@ impl HintQueues {
     /// new view.
     pub(crate) fn begin_view(&mut self, ring: &Ring) {
         for (_, queue) in &mut self.queues {
-            queue.former = queue.held.keys().cloned().collect();
+            queue.former = by_insertion(queue.held.keys().cloned());
             queue.earlier_view_holders = queue.former.iter().flat_map(|key| ring.replicas(key)).copied().collect();
         }
     }

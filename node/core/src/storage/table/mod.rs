@@ -204,13 +204,10 @@ impl<V: Record> Table<V> {
     /// # Panics
     /// Panics if `depth` exceeds [`super::merkle::DEPTH_MAX`].
     pub fn new(owned: &[TokenRange], depth: u8) -> Table<V> {
-        let range =
-            |&tokens: &TokenRange| (tokens.until, OwnedRange { tokens, tree: MerkleTree::new(depth), symbols: None });
-        let ranges = owned.iter().map(range).collect();
         Table {
             data: BTreeMap::new(),
             keys: BTreeMap::new(),
-            ranges,
+            ranges: empty_ranges(owned, depth),
             depth,
             symbol_capacity: 0,
             planted: Planted::NONE,
@@ -548,6 +545,12 @@ impl Table {
         }
         true
     }
+}
+
+fn empty_ranges(owned: &[TokenRange], depth: u8) -> BTreeMap<u64, OwnedRange> {
+    let range =
+        |&tokens: &TokenRange| (tokens.until, OwnedRange { tokens, tree: MerkleTree::new(depth), symbols: None });
+    owned.iter().map(range).collect()
 }
 
 /// Returns the owned range that contains `token`.

@@ -1,0 +1,31 @@
+//! Ways to build collections that compile to less code than `collect`.
+//!
+//! Each `collect` into an ordered map compiles its own copy of the standard sort.
+
+use alloc::vec::Vec;
+
+use super::types::{NodeId, NodeMap};
+
+/// Builds a `BTreeMap` or a `BTreeSet` by inserting one item at a time.
+pub(crate) fn by_insertion<T, C: Default + Extend<T>>(items: impl IntoIterator<Item = T>) -> C {
+    let mut collection = C::default();
+    collection.extend(items);
+    collection
+}
+
+/// Builds a map of a few nodes. The last entry of a node wins.
+pub(crate) fn node_map<V>(entries: impl Iterator<Item = (NodeId, V)>) -> NodeMap<V> {
+    let mut map = NodeMap::with_capacity(entries.size_hint().0);
+    for (node, value) in entries {
+        map.insert(node, value);
+    }
+    map
+}
+
+/// Returns the distinct items in ascending order. It replaces a set that never changes.
+pub(crate) fn sorted_distinct<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut items: Vec<T> = items.collect();
+    items.sort_unstable();
+    items.dedup();
+    items
+}
