@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
 use hearsay_core::NodeId;
+use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::Password;
-use hearsay_plan::v2::Plan;
 use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher};
 use hearsay_support::counted;
 use hearsay_workloads::Expectation;
@@ -180,7 +180,7 @@ impl Findings {
     }
 
     fn verdict(&self, logs: u64, describe_time: impl Fn(Duration) -> String) -> Verdict {
-        let mut verdict = empty_verdict();
+        let mut verdict = Verdict::new(FORBIDDEN_LOGS);
         let redact = |text: &str| self.password.as_ref().map_or_else(|| text.to_owned(), |secret| secret.redact(text));
 
         let mut matches: Vec<_> = self.matches.iter().collect();
@@ -239,7 +239,7 @@ pub fn judge_logs(expectation: Expectation, verdict: Option<Verdict>) -> JudgedV
     let verdict = verdict.unwrap_or_else(|| Verdict {
         explanation: vec!["The logs are checked only by a real run that has `forbidden_logs` and finishes.".to_owned()],
         evidence: [(Reason::NotObserved.name().to_owned(), 1.0)].into(),
-        ..empty_verdict()
+        ..Verdict::new(FORBIDDEN_LOGS)
     });
     JudgedVerdict { expectation, outcome: required_outcome(expectation, &verdict), verdict }
 }
@@ -254,20 +254,6 @@ pub fn first_match_line(verdict: &Verdict) -> Option<(&str, u64)> {
 /// Returns the time of the first forbidden line in nanoseconds, or 0 if it preceded the workload.
 pub fn first_match_time(verdict: &Verdict) -> Option<u64> {
     verdict.evidence.get(MATCH_TIMES[0]).map(|time_ms| (time_ms * 1e6) as u64)
-}
-
-fn empty_verdict() -> Verdict {
-    Verdict {
-        checker: FORBIDDEN_LOGS.to_owned(),
-        judgement: Judgement::Unknown,
-        liveness: false,
-        explanation: Vec::new(),
-        operations: Vec::new(),
-        violations: 0,
-        evidence: BTreeMap::new(),
-        kinds: Vec::new(),
-        assumptions: Vec::new(),
-    }
 }
 
 /// Removes a terminal's escape sequences (ECMA-48), such as colors and hyperlinks, from a line.
@@ -316,7 +302,7 @@ pub fn escape_controls(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use hearsay_plan::campaign;
-    use hearsay_plan::v2::make_plan;
+    use hearsay_plan::internal::make_plan;
 
     use super::*;
 
@@ -324,7 +310,7 @@ mod tests {
     const N2: NodeId = NodeId(2);
 
     fn checker() -> LogChecker {
-        let mut plan = make_plan(&campaign::v2::load("quickstart").unwrap(), 1);
+        let mut plan = make_plan(&campaign::internal::load("quickstart").unwrap(), 1);
         plan.log_patterns.forbidden = vec!["^panic".to_owned(), r"\bFATAL\b".to_owned(), "lost$".to_owned()];
         plan.log_patterns.allowed = vec!["starting up".to_owned()];
         LogChecker::for_plan(&plan, 1).unwrap()

@@ -7,12 +7,12 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::internal::judge::build_report;
 use hearsay_engine::sightings::Sightings;
-use hearsay_engine::v2::judge::judged_report;
 use hearsay_faults::{ActiveFaults, Event, FileOperation, Operation};
 use hearsay_plan::campaign;
-use hearsay_plan::campaign::v2::Campaign;
-use hearsay_plan::v2::{Plan, make_plan};
+use hearsay_plan::campaign::internal::Campaign;
+use hearsay_plan::internal::{Plan, make_plan};
 
 use super::allowed::Allowed;
 use super::diagnosis::{Diagnosis, Replay};
@@ -31,7 +31,7 @@ fn campaign(nodes: u16, faults: &str) -> Campaign {
         "campaign: test\nsubject: etcd\ncluster: {{nodes: {nodes}}}\nphases: {{warmup: 1s, faults: 60s}}\n\
          workload: {{register: {{keys: 1, clients: 1, rate: 1}}}}\nfaults: {{between: 2s, {faults}}}\n"
     );
-    campaign::v2::parse("test.yaml", &text).unwrap_or_else(|errors| panic!("{errors}"))
+    campaign::internal::parse("test.yaml", &text).unwrap_or_else(|errors| panic!("{errors}"))
 }
 
 fn write(path: &str) -> Event {
@@ -249,7 +249,8 @@ fn only_a_complete_run_without_failures_marks_its_pairs_as_tried() {
     for (failures, interrupted, tried) in [(vec![], false, 1), (vec![], true, 0), (vec![violation(&[])], false, 0)] {
         let mut search = surveyed(store.path(), None);
         let outcome = RunOutcome { interrupted, ..RunOutcome::default() };
-        let report = judged_report(&make_plan(&search.campaign, 1), None, Default::default(), outcome);
+        let report =
+            build_report(&make_plan(&search.campaign, 1), None, Default::default(), outcome, &[], &Default::default());
         let played = vec![Played { episode: crash_at("index"), ..restart() }];
 
         search.learn(&Ran { report, sightings: Sightings::default(), played, failures });
@@ -327,7 +328,14 @@ fn recheck(store: &Path, failing: u32) -> (Outcome, u32) {
         let trial = search.next_trial(1);
         if trial.seed == StoredRun::default().seed {
             rechecks += 1;
-            let report = judged_report(&make_plan(&search.campaign, 1), None, Default::default(), Default::default());
+            let report = build_report(
+                &make_plan(&search.campaign, 1),
+                None,
+                Default::default(),
+                Default::default(),
+                &[],
+                &Default::default(),
+            );
             let failures = Vec::from_iter((rechecks == failing).then(|| violation(&trial.episodes)));
             let mut ran = Ran { report, sightings: Sightings::default(), played: Vec::new(), failures };
             search.settle_recheck(&trial, &mut ran);
@@ -357,7 +365,7 @@ fn faults_on_connections_keep_their_servers_and_callers() {
     let mut described = BTreeSet::new();
     for (_, plan) in all_plans(&campaign(3, faults)) {
         assert_eq!(plan.validate(), Vec::<String>::new());
-        described.extend(plan.faults.iter().map(|planned| hearsay_engine::v2::timeline::targets(&planned.fault)));
+        described.extend(plan.faults.iter().map(|planned| hearsay_engine::internal::timeline::targets(&planned.fault)));
     }
     assert_eq!(Vec::from_iter(described), ["n1 > clients", "n3 > n1 n2"]);
 }

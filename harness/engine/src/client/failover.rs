@@ -10,11 +10,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Endpoint};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_plan::{PlannedOperation, Zone, Zones};
 use hearsay_support::counted;
-
-const NS_PER_MS: u64 = 1_000_000;
 
 /// The routes of the clients of one run. Clones share their state. Times are in nanoseconds since the start
 /// of the run.

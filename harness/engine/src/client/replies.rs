@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_checkers::{Case, Judgement, KindCount, OpIndex, Reason, Verdict};
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_workloads::MEMBERSHIP;
 
 use crate::facts::legacy;
@@ -101,16 +101,6 @@ impl Marked {
     }
 
     fn verdict(&self, checker: &str, judgement: Judgement, sentence: String) -> Verdict {
-        Verdict {
-            checker: checker.to_owned(),
-            judgement,
-            liveness: false,
-            explanation: vec![sentence],
-            operations: vec![self.first],
-            violations: 0,
-            evidence: BTreeMap::new(),
-            kinds: Vec::new(),
-            assumptions: Vec::new(),
-        }
+        Verdict { judgement, explanation: vec![sentence], operations: vec![self.first], ..Verdict::new(checker) }
     }
 }

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_checkers::gossip::{Facts, Outage};
 use hearsay_checkers::{Case, Semantics};
 use hearsay_core::Key;
-use hearsay_faults::v2::Fault;
+use hearsay_faults::internal::Fault;
 use hearsay_faults::{ActiveFaults, Endpoint};
 use hearsay_plan::Subject;
+use hearsay_plan::internal::{Plan, topology_at_end};
 use hearsay_plan::subject::Deletes;
-use hearsay_plan::v2::{Plan, topology_at_end};
 
 use super::NS_PER_MS;
 use crate::schedule::load::{Load, keys_of};
@@ -58,12 +58,10 @@ fn reveals_conflicts(subject: &Subject) -> bool {
 
 fn outage(plan: &Plan, fault: &Fault) -> Outage {
     let (mut outage, active) = (Outage::default(), ActiveFaults::combined([fault]));
-    if matches!(fault, Fault::Crash { .. } | Fault::PowerCut { .. } | Fault::Leave { .. } | Fault::Restore { .. }) {
+    if fault.is_down_throughout() {
         outage.down = active.down.iter().map(|node| node.0).collect();
     }
-    if matches!(fault, Fault::Wipe { .. } | Fault::Leave { .. }) {
-        outage.emptied = fault.empties().iter().map(|node| node.0).collect();
-    }
+    outage.emptied = fault.erased_nodes().iter().map(|node| node.0).collect();
     outage.joined = fault.ring_change().and_then(|change| change.joining_node()).map(|node| node.0);
     // A subject's client or node may route a request around a partition.
     for pair in active.blocked.iter().filter(|_| plan.subject.is_none()) {

@@ -6,15 +6,15 @@ use hearsay_checkers::gossip::Item;
 use hearsay_checkers::{Case, ClockFault, Function, OpIndex, Operation, Outcome, Semantics, implies};
 use hearsay_core::Conflict;
 use hearsay_faults::ActiveFaults;
-use hearsay_faults::v2::Fault;
+use hearsay_faults::internal::Fault;
+use hearsay_plan::internal::{Plan, PlannedFault};
 use hearsay_plan::subject::WriteOrder;
-use hearsay_plan::v2::{Plan, PlannedFault};
 use hearsay_workloads::DataKind;
 
 use crate::ending::final_reads;
 use crate::observation::Observation;
+use crate::units::NS_PER_MS;
 
-const NS_PER_MS: u64 = 1_000_000;
 /// The longest injection of a clock fault. The recorded fault begins once the skew is confirmed.
 const INJECTION_MAX: u64 = 10_000 * NS_PER_MS;
 /// The time that a running node on a busy machine may need to notice that its clock was restored.

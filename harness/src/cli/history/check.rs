@@ -11,15 +11,15 @@ use hearsay_engine::Records;
 use hearsay_engine::blame::reports_data_loss;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::forbidden_logs::judge_logs;
+use hearsay_engine::internal::Circumstances;
+use hearsay_engine::internal::judge::{judge_run, judge_without_plan, options_of};
 use hearsay_engine::programs::expectations_of;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
 use hearsay_engine::unavailable::FAULT_INJECTION;
-use hearsay_engine::v2::Circumstances;
-use hearsay_engine::v2::judge::{judge_case, judge_run, options_of};
 use hearsay_inputs::model_program;
 use hearsay_plan::FORBIDDEN_LOGS;
-use hearsay_plan::v2::Plan;
+use hearsay_plan::internal::Plan;
 use hearsay_report::render_judgement;
 use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 use serde::Serialize;
@@ -155,7 +155,7 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
             }
             judge_run((plan, &case, &records), &expect, &options, &given)
         }
-        None => judge_case(&case, &expect, options),
+        None => judge_without_plan(&case, &expect, &options, &[]),
     };
     let mut verdicts = verdicts.map_err(|error| error.to_string())?;
     if let Some(svg) = &args.models.svg {
