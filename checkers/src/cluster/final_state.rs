@@ -5,8 +5,6 @@
 //! [replaced](super::write_order) every stored value. These rules apply to the scans of Hearsay's
 //! nodes and to the polls of a subject.
 
-use std::collections::BTreeMap;
-
 use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use super::write_order::{Proof, Source, WriteOrder};
@@ -47,14 +45,14 @@ pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [KeyHistory<'c>]) ->
 impl FinalKey<'_> {
     /// Describes which nodes hold which value, such as `n1 and n2 hold 7, n3 holds a tombstone`.
     pub(crate) fn describe_holders(&self) -> String {
-        let mut by_value: BTreeMap<(Option<u64>, Option<&str>), Vec<&str>> = BTreeMap::new();
+        let mut by_value: SortedMap<(Option<u64>, Option<&str>), Vec<&str>> = SortedMap::new();
         for entry in &self.entries {
             by_value.entry((entry.value, entry.content.as_deref())).or_default().push(&entry.node);
         }
         if by_value.is_empty() {
             return "no node holds the key".to_owned();
         }
-        let groups = by_value.iter().rev().map(|((stored, content), nodes)| {
+        let groups = Vec::from_iter(&by_value).into_iter().rev().map(|((stored, content), nodes)| {
             let value_text = match (stored, content) {
                 (_, Some(content)) => quote_tail(content),
                 (Some(stored), None) => stored.to_string(),

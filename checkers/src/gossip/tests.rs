@@ -439,17 +439,3 @@ fn replicas_follow_the_declared_order_of_writes() {
     };
     assert_eq!([skew(500, 250), skew(500, 10), skew(250, 250)], [Holds, Violated, Violated]);
 }
-
-#[test]
-fn replicas_that_are_scanned_excuse_only_the_clock_of_a_coordinator() {
-    let history = "p1 w x=5 [0..10]\np1 d x [20..30]\nfinal replication=1 converged=1 deadline=9";
-    let fault = ClockFault { from: 0, to: u64::MAX, ahead: 0, behind: 50 * NS_PER_MS };
-    let semantics = Semantics { clock_faults: vec![fault], ..Semantics::of_history(true) };
-    let run = |entries: &str, skewed: u16| {
-        let mut case = crate::dsl::case(&format!("{history}\n{entries}")).unwrap();
-        case.history.operations.iter_mut().for_each(|operation| operation.node = Some("n1".to_owned()));
-        let facts = Facts { clocks: Some([(skewed, semantics.clone())].into()), ..Facts::new(&semantics) };
-        check_final_state(&case, &Default::default(), &facts).judgement
-    };
-    assert_eq!([run("final n1 x=5", 1), run("final n1 x=5", 2), run("", 2)], [Holds, Violated, Holds]);
-}

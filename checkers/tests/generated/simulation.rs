@@ -6,6 +6,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use hearsay_support::internal::OrderBy;
+
 use super::edits::{edit_number, pick};
 use crate::support::database::draw;
 
@@ -227,7 +229,7 @@ impl Simulation {
             fields.extend(call.version.filter(|_| is_ok).map(|version| format!(" :version {}", version + 10)));
             events.push((ended_ms, format!(":type :{outcome} {fields} :value {value}")));
         }
-        events.sort_by_key(|(time_ms, _)| *time_ms);
+        events.order_by_key(|(time_ms, _)| *time_ms);
 
         let mut text = if is_run { phases() } else { String::new() };
         for (time_ms, fields) in events {

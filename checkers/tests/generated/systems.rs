@@ -2,6 +2,8 @@
 
 use std::fmt::Display;
 
+use hearsay_support::internal::OrderBy;
+
 use super::edits::pick;
 use super::simulation::{Call, Store, Turn};
 use crate::support::database::draw;
@@ -261,7 +263,7 @@ pub(super) fn priority_queue(store: &mut Store, mut turn: Turn) -> Call {
         2..4 => {
             let element = maybe_repeated(turn) * 29 % 79;
             elements.push(element);
-            elements.sort_by_key(|element| if is_max { *element } else { -element });
+            elements.order_by_key(|element| if is_max { *element } else { -element });
             update("insert", format(Some(&element)))
         }
         _ => call("peek", "nil", format(elements.last())),

@@ -12,6 +12,7 @@ use crate::support::clients::{self, Clients, SINGLE, text};
 use hearsay_checkers::{
     Case, CheckOptions, EventType, FinalEntry, FinalState, Function, History, Judgement, Operation, Outcome, judge,
 };
+use hearsay_support::internal::OrderBy;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
@@ -122,7 +123,7 @@ fn model_holds(model: &str, history: &History, real_time: bool) -> bool {
     }
     let changes = changes(history);
     let mut visits: Vec<&Operation> = history.operations.iter().filter(|op| op.outcome == Outcome::Ok).collect();
-    visits.sort_by_key(|op| (op.invoked, op.index));
+    visits.order_by_key(|op| (op.invoked, op.index));
 
     some_order(&changes, real_time, &mut |places| {
         let mut seen: Vec<(&Operation, usize)> = Vec::new();

@@ -9,6 +9,7 @@ use hearsay_checkers::search::{Called, Ended, LastVersions, Limits, RegisterCall
 use hearsay_checkers::{
     Budget, Case, CheckOptions, Event, EventType, Function, History, Judgement, Outcome, ProcessId, StopFn, judge,
 };
+use hearsay_support::internal::OrderBy;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
@@ -102,7 +103,7 @@ fn history(shape: Shape, steps: &[Step]) -> History {
         events.push((end, true, at, event(end, kind, value)));
     }
 
-    events.sort_by_key(|(time, is_end, at, _)| (*time, *is_end, *at));
+    events.order_by_key(|(time, is_end, at, _)| (*time, *is_end, *at));
     let events = events.into_iter().zip(0..).map(|((.., event), index)| Event { index, ..event });
     History::from_events(events.collect::<Vec<_>>()).unwrap()
 }

@@ -2,6 +2,7 @@
 
 mod boundaries;
 mod false_alarms;
+mod final_state;
 mod imported;
 mod lost_writes;
 mod opportunities;

@@ -2,6 +2,7 @@
 
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::{Case, CheckOptions, Phase, Verdict, judge};
+use hearsay_support::internal::OrderBy;
 use serde_json::{Value, json};
 
 pub(super) const MILLISECOND: u64 = 1_000_000;
@@ -45,7 +46,7 @@ pub(super) fn run(script: &str) -> Case {
         now = now.max(times.1);
     }
 
-    records.sort_by_key(|(time, _)| *time);
+    records.order_by_key(|(time, _)| *time);
     let mut text = String::new();
     for (index, (time, mut record)) in records.into_iter().enumerate() {
         (record["index"], record["time"]) = (index.into(), (time * MILLISECOND).into());

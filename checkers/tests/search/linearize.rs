@@ -10,6 +10,7 @@ use hearsay_checkers::search::{
     linearize,
 };
 use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, judge};
+use hearsay_support::internal::OrderBy;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
@@ -96,7 +97,7 @@ fn calls<C>(steps: &[Step], call: impl Fn(&Step) -> C) -> Vec<Called<C>> {
             Called { call: call(step), began, ended, optional: step.6 == 11 }
         })
         .collect();
-    calls.sort_by_key(|call| call.began);
+    calls.order_by_key(|call| call.began);
     calls
 }
 
@@ -270,7 +271,7 @@ fn delta_is_the_smallest_shift_that_makes_a_register_linearizable() {
             shifted.iter_mut().filter(|call| matches!(call.call, RegisterCall::Read(_))).for_each(|call| {
                 call.began = call.began.saturating_sub(*shift);
             });
-            shifted.sort_by_key(|call| call.began);
+            shifted.order_by_key(|call| call.began);
             linearize(&CasRegister, &[0], &shifted, Limits { budget: &Budget::default() }) == Ended::Linearizable
         });
         prop_assert_eq!(

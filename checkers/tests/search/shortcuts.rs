@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::search::{AppendCall, AppendModel, Called, Effect, Ended, Limits, SequentialModel, linearize};
 use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, StopFn, Verdict, judge};
+use hearsay_support::internal::OrderBy;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
@@ -109,7 +110,7 @@ fn run(steps: &[Step], first: impl Fn(usize, &Step) -> Action, gap: impl Fn(&Ste
     }
 
     let mut order: Vec<usize> = (0..ops.len()).collect();
-    order.sort_by_key(|at| (ops[*at].0, *at));
+    order.order_by_key(|at| (ops[*at].0, *at));
     let mut state = State::default();
     for at in order {
         let op = &mut ops[at].1;

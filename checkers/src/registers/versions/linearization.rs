@@ -114,6 +114,7 @@ fn sweep(steps: &[Step]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use hearsay_support::internal::OrderBy;
     use proptest::prelude::*;
 
     use super::*;
@@ -152,7 +153,7 @@ mod tests {
                 error: None,
             });
         }
-        operations.sort_by_key(|operation| operation.invoked);
+        operations.order_by_key(|operation| operation.invoked);
         History { operations, ..History::default() }
     }
 

@@ -15,7 +15,7 @@
 //! Ambiguous splits never cause a violation, because the fallback reasons only about substrings and
 //! lengths. This module does not determine which of two equal appends a read contains.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use super::known_order::{Decided, Placed, contradiction};
 use crate::search::frontier::Called;
@@ -425,7 +425,7 @@ impl Appended<'_, '_> {
                 puts.push((call.began, self.ended(at), text));
             }
         }
-        puts.sort_unstable();
+        puts.order_by(Ord::cmp);
 
         // A running maximum: the latest time at which any put so far may have taken effect.
         let mut until: Vec<u64> = puts.iter().map(|(_, ended, _)| *ended).collect();

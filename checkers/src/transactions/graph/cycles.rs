@@ -17,7 +17,7 @@
 
 use std::collections::VecDeque;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::{Components, Graph, INFERRED, PASS, RW, Rule, SESSION, TIME, WR, WW};
 use crate::transactions::budget::StepBudget;
@@ -133,7 +133,7 @@ pub(crate) fn simple_cycle(mut walk: Vec<Step>, accept: &dyn Fn(&[Step]) -> bool
                 let inner = walk[before..at].to_vec();
                 let outer = [&walk[..before], &walk[at..]].concat();
                 let mut parts = [inner, outer];
-                parts.sort_by_cached_key(Vec::len);
+                parts.order_by_key(Vec::len);
                 walk = parts.into_iter().find(|part| accept(part))?;
                 continue 'again;
             }

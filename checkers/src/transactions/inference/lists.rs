@@ -66,6 +66,7 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
 
     // The sort is stable, so the reads of each key stay in history order.
     let mut reads: Vec<ListRead> = observed.list_reads.clone();
+    #[expect(clippy::disallowed_methods, reason = "a history can have millions of reads")]
     reads.sort_by_key(|read| read.key);
     // For each write, the number of the last `check_elements` call that encountered its element.
     let mut seen_in = vec![0_u32; observed.writers.by_number.len()];
