@@ -12,6 +12,7 @@ use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 
 use crate::contention::{KeyPool, by_time, form_bursts, slot_of};
+use crate::settings::Setting;
 use crate::{Action, GeneratedOperation, Level, OPERATIONS_MAX, Settings, stream};
 
 /// The shortest gap between a client's operations that microseconds represent to within 2%.
@@ -101,6 +102,30 @@ pub struct Hot {
 }
 
 impl RegisterSpec {
+    /// Returns the load of one client that reads one key once per second, without any option.
+    #[doc(hidden)]
+    pub fn minimal() -> RegisterSpec {
+        RegisterSpec {
+            keys: 1,
+            clients: 1,
+            rate_per_s: 1,
+            mix: Mix { read: 1, write: 0, delete: 0 },
+            read_level: Level::Quorum,
+            write_level: Level::Quorum,
+            sticky_clients: 0,
+            key_choice: KeyChoice::Uniform,
+            key_life_ms: 0,
+            hot: None,
+            value_bytes: 0,
+            read_primaries: None,
+            write_primaries: None,
+            success_in_faults_percent: None,
+            client_timeout_ms: 1_000,
+            overdue_skip_ms: 1_000,
+            settings: Default::default(),
+        }
+    }
+
     /// The checkers that always apply to registers.
     pub const CHECKERS: &'static [&'static str] = &[
         "monotonic-reads",
@@ -150,7 +175,7 @@ impl RegisterSpec {
     /// Adds `cold_keys` keys whose last changes are spread over the run. Each of their operations takes
     /// the time, the client and the node of an existing one.
     fn add_cold_keys(&self, operations: &mut Vec<GeneratedOperation>) {
-        let Some(count @ 1..) = self.settings.number("cold_keys") else { return };
+        let Some(count @ 1..) = self.settings.get(Setting::ColdKeys) else { return };
         let Some(last_key) = operations.iter().map(|operation| key_number(operation.action.key())).max() else {
             return;
         };
@@ -175,7 +200,7 @@ impl RegisterSpec {
 
     /// Replaces each key with a fresh one after `writes_per_key` writes.
     fn retire_keys(&self, operations: &mut [GeneratedOperation]) {
-        let Some(1..) = self.settings.number("writes_per_key") else { return };
+        let Some(1..) = self.settings.get(Setting::WritesPerKey) else { return };
         let mut pool = KeyPool::new(self);
         for operation in by_time(operations) {
             let slot = slot_of(&operation.action, self);
@@ -320,19 +345,9 @@ mod tests {
             clients: 10,
             rate_per_s: 500,
             mix: Mix { read: 50, write: 45, delete: 5 },
-            read_level: Level::Quorum,
-            write_level: Level::Quorum,
             sticky_clients: 2,
-            key_choice: KeyChoice::Uniform,
-            key_life_ms: 0,
-            hot: None,
-            value_bytes: 0,
-            read_primaries: None,
-            write_primaries: None,
-            success_in_faults_percent: None,
             client_timeout_ms: 2_000,
-            overdue_skip_ms: 1_000,
-            settings: Default::default(),
+            ..RegisterSpec::minimal()
         }
     }
 

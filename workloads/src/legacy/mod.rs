@@ -17,3 +17,21 @@ impl DataKind {
         self.is_fully_replicated()
     }
 }
+
+impl crate::Settings {
+    /// Returns an integer or a duration.
+    pub fn number(&self, name: &str) -> Option<u64> {
+        self.stored_number(name)
+    }
+}
+
+impl crate::Level {
+    /// Returns the number of replicas needed if a key has `replication` of them. A result above
+    /// `replication` means that the level cannot be met.
+    pub fn needed(self, replication: u8) -> u8 {
+        match self {
+            Self::Count(count) => count,
+            named => named.replicas(replication).expect("only a count encodes a level of zones"),
+        }
+    }
+}

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use hearsay_core::ClusterConfig;
+use hearsay_workloads::internal::Setting;
 use hearsay_workloads::{
     CounterSpec, DataSpec, DataType, Hot, KeyChoice, LEVELS_ALLOWED, Level, MaelstromSpec, MaelstromWorkload, Mix,
     RegisterSpec, ScanSpec, SetSpec, WRITE_LEVELS_ALLOWED, WorkloadSpec,
@@ -99,11 +100,11 @@ fn read_maelstrom(fields: &Fields<'_>, load: &RegisterSpec, reader: &mut Reader)
         let names: Vec<&str> = MaelstromWorkload::ALL.iter().map(|(name, ..)| *name).collect();
         reader.word(node, "workload", &names.join(", "), MaelstromWorkload::named)
     });
-    let txn_length_max = u32::try_from(load.settings.number("txn_length")?).ok()?;
+    let txn_length_max = u32::try_from(load.settings.get(Setting::TxnLength)?).ok()?;
     let spec = MaelstromSpec { workload: workload?, txn_length_max };
 
     let has_one_object = matches!(DataType::Maelstrom(spec).underlying(), DataType::Maelstrom(_) | DataType::UniqueIds);
-    if has_one_object && let Some(1..) = load.settings.number("writes_per_key") {
+    if has_one_object && let Some(1..) = load.settings.get(Setting::WritesPerKey) {
         let message = format!("the `{}` workload has no keys to retire", spec.workload.name());
         reader.note(Mistake::new(fields.get("writes_per_key")?.place, message).help("remove `writes_per_key`"));
     }
@@ -282,10 +283,9 @@ fn read_level(
     let fits = |level: &Level| *level != Level::Any || key == "write_level";
     let level: Level = reader.word(node, key, allowed, |word| word.parse().ok().filter(fits))?;
     let Some(replication) = cluster.map(|cluster| cluster.replication) else { return Some(level) };
-    if !level.counts_zones() && level.needed(replication) > replication {
-        let needed = level.needed(replication);
+    if let Some(needed) = level.exceeds(replication) {
         let names =
-            [Level::One, Level::Two, Level::Three].into_iter().filter(|level| level.needed(replication) <= replication);
+            [Level::One, Level::Two, Level::Three].into_iter().filter(|level| level.exceeds(replication).is_none());
         let names = names.map(|level| format!("{level}, ")).collect::<String>();
         let message = format!("`{key}: {level}` needs {needed} replicas, but `cluster.replication` is {replication}");
         let error = Mistake::new(node.place, message);
