@@ -70,16 +70,16 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("node/core", &[]),
         ("node/config", &["core"]),
         ("node", &["commit", "core", "node-config"]),
-        ("harness/yaml", &["support"]),
+        ("harness/yaml", &[]),
         ("harness/faults", &["core", "workloads", "yaml"]),
         ("harness/plan", &["checkers", "core", "faults", "workloads"]),
-        ("harness/engine", &["checkers", "commit", "core", "faults", "plan", "support", "workloads"]),
+        ("harness/engine", &["checkers", "commit", "core", "faults", "plan", "workloads"]),
         ("harness/sandbox", &["checkers", "core", "engine", "faults", "node", "plan", "signals", "workloads"]),
         ("harness/subjects", &["checkers", "core", "engine", "faults", "plan", "sandbox", "workloads"]),
         // The simulator uses `report` only to print failures in its tests.
         ("harness/sim", &["checkers", "core", "engine", "faults", "plan", "report", "workloads"]),
-        ("harness/report", &["checkers", "engine", "support", "workloads"]),
-        ("harness/overlay", &["core", "support"]),
+        ("harness/report", &["checkers", "engine", "workloads"]),
+        ("harness/overlay", &["core"]),
         ("harness/inputs", &["checkers", "engine", "workloads"]),
         ("harness/analysis", &["checkers", "core", "engine", "plan", "sim", "workloads"]),
         ("harness/signals", &[]),
@@ -96,8 +96,9 @@ fn crates_depend_only_on_the_allowed_crates() {
         ),
     ];
     for (package, allowed) in rules {
-        // Any crate may use `soak` in its tests.
-        let allowed: BTreeSet<String> = allowed.iter().chain(&["soak"]).map(|name| format!("hearsay-{name}")).collect();
+        // Any crate may use `soak` in its tests, and the harness may use `support`.
+        let common: &[&str] = if package.starts_with("harness/") { &["soak", "support"] } else { &["soak"] };
+        let allowed: BTreeSet<String> = allowed.iter().chain(common).map(|name| format!("hearsay-{name}")).collect();
         let found = imports(&read(&top().join(package).join("Cargo.toml")), false);
         assert!(found.is_subset(&allowed), "{package} depends on {found:?}, but may depend only on {allowed:?}");
     }

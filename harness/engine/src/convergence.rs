@@ -8,6 +8,7 @@ use hearsay_checkers::FinalEntry;
 use hearsay_core::{ClusterConfig, Hints, Key, LocalEntry, NodeId, StatusReport, Value};
 use hearsay_plan::internal::Plan;
 use hearsay_support::counted;
+use hearsay_support::internal::SortedMap;
 use hearsay_workloads::DataKind;
 
 use super::client::{FOREIGN_VALUE, decode_value};
@@ -38,7 +39,7 @@ pub(crate) fn watch_time(plan: &Plan, has_relapsed: bool) -> u64 {
 /// true, a deleted key may be absent from any number of nodes.
 pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) -> Vec<String> {
     let mut differing = Vec::new();
-    let mut by_key: BTreeMap<&Key, Vec<(NodeId, &LocalEntry)>> = BTreeMap::new();
+    let mut by_key: SortedMap<&Key, Vec<(NodeId, &LocalEntry)>> = SortedMap::new();
     for (&node, scan) in scans {
         match scan {
             Ok(entries) => entries.iter().for_each(|entry| by_key.entry(&entry.key).or_default().push((node, entry))),

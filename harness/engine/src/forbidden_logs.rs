@@ -5,7 +5,7 @@
 //!
 //! Invariant: **the verdict is `holds` only if every byte of every log was checked.**
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
@@ -14,6 +14,7 @@ use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::Password;
 use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher};
 use hearsay_support::counted;
+use hearsay_support::internal::{OrderBy, SortedMap};
 use hearsay_workloads::Expectation;
 
 use crate::report::{JudgedVerdict, required_outcome};
@@ -33,7 +34,7 @@ const ESCAPE: char = '\x1b';
 /// Checks the logs of a run as they are written. All times are relative to one arbitrary instant.
 #[derive(Debug)]
 pub struct LogChecker {
-    logs: BTreeMap<NodeId, Log>,
+    logs: SortedMap<NodeId, Log>,
     findings: Findings,
 }
 
@@ -55,10 +56,10 @@ struct Findings {
     lines_checked: u64,
     lines_allowed: u64,
     /// The first match and the number of matches for each node and pattern.
-    matches: BTreeMap<(NodeId, String), (ForbiddenLine, u64)>,
+    matches: SortedMap<(NodeId, String), (ForbiddenLine, u64)>,
     last_match: Option<Duration>,
     /// The first reason why each node's log was not checked completely.
-    gaps: BTreeMap<NodeId, String>,
+    gaps: SortedMap<NodeId, String>,
 }
 
 #[derive(Debug)]
@@ -76,7 +77,7 @@ impl LogChecker {
     pub fn for_plan(plan: &Plan, first_line: u64) -> Result<LogChecker, String> {
         let password = plan.subject.as_ref().map(|subject| subject.password()).transpose();
         let password = password.map_err(|error| error.to_string())?.flatten();
-        let (mut logs, mut findings) = (BTreeMap::new(), Findings { password, ..Findings::default() });
+        let (mut logs, mut findings) = (SortedMap::new(), Findings { password, ..Findings::default() });
         // Nodes with the same patterns have consecutive numbers, and share a compiled matcher.
         let mut previous = None;
         for node in all_nodes(plan).into_iter().chain(plan.subject.iter().flat_map(|subject| subject.job_nodes())) {
@@ -184,7 +185,7 @@ impl Findings {
         let redact = |text: &str| self.password.as_ref().map_or_else(|| text.to_owned(), |secret| secret.redact(text));
 
         let mut matches: Vec<_> = self.matches.iter().collect();
-        matches.sort_by_key(|((node, _), (first, _))| (first.time, *node, first.number));
+        matches.order_by_key(|((node, _), (first, _))| (first.time, *node, first.number));
         for (position, ((node, pattern), (first, count))) in matches.into_iter().enumerate() {
             let pattern = redact(pattern);
             if position < SHOWN_MAX {

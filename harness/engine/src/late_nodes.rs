@@ -6,6 +6,7 @@
 use hearsay_checkers::record::{Datum, Process, Record};
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, judge};
 use hearsay_plan::internal::Plan;
+use hearsay_support::internal::OrderBy;
 use hearsay_workloads::DataKind;
 
 use crate::report::{JudgedVerdict, required_outcome};
@@ -51,6 +52,6 @@ fn with_joins(plan: &Plan, case: &Case) -> Option<Case> {
         }
     }
 
-    recording.records.sort_by_key(|record| record.time);
+    recording.records.order_by_key(|record| record.time);
     (recording.records.len() > length).then(|| Case { recording: Some(recording), ..Case::default() })
 }

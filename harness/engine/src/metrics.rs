@@ -7,6 +7,7 @@ use std::io::BufRead;
 use std::path::Path;
 
 use hearsay_core::{NodeId, OverlayReport, StatusReport};
+use hearsay_support::internal::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use crate::report::marks::MARK_PREFIX;
@@ -60,7 +61,7 @@ pub fn sampled_counters(file: impl BufRead) -> BTreeMap<String, u64> {
         #[serde(default)]
         counters: BTreeMap<String, u64>,
     }
-    let mut last: BTreeMap<(String, u64), BTreeMap<String, u64>> = BTreeMap::new();
+    let mut last: SortedMap<(String, u64), BTreeMap<String, u64>> = SortedMap::new();
     for line in file.lines().map_while(Result::ok) {
         let Ok(Line { node, incarnation, counters }) = serde_json::from_str(&line) else { continue };
         last.insert((node, incarnation), counters);

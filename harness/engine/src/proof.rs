@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::ring::Ring;
 use hearsay_core::{ClusterConfig, NodeId, StatusReport};
+use hearsay_support::internal::SortedSet;
 
 pub use crate::schedule::list;
 use crate::schedule::non_members::all_nodes;
@@ -85,7 +86,7 @@ pub fn missing(
     let mut missing = Vec::new();
     let present = |node: &NodeId| !active.absent.contains(node);
 
-    let mut silent = BTreeSet::new();
+    let mut silent = SortedSet::new();
     let asked = required.restarted_from.keys().chain(&required.ready).chain(&required.linked);
     for &node in asked.collect::<BTreeSet<_>>().into_iter().filter(|node| present(node)) {
         if let Err(reason) = reported_status(statuses, node) {

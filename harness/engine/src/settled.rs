@@ -2,10 +2,11 @@
 //!
 //! Like [`super::proof`], this module does no I/O and returns the unmet requirements.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
 use hearsay_core::ring::topology::Phase;
+use hearsay_support::internal::SortedMap;
 
 use hearsay_faults::{ActiveFaults, Requirements, Rings};
 
@@ -36,7 +37,7 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
     }
     missing.extend(running.iter().map(|node| format!("{node} has not exited")));
 
-    let mut views: BTreeMap<u64, NodeId> = BTreeMap::new();
+    let mut views: SortedMap<u64, NodeId> = SortedMap::new();
     for (node, ring) in rings {
         let ring = match ring {
             Ok(ring) => ring,

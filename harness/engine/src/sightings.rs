@@ -1,11 +1,11 @@
 //! The record of the disk operations and log lines that occurred in a run, which is stored as
 //! `events.json`. `hearsay explore` learns its sites from this record.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use hearsay_core::NodeId;
 use hearsay_faults::Event;
+use hearsay_support::internal::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use crate::store::{RunDirectory, StoreError, load_json, write_atomically};
@@ -32,8 +32,8 @@ pub struct Burst {
 /// The events of a run, grouped by their patterns.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sightings {
-    operations: BTreeMap<Event, Vec<Burst>>,
-    lines: BTreeMap<Event, Vec<Burst>>,
+    operations: SortedMap<Event, Vec<Burst>>,
+    lines: SortedMap<Event, Vec<Burst>>,
 }
 
 impl Sightings {

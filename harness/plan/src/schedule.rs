@@ -27,6 +27,7 @@ use std::collections::BTreeMap;
 use hearsay_core::NodeId;
 use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::{ActiveFaults, Endpoint, Target, Trigger};
+use hearsay_support::internal::{OrderBy, SortedMap};
 use hearsay_workloads::stream;
 use rand::{Rng, RngExt};
 
@@ -63,7 +64,7 @@ impl Campaign {
 /// Returns all faults of a run, sorted by start time.
 pub(super) fn generate_faults(schedule: &FaultSchedule, campaign: &Campaign, seed: u64) -> Generated {
     let phases = &campaign.phases;
-    let mut sampler = FaultSampler { cluster: campaign.targets(), seed, occurrences: BTreeMap::new() };
+    let mut sampler = FaultSampler { cluster: campaign.targets(), seed, occurrences: SortedMap::new() };
     let mut all = background::place_background(schedule, phases, &mut sampler);
     let schedule = &schedule.only(false);
     let required = sample_required(schedule, &mut sampler);
@@ -73,7 +74,7 @@ pub(super) fn generate_faults(schedule: &FaultSchedule, campaign: &Campaign, see
     all.append(&mut timeline.placed);
     let crashes: Vec<Placed> = all.iter_mut().filter_map(Placed::take_provoking_crash).collect();
     all.extend(crashes);
-    all.sort_by_key(|placed| placed.from_ms);
+    all.order_by_key(|placed| placed.from_ms);
 
     let id = |position: usize| format!("f{}", position + 1);
     let at_leader = all.iter().enumerate().filter(|(_, placed)| placed.at_leader).map(|(position, _)| id(position));
@@ -122,7 +123,7 @@ struct FaultSampler<'a> {
     cluster: Cluster<'a>,
     seed: u64,
     /// The number of samples so far, keyed by variant code.
-    occurrences: BTreeMap<u64, u64>,
+    occurrences: SortedMap<u64, u64>,
 }
 
 impl FaultSampler<'_> {
@@ -158,12 +159,12 @@ fn sample_required(schedule: &FaultSchedule, sampler: &mut FaultSampler<'_>) -> 
     for kind in &schedule.kinds {
         // Shuffle the variants, because `at_least` may be too small to include all of them.
         let mut rotation = kind.variants.clone();
-        rotation.sort_by_key(|variant| stream(sampler.seed, "fault-turn", variant.code()).next_u64());
+        rotation.order_by_key(|variant| stream(sampler.seed, "fault-turn", variant.code()).next_u64());
         let rotation = rotation.iter().cycle().take(usize::try_from(kind.at_least).expect("a small number"));
         required.extend(rotation.map(|variant| sampler.draw(schedule, kind, *variant)));
     }
     // A wait for a trigger delays all later faults, which may then no longer fit.
-    required.sort_by_key(|sampled| (sampled.triggered.is_some(), sampled.order));
+    required.order_by_key(|sampled| (sampled.triggered.is_some(), sampled.order));
     required
 }
 

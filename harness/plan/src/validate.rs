@@ -1,9 +1,8 @@
 //! Validates a plan before it is executed, because users can edit plans.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hearsay_core::NodeId;
 use hearsay_core::internal::Planted;
+use hearsay_support::internal::{SortedMap, SortedSet};
 use hearsay_workloads::{Level, OPERATIONS_MAX, RESTARTS};
 
 use super::Endpoint;
@@ -174,7 +173,7 @@ impl Plan {
             return;
         }
 
-        let mut ids = BTreeSet::new();
+        let mut ids = SortedSet::new();
         for fault in &self.faults {
             if !ids.insert(&fault.id) {
                 problems.add(format!("two faults have the id {}", fault.id));
@@ -254,7 +253,7 @@ impl Plan {
         if pairs.is_empty() {
             problems.add(format!("{id} {does}s no pair, so it would have no effect"));
         }
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         for (from, to) in *pairs {
             if !seen.insert((from, to)) {
                 problems.add(format!("{id} {does}s {from} -> {to} twice"));
@@ -289,7 +288,7 @@ impl Plan {
         }
 
         let (clients, load_ms) = (self.workload.clients(), self.phases.load_ms());
-        let mut written: BTreeMap<u64, &super::PlannedOperation> = BTreeMap::new();
+        let mut written: SortedMap<u64, &super::PlannedOperation> = SortedMap::new();
         let mut previous = None;
         for operation in &self.operations {
             if operation.client >= clients {
@@ -325,7 +324,7 @@ fn validate_nodes(id: &str, nodes: &[NodeId], problems: &mut Problems) {
     if nodes.is_empty() {
         problems.add(format!("{id} names no nodes"));
     }
-    let distinct: BTreeSet<_> = nodes.iter().collect();
+    let distinct: SortedSet<_> = nodes.iter().collect();
     if distinct.len() < nodes.len() {
         problems.add(format!("{id} names a node twice"));
     }
@@ -337,7 +336,7 @@ pub(super) fn describe_conflict(earlier: &PlannedFault, later: &PlannedFault) ->
     let shared = one.processes().into_iter().find(|node| other.processes().contains(node));
     let overlap_message = format!("{} ({}) and {} ({}) overlap", earlier.id, one.name(), later.id, other.name());
     if let (true, Some(first), Some(second)) = (one.same_kind(other), one.pairs(), other.pairs()) {
-        let known: BTreeSet<_> = first.pairs.iter().collect();
+        let known: SortedSet<_> = first.pairs.iter().collect();
         let (from, to) = second.pairs.iter().find(|pair| known.contains(pair))?;
         return Some(format!("{overlap_message} and both {} {from} -> {to}: {}", first.does, first.alone));
     }

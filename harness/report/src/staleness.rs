@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use hearsay_checkers::{ReadCounts, STALENESS, Staleness, Verdict, Visibility};
+use hearsay_support::internal::OrderBy;
 
 pub(crate) const HEADING: &str = "Staleness";
 pub(crate) const NO_DATA: &str = "no data";
@@ -43,7 +44,7 @@ pub(crate) fn curves(figures: &Staleness) -> Vec<(&'static str, &Visibility)> {
 pub(crate) fn intervals(figures: &Staleness) -> Vec<Range<u64>> {
     let all = figures.without_faults.intervals().chain(figures.with_faults.intervals());
     let mut intervals: Vec<Range<u64>> = all.map(|(interval, _)| interval).collect();
-    intervals.sort_by_key(|interval| interval.start);
+    intervals.order_by_key(|interval| interval.start);
     intervals.dedup();
     intervals
 }

@@ -9,6 +9,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, load_json};
 use hearsay_report::counted;
+use hearsay_support::internal::OrderBy;
 use serde::Serialize;
 
 use crate::RunsError;
@@ -160,7 +161,7 @@ pub(crate) fn read_store(store: &Path) -> io::Result<Vec<Stored>> {
             });
         }
     }
-    runs.sort_by(|a, b| (&b.time, &b.directory).cmp(&(&a.time, &a.directory)));
+    runs.order_by(|a, b| (&b.time, &b.directory).cmp(&(&a.time, &a.directory)));
     Ok(runs)
 }
 

@@ -19,6 +19,7 @@ use hearsay_engine::sightings::Sightings;
 use hearsay_faults::{Event, EventMatcher, Trigger};
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::Password;
+use hearsay_support::internal::SortedMap;
 use nix::errno::Errno;
 use tokio::sync::Notify;
 
@@ -42,7 +43,7 @@ pub(crate) struct EventWatch {
 
 #[derive(Default)]
 struct State {
-    logs: BTreeMap<NodeId, PathBuf>,
+    logs: SortedMap<NodeId, PathBuf>,
     armed: Option<Armed>,
     /// The start of the workload and the events since then, if they are recorded.
     record: Option<(Instant, Sightings)>,

@@ -33,6 +33,7 @@ use hearsay_sandbox::recorder::Line;
 use hearsay_sandbox::{
     CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Sandbox, System,
 };
+use hearsay_support::internal::SortedMap;
 use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
 
@@ -297,7 +298,7 @@ fn start_command_factory(
     sandbox: &Sandbox,
 ) -> CommandFactory {
     let places = Arc::clone(places);
-    let disks: BTreeMap<NodeId, DiskPlace> =
+    let disks: SortedMap<NodeId, DiskPlace> =
         node_places.iter().map(|(&node, paths)| (node, paths.disk.clone())).collect();
     let (last_starts, scratch) = (Mutex::new(BTreeMap::new()), sandbox.scratch().to_owned());
     Arc::new(move |node| {

@@ -1,11 +1,12 @@
 //! Fetches the container images of a plan, and checks that the programs of its faults exist.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use hearsay_plan::Subject;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Command, IN_IMAGE, Role, RunOn};
 use hearsay_sandbox::image::{self, Image};
+use hearsay_support::internal::SortedMap;
 
 use crate::installed::is_installed;
 use crate::node_command::main_arguments;
@@ -25,7 +26,7 @@ pub fn prepare(plan: &Plan, announce: impl Fn(&str)) -> Result<(), String> {
     let faults: BTreeSet<&str> = plan.faults.iter().filter_map(|planned| planned.fault.custom_name()).collect();
 
     let mut roles = subject.roles.iter().map(|(_, role)| role);
-    let mut images: BTreeMap<String, Image> = BTreeMap::new();
+    let mut images: SortedMap<String, Image> = SortedMap::new();
     for original in subject.for_each_role() {
         let (role, upgraded) = (roles.next(), original.upgraded().filter(|_| has_upgrade(plan)));
         for mut version in [original.into_owned()].into_iter().chain(upgraded) {

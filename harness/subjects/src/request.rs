@@ -5,6 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use hearsay_checkers::export;
 use hearsay_checkers::record::Datum;
+use hearsay_support::internal::OrderBy;
 use hearsay_workloads::{Action, CustomSpec, DataOperation, Level, WorkloadSpec};
 use serde_json::Value;
 
@@ -190,7 +191,7 @@ pub(crate) fn datum(value: &Value) -> Datum {
         Value::Array(items) => Datum::List(items.iter().map(datum).collect()),
         Value::Object(entries) => {
             let mut entries: Vec<_> = entries.iter().map(|(key, value)| (Datum::text(key), datum(value))).collect();
-            entries.sort_by(|a, b| a.0.cmp(&b.0));
+            entries.order_by(|a, b| a.0.cmp(&b.0));
             Datum::Map(entries)
         }
     }

@@ -9,6 +9,7 @@ use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use hearsay_plan::subject::StartCondition;
 use hearsay_sandbox::{Network, Nodes, ProcessError};
+use hearsay_support::internal::SortedMap;
 
 use crate::custom_faults::{FAILURE_CHARACTERS_MAX, quote};
 use crate::group::Group;
@@ -54,7 +55,7 @@ impl SubjectOperator {
     pub(crate) async fn start_in_order(&self, within: Duration) -> Result<(), StartError> {
         let subject = &self.places.subject;
         let all = || self.places.members.all.iter().map(|(node, _)| *node);
-        let mut waiting: BTreeMap<_, _> = all().map(|node| (node, subject.dependencies_of(node))).collect();
+        let mut waiting: SortedMap<_, _> = all().map(|node| (node, subject.dependencies_of(node))).collect();
         waiting.retain(|_, dependencies| !dependencies.is_empty());
 
         let needed = waiting.values().flatten().filter(|(_, condition)| *condition != StartCondition::Started);

@@ -6,6 +6,7 @@ use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::report::{ProblemKind, RunReport};
+use hearsay_support::internal::OrderBy;
 use hearsay_workloads::{Expectation, RESTARTS};
 use serde::Serialize;
 
@@ -124,7 +125,7 @@ pub fn anomalies_of(report: &RunReport, facts: &Facts) -> Vec<Found> {
     });
     let mut violated: Vec<_> =
         report.verdicts.iter().filter(|judged| judged.verdict.judgement == Judgement::Violated).collect();
-    violated.sort_by_key(|judged| judged.verdict.liveness);
+    violated.order_by_key(|judged| judged.verdict.liveness);
     let violations = violated.into_iter().flat_map(|judged| {
         let verdict = &judged.verdict;
         verdict.kinds.iter().map(|found| Found {

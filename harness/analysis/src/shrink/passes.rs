@@ -4,11 +4,12 @@
 //! A candidate is a smaller plan to try. A variation is a candidate with another seed and slightly
 //! shifted times. A gap is the idle time between two consecutive events of a plan.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
 use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::{Plan, PlannedFault};
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::Expectation;
 
 use super::Anomaly;
@@ -113,7 +114,7 @@ impl Search<'_> {
     fn drop_operations(&mut self) {
         sweep(self.best().operations.len(), |chunks| {
             self.accept_first(chunks.len(), &|best, number| {
-                let removed: BTreeSet<usize> = indices_by_time(best)[chunks[number].clone()].iter().copied().collect();
+                let removed: SortedSet<usize> = indices_by_time(best)[chunks[number].clone()].iter().copied().collect();
                 let mut plan = best.clone();
                 let mut position = 0;
                 plan.operations.retain(|_| {
@@ -201,7 +202,7 @@ impl Search<'_> {
 /// Returns the indices of the plan's operations, sorted by time.
 fn indices_by_time(plan: &Plan) -> Vec<usize> {
     let mut positions: Vec<usize> = (0..plan.operations.len()).collect();
-    positions.sort_by_key(|position| plan.operations[*position].at_ms);
+    positions.order_by_key(|position| plan.operations[*position].at_ms);
     positions
 }
 
@@ -231,7 +232,7 @@ fn remove_node(plan: &Plan, node: NodeId, moved: bool) -> Plan {
 /// Returns the plan with its clients numbered from zero and its workload counts updated.
 fn renumbered_clients(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
-    let mut numbers: BTreeMap<u32, u32> = BTreeMap::new();
+    let mut numbers: SortedMap<u32, u32> = SortedMap::new();
     for operation in &mut plan.operations {
         let next = u32::try_from(numbers.len()).expect("the number of clients fits in a u32");
         operation.client = *numbers.entry(operation.client).or_insert(next);

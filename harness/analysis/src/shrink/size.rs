@@ -1,8 +1,7 @@
 //! The size of a plan, as shown in the summary table after shrinking.
 
-use std::collections::BTreeSet;
-
 use hearsay_plan::internal::Plan;
+use hearsay_support::internal::SortedSet;
 use serde::Serialize;
 
 /// The counts that describe the size of a plan.
@@ -25,8 +24,8 @@ pub struct PlanSize {
 impl PlanSize {
     /// Measures a plan.
     pub fn for_plan(plan: &Plan) -> PlanSize {
-        let clients: BTreeSet<u32> = plan.operations.iter().map(|operation| operation.client).collect();
-        let keys: BTreeSet<&str> =
+        let clients: SortedSet<u32> = plan.operations.iter().map(|operation| operation.client).collect();
+        let keys: SortedSet<&str> =
             plan.operations.iter().flat_map(|operation| plan.workload.keys(&operation.action)).collect();
         PlanSize {
             faults: plan.faults.len(),

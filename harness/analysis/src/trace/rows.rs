@@ -19,6 +19,7 @@ use hearsay_core::message::OperationId;
 use hearsay_core::{Key, Link, NodeId, Version};
 use hearsay_engine::report::FaultReport;
 use hearsay_sim::{DropReason, MessageRef, Note, Say, Trace, What};
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::chart::{Chart, Life, Row, Shape, Tone};
 use super::context_rows::{add_faults, add_gaps, fault_name, propagate_states};
@@ -57,29 +58,29 @@ struct Message {
 #[derive(Debug, Default)]
 struct Index {
     /// Operation, slot and coordinator of a call.
-    calls: BTreeMap<u64, (u64, u32, NodeId)>,
+    calls: SortedMap<u64, (u64, u32, NodeId)>,
     /// The time at which each call's request reached the node.
-    request_arrivals: BTreeMap<u64, u64>,
+    request_arrivals: SortedMap<u64, u64>,
     /// The time at which each call's response reached the client.
-    response_arrivals: BTreeMap<u64, u64>,
+    response_arrivals: SortedMap<u64, u64>,
     dropped: BTreeMap<MessageRef, DropReason>,
-    messages: BTreeMap<u64, Message>,
+    messages: SortedMap<u64, Message>,
     /// The owner of each step.
-    steps: BTreeMap<u64, Owner>,
+    steps: SortedMap<u64, Owner>,
     /// The completion events, by operation.
-    completions: BTreeMap<u64, HistoryEvent>,
-    invocations: BTreeMap<u64, HistoryEvent>,
+    completions: SortedMap<u64, HistoryEvent>,
+    invocations: SortedMap<u64, HistoryEvent>,
     /// The description of each call's response.
-    replies: BTreeMap<u64, String>,
+    replies: SortedMap<u64, String>,
 }
 
 impl Index {
     /// Builds the tables in one pass over the notes.
     fn of(notes: &[Note]) -> Index {
         let mut index = Index::default();
-        let mut open: BTreeMap<u64, u64> = BTreeMap::new();
-        let mut requests: BTreeMap<(NodeId, u64), (u64, u64)> = BTreeMap::new();
-        let mut work: BTreeMap<(NodeId, OperationId), u64> = BTreeMap::new();
+        let mut open: SortedMap<u64, u64> = SortedMap::new();
+        let mut requests: SortedMap<(NodeId, u64), (u64, u64)> = SortedMap::new();
+        let mut work: SortedMap<(NodeId, OperationId), u64> = SortedMap::new();
 
         for Note { time, what } in notes {
             match what {
@@ -198,7 +199,7 @@ pub fn tell(trace: &Trace, focus: &Focus, history: &History, faults: &[FaultRepo
     let mut rows = builder.rows;
     add_faults(&mut rows, faults, focus, &builder.lives);
     // The sort is stable, so simultaneous events keep their order.
-    rows.sort_by_key(|row| row.time);
+    rows.order_by_key(|row| row.time);
     propagate_states(&mut rows, builder.columns.len());
     add_gaps(&mut rows, focus, history);
     let mut title = focus.why.clone();
@@ -227,7 +228,7 @@ struct RowBuilder<'a> {
     /// The column of each client slot.
     clients: BTreeMap<u32, usize>,
     nodes: BTreeMap<NodeId, usize>,
-    stored_versions: BTreeMap<(NodeId, Key), StoredVersions>,
+    stored_versions: SortedMap<(NodeId, Key), StoredVersions>,
     rows: Vec<Row>,
     /// The current state of each column's process.
     lives: Vec<Life>,
@@ -276,7 +277,7 @@ impl<'a> RowBuilder<'a> {
             columns,
             clients,
             nodes,
-            stored_versions: BTreeMap::new(),
+            stored_versions: SortedMap::new(),
             rows: Vec::new(),
             lives,
         }

@@ -21,6 +21,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::{ClientRequest, Key, Level, Value};
+use hearsay_support::internal::SortedMap;
 use hearsay_workloads::DataKind;
 
 use super::values::{FOREIGN_NUMBER, describe_corrupt_value};
@@ -120,9 +121,9 @@ struct LastRead {
 #[derive(Debug, Default)]
 pub(super) struct Collections {
     /// The last read of each key, until a write uses it.
-    seen: BTreeMap<String, LastRead>,
+    seen: SortedMap<String, LastRead>,
     /// The client's total for each counter, excluding adds that definitely failed.
-    own_total: BTreeMap<String, u64>,
+    own_total: SortedMap<String, u64>,
 }
 
 impl Collections {

@@ -5,7 +5,6 @@
 //! because a fault can be late or aim at a leader. It ignores responses, because a failed operation of a
 //! third-party system need not indicate an outage.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use hearsay_core::NodeId;
@@ -13,6 +12,7 @@ use hearsay_faults::{ActiveFaults, Endpoint};
 use hearsay_plan::internal::Plan;
 use hearsay_plan::{PlannedOperation, Zone, Zones};
 use hearsay_support::counted;
+use hearsay_support::internal::SortedMap;
 
 use crate::units::NS_PER_MS;
 
@@ -29,7 +29,7 @@ struct Routes {
     delay_ns: u64,
     health: Vec<Health>,
     /// The number of operations that have moved from one zone to another.
-    moved: BTreeMap<(usize, usize), u64>,
+    moved: SortedMap<(usize, usize), u64>,
 }
 
 /// The state of one zone. Clients miss an outage or a recovery that ends before they notice it.
@@ -56,7 +56,7 @@ impl Failover {
         zones.list.iter_mut().for_each(|zone| zone.nodes.retain(|node| plan.serves_clients(*node)));
         let health = |zone: &Zone| Health { usable: zone.nodes.clone(), noticed_at: 0, was_avoided: false };
         let health = zones.list.iter().map(health).collect();
-        Some(Failover(Arc::new(Mutex::new(Routes { zones, delay_ns, health, moved: BTreeMap::new() }))))
+        Some(Failover(Arc::new(Mutex::new(Routes { zones, delay_ns, health, moved: SortedMap::new() }))))
     }
 
     /// Records the faults that are active from `now` on.

@@ -13,10 +13,11 @@
 //! - An operation completes as `fail` only if it can never take effect: the request was not sent,
 //!   or the node rejected it. Every other error completes as `info`.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hearsay_checkers::{Event, EventType, Function, Items};
 use hearsay_core::{ClientRequest, ClientResponse, Key, KeyRange, Level, NodeId, ReadOptions, Value, WriteOptions};
+use hearsay_support::internal::SortedMap;
 use hearsay_workloads::{Action, DataKind};
 
 use hearsay_plan::PlannedOperation;
@@ -90,7 +91,7 @@ pub struct ClientProcess {
     open: Option<Event>,
     /// The causal context of the last read of each register, if the cluster returns contexts. The
     /// next write of the key replaces the values that this context covers.
-    contexts: BTreeMap<String, Vec<u8>>,
+    contexts: SortedMap<String, Vec<u8>>,
     /// The last reads of sets and counters.
     collections: Collections,
     version: Option<u64>,
@@ -109,7 +110,7 @@ impl ClientProcess {
             schedule: Schedule::new((slot, slots), settings.overdue_skip_ms, operations),
             settings,
             open: None,
-            contexts: BTreeMap::new(),
+            contexts: SortedMap::new(),
             collections: Collections::default(),
             version: None,
         }

@@ -7,6 +7,7 @@
 //! - Shared options are named `schema.sharedN` and are read individually.
 
 use hearsay_core::{ClientRequest, ClientResponse, Key, KnownMember, LocalEntry, NodeId, Value, WallTime};
+use hearsay_support::internal::OrderBy;
 use hearsay_workloads::{DataKind, NEWS};
 
 use super::values::{FOREIGN_NUMBER, decode_value, encode_value};
@@ -138,7 +139,7 @@ pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<Loc
         _ => return Err(format!("{node} sent an incomplete response, or a response of the wrong type")),
     };
 
-    entries.sort_by(|a, b| a.key.cmp(&b.key));
+    entries.order_by(|a, b| a.key.cmp(&b.key));
     entries.dedup_by(|a, b| a.key == b.key);
     Ok(entries)
 }

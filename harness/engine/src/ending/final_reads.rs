@@ -5,12 +5,13 @@
 //! reads succeeded and the system had until `converge_within` to apply its writes.
 
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
 use hearsay_checkers::{Case, Judgement, KindCount, Reason, Verdict, has_complete_final_polls, judge, lost_writes};
 use hearsay_core::NodeId;
 use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::Plan;
+use hearsay_support::internal::{SortedMap, SortedSet};
 use hearsay_workloads::{Action, DataType, WorkloadSpec};
 
 pub use super::final_readers::{FinalReader, final_readers, needs_final_read};
@@ -98,8 +99,8 @@ fn require_every_node(case: &Case, mut verdict: Verdict) -> Verdict {
         return verdict;
     };
 
-    let mut adds: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    let mut last_reads = BTreeMap::new();
+    let mut adds: SortedMap<_, Vec<_>> = SortedMap::new();
+    let mut last_reads = SortedMap::new();
     // A node that has left the cluster has no final reads.
     let from = case.phases.iter().find(|phase| phase.name == PHASE).map(|phase| phase.from);
     for operation in &operations.all {
@@ -114,7 +115,7 @@ fn require_every_node(case: &Case, mut verdict: Verdict) -> Verdict {
 
     for ((key, node), read) in last_reads {
         let Some(elements) = read.value().items().filter(|_| read.is_ok()) else { continue };
-        let elements: BTreeSet<_> = elements.iter().collect();
+        let elements: SortedSet<_> = elements.iter().collect();
         let earlier_adds = adds.get(&key).into_iter().flatten().filter(|add| add.ended < Some(read.began));
         let missing: Vec<_> = earlier_adds.filter(|add| !elements.contains(add.argument())).collect();
         let Some(first) = missing.first() else { continue };
@@ -167,9 +168,9 @@ pub(crate) fn require_every_key(case: &Case, mut verdict: Verdict) -> Verdict {
 
 /// Returns, for each key, whether a final read of it succeeded. Returns `None` if the final reads
 /// did not run to completion.
-fn successes_by_key(case: &Case) -> Option<BTreeMap<String, bool>> {
+fn successes_by_key(case: &Case) -> Option<SortedMap<String, bool>> {
     let from = case.phases.iter().find(|phase| phase.name == PHASE)?.from;
-    let mut keys = BTreeMap::new();
+    let mut keys = SortedMap::new();
     let mut note = |key: &str, succeeded| *keys.entry(key.to_owned()).or_default() |= succeeded;
     match case.recording.as_ref().and_then(|recording| recording.operations().ok()) {
         Some(operations) => {

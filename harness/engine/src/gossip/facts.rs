@@ -10,6 +10,7 @@ use hearsay_faults::{ActiveFaults, Endpoint};
 use hearsay_plan::Subject;
 use hearsay_plan::internal::{Plan, topology_at_end};
 use hearsay_plan::subject::Deletes;
+use hearsay_support::internal::SortedMap;
 
 use super::NS_PER_MS;
 use crate::schedule::load::{Load, keys_of};
@@ -29,7 +30,7 @@ pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, semantics: &'a Semantics) -
         return facts;
     }
 
-    let mut skipped: BTreeMap<_, _> = plan.faults.iter().map(|planned| (&planned.id, &planned.fault)).collect();
+    let mut skipped: SortedMap<_, _> = plan.faults.iter().map(|planned| (&planned.id, &planned.fault)).collect();
     for window in &case.faults {
         let Some(fault) = skipped.remove(&window.id) else { continue };
         // A fault that was aimed at run time may have hit other nodes than the plan names.

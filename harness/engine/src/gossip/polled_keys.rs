@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use hearsay_plan::internal::Plan;
+use hearsay_support::internal::SortedSet;
 use hearsay_workloads::Action;
 
 use super::NS_PER_MS;
@@ -48,7 +49,7 @@ impl<'a> PolledKeys<'a> {
         let all = until(&self.first_changes, now);
         let rotating = all[*cursor..].iter().chain(all).take(ROTATING_KEYS);
         let in_use = until(&self.changes, now).iter().rev().take_while(|(at, _)| at + IN_USE >= previous);
-        let keys: BTreeSet<&str> = rotating.chain(in_use).map(|(_, key)| *key).collect();
+        let keys: SortedSet<&str> = rotating.chain(in_use).map(|(_, key)| *key).collect();
 
         *cursor = (*cursor + ROTATING_KEYS) % all.len().max(1);
         (keys.len() < all.len()).then(|| keys.into_iter().collect())

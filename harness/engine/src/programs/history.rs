@@ -3,7 +3,6 @@
 //! The models check the original files. The run's own history is a merged copy on the run's clock,
 //! for the timeline, the logs and the statistics.
 
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Read};
 use std::path::PathBuf;
@@ -15,6 +14,7 @@ use hearsay_checkers::transactions::Level;
 use hearsay_checkers::{
     Case, CheckOptions, EventType, FaultWindow, Judgement, REGISTER_MODELS, UnknownChecker, Verdict, judge,
 };
+use hearsay_support::internal::SortedMap;
 use hearsay_workloads::CommandSpec;
 
 use super::unknown;
@@ -168,7 +168,7 @@ fn complete_until(spec: &CommandSpec, path: &PathBuf, is_only_file: bool) -> Opt
     }
 
     // Each client may have had an operation in flight, unless an indeterminate operation retired it.
-    let last_records = BTreeMap::from_iter(recording.client_records().map(|it| (it.process.to_string(), it)));
+    let last_records = SortedMap::from_iter(recording.client_records().map(|it| (it.process.to_string(), it)));
     let active = last_records.into_values().filter(|record| matches!(record.kind, EventType::Ok | EventType::Fail));
     Some(active.filter_map(|record| record.time).min().unwrap_or(0))
 }

@@ -14,6 +14,7 @@ pub(crate) mod history;
 mod tests;
 
 use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
+use hearsay_support::internal::OrderBy;
 
 pub use assertions::{GOAL_PREFIX, expectations_of, goals};
 pub(crate) use exits::judge_exits;
@@ -46,7 +47,7 @@ fn unknown(checker: &str, explanation: Vec<String>) -> Verdict {
 /// Returns a violation that explains the first failure of each kind, or `None` without failures.
 fn violated(checker: &str, mut failures: Vec<Failure>) -> Option<Verdict> {
     const EXPLAINED_MAX: usize = 10;
-    failures.sort_by_key(|failure| failure.time);
+    failures.order_by_key(|failure| failure.time);
     let evidence = [(MATCH_TIMES[0].to_owned(), failures.first()?.time as f64 / 1e6)].into();
     let violations = failures.len() as u64;
     let mut verdict = Verdict { judgement: Judgement::Violated, violations, evidence, ..holds(checker, Vec::new()) };

@@ -3,12 +3,13 @@
 //! A session has one slot. It ends early only if the subject limits its guarantees to a connection, or
 //! if the client's process or connection was discarded together with any session token in it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use hearsay_checkers::record::{Datum, Process};
 use hearsay_checkers::{Case, OpIndex, Outcome, ProcessId};
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Client, SessionScope};
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use crate::client::{MALFORMED_MARK, NO_RESPONSE_MARK, PROGRAM_ENDED_MARK};
 use crate::facts::legacy;
@@ -70,9 +71,11 @@ fn lost_state(client: &Client, step: &Step<'_>, is_old_run: bool) -> Ends {
 fn group(plan: &Plan, case: &Case, per_node: bool, ends: impl Fn(&Step<'_>) -> Ends) -> BTreeMap<OpIndex, ProcessId> {
     let (steps, slots) = (steps(case), Load::for_plan(plan).slots());
     let mut highest = steps.iter().map(|step| step.process).max().unwrap_or(0);
-    let (mut open, mut used, mut sessions) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
+    let mut open = SortedMap::new();
+    let mut used = SortedSet::new();
+    let mut sessions = BTreeMap::new();
     // The clients that were waiting for a shared program when it ended, and have not continued yet.
-    let mut interrupted = BTreeSet::new();
+    let mut interrupted = SortedSet::new();
     for step in &steps {
         // Each round of final reads has new clients, which matters if they can hold a session token.
         let slot = step.process % slots;

@@ -9,6 +9,7 @@ use hearsay_faults::ActiveFaults;
 use hearsay_faults::internal::Fault;
 use hearsay_plan::internal::{Plan, PlannedFault};
 use hearsay_plan::subject::WriteOrder;
+use hearsay_support::internal::{SortedMap, SortedSet};
 use hearsay_workloads::DataKind;
 
 use crate::ending::final_reads;
@@ -37,7 +38,7 @@ pub(crate) fn orders_writes_by_time(plan: &Plan) -> bool {
 
 /// Returns the period and the size of each clock fault that was injected.
 pub(super) fn clock_faults(plan: &Plan, case: &Case) -> Vec<ClockFault> {
-    let windows: BTreeMap<&str, _> = case.faults.iter().map(|window| (window.id.as_str(), window)).collect();
+    let windows: SortedMap<&str, _> = case.faults.iter().map(|window| (window.id.as_str(), window)).collect();
     let is_pause = |planned: &&PlannedFault| !ActiveFaults::combined([&planned.fault]).paused.is_empty();
     let pauses: Vec<_> =
         plan.faults.iter().filter(is_pause).filter_map(|pause| windows.get(pause.id.as_str())).collect();
@@ -75,7 +76,7 @@ pub(crate) fn clocks_by_node(plan: &Plan, case: &Case, semantics: &Semantics) ->
         return None;
     }
     // `semantics` lists the injected clock faults in the order of the plan.
-    let injected: BTreeSet<_> = case.faults.iter().map(|window| &window.id).collect();
+    let injected: SortedSet<_> = case.faults.iter().map(|window| &window.id).collect();
     let skews = plan.faults.iter().filter_map(|planned| match &planned.fault {
         Fault::Clock { clocks } if injected.contains(&planned.id) => Some(clocks),
         _ => None,
@@ -91,13 +92,13 @@ pub(crate) fn clocks_by_node(plan: &Plan, case: &Case, semantics: &Semantics) ->
 /// Returns the lowest timestamp that a correct Hearsay node can have given to each write and delete.
 pub(super) fn lowest_versions(plan: &Plan, case: &Case, semantics: &Semantics) -> Option<BTreeMap<OpIndex, u64>> {
     let (start, clocks) = (semantics.start_version?, clocks_by_node(plan, case, semantics)?);
-    let restarts: BTreeSet<_> =
+    let restarts: SortedSet<_> =
         plan.faults.iter().filter(|planned| planned.fault.restarts()).map(|planned| &planned.id).collect();
     let has_restart = |from, to| {
         case.faults.iter().any(|window| restarts.contains(&window.id) && from <= window.to && window.from <= to)
     };
 
-    let mut first_uses = BTreeMap::new();
+    let mut first_uses = SortedMap::new();
     let lowest = |change: &Operation| {
         let (node, end) = (change.node.as_deref()?.strip_prefix('n')?.parse().ok()?, change.acknowledged());
         let time = clocks.get(&node).map_or(change.invoked, |clock| clock.earliest(change.invoked, end));
@@ -137,7 +138,7 @@ pub(super) fn replacements(observations: &[Observation]) -> BTreeMap<String, Vec
                 }
             }
             Observation::Answer { node, added, removed, .. } if !running.insert(*node) => {
-                let removed: BTreeMap<_, _> = values(removed).collect();
+                let removed: SortedMap<_, _> = values(removed).collect();
                 for (key, newer) in values(added) {
                     replacements.entry(key.clone()).or_default().extend(removed.get(key).map(|older| (*older, newer)));
                 }
@@ -156,7 +157,7 @@ pub(super) fn final_values(plan: &Plan, case: &Case) -> BTreeMap<String, u64> {
     let Some(phase) = case.phases.iter().find(|phase| phase.name == final_reads::PHASE).filter(|_| keeps_disks) else {
         return BTreeMap::new();
     };
-    let mut agreed = BTreeMap::new();
+    let mut agreed = SortedMap::new();
     for read in &case.history.operations {
         if read.invoked >= phase.from && read.f == Function::Read && read.outcome == Outcome::Ok {
             agreed.entry(&read.key).or_insert(read.value).take_if(|value| Some(*value) != read.value);

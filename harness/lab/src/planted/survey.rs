@@ -8,6 +8,7 @@ use std::time::Instant;
 use comfy_table::{Table, presets};
 use hearsay_checkers::parallel;
 use hearsay_plan::campaign::CampaignError;
+use hearsay_support::internal::{OrderBy, SortedMap};
 use serde::Serialize;
 
 use super::{FIRST_SEED, Found, is_as_expected};
@@ -76,7 +77,7 @@ pub fn run_cases(cases: &[Case], jobs: usize) -> Result<Summary, CampaignError> 
 
 /// Returns the hunts, and a control run for every campaign and seed that a hunt may use.
 fn tasks(cases: &[Case]) -> Vec<Task> {
-    let mut campaigns: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut campaigns: SortedMap<&str, u64> = SortedMap::new();
     for case in cases {
         let until = campaigns.entry(case.campaign).or_default();
         *until = (*until).max(*seeds(case).end());
@@ -130,7 +131,7 @@ fn summary(done: Vec<TaskResult>, seconds: f64) -> Summary {
         }
     }
     let position = |line: &BugResult| CASES.iter().position(|case| case.bug.name() == line.bug);
-    bugs.sort_by_key(position);
+    bugs.order_by_key(position);
     let mut without: Vec<Control> = without.into_values().collect();
     without.iter_mut().for_each(|runs| runs.not_as_expected.sort_unstable());
     let all_found = bugs.iter().all(|line| line.seeds.is_some());

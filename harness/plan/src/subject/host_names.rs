@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
+use hearsay_support::internal::SortedMap;
 
 use super::Subject;
 use super::place::node_named;
@@ -17,7 +18,7 @@ impl Subject {
     /// Returns the nodes for each host name in lowercase, apart from the names `n1` to `nN`.
     pub fn host_names(&self) -> BTreeMap<String, BTreeSet<NodeId>> {
         let (mut stated, mut names) = (BTreeMap::<_, BTreeSet<_>>::new(), BTreeMap::new());
-        let mut counts = BTreeMap::new();
+        let mut counts = SortedMap::new();
         for node in (1..=self.nodes).map(NodeId).chain(self.job_nodes()) {
             let Some((name, role)) = self.role_of(node) else { continue };
             let number = counts.entry(name).and_modify(|count| *count += 1).or_insert(1);

@@ -8,6 +8,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
+use hearsay_support::internal::OrderBy;
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -106,7 +107,7 @@ impl Password {
         ];
 
         all.retain(|spelling| !spelling.is_empty());
-        all.sort_by(|a, b| (b.len(), b).cmp(&(a.len(), a)));
+        all.order_by(|a, b| (b.len(), b).cmp(&(a.len(), a)));
         all.dedup();
         all
     }

@@ -5,6 +5,7 @@
 use std::cmp::Reverse;
 
 use hearsay_engine::exit::Outcome;
+use hearsay_support::internal::OrderBy;
 use maud::{Markup, html};
 
 use super::matrix::{Matrix, render_matrix};
@@ -120,7 +121,7 @@ fn render_finding(
 /// Renders the table of campaigns, worst outcome first.
 fn render_campaigns(batch: &Night) -> Markup {
     let mut tallies: Vec<&CampaignTally> = batch.campaigns.iter().collect();
-    tallies.sort_by_key(|tally| Reverse(tally.outcome));
+    tallies.order_by_key(|tally| Reverse(tally.outcome));
     html! {
         section.scroll {
             h2 { "Campaigns" }

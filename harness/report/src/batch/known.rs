@@ -8,6 +8,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use hearsay_engine::unavailable::FAULT_INJECTION;
+use hearsay_support::internal::OrderBy;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -92,10 +93,10 @@ impl KnownFindings {
             }
         }
         if self.findings.len() > FINDINGS_MAX {
-            self.findings.sort_by_key(|known| Reverse(known.last.clone()));
+            self.findings.order_by_key(|known| Reverse(known.last.clone()));
             self.findings.truncate(FINDINGS_MAX);
         }
-        self.findings.sort_by(|a, b| a.name().cmp(&b.name()));
+        self.findings.order_by(|a, b| a.name().cmp(&b.name()));
     }
 }
 

@@ -4,6 +4,8 @@
 
 use std::fmt::Write;
 
+use hearsay_support::internal::OrderBy;
+
 use super::matrix::{Entry, Matrix, Table};
 use super::{CampaignTally, Night, Row};
 use crate::counted;
@@ -47,7 +49,7 @@ pub fn markdown_with_matrix(batch: &Night, matrix: &Matrix, bytes_max: usize) ->
     }
 
     let mut tallies: Vec<&CampaignTally> = batch.campaigns.iter().collect();
-    tallies.sort_by_key(|tally| std::cmp::Reverse(tally.outcome));
+    tallies.order_by_key(|tally| std::cmp::Reverse(tally.outcome));
     if !tallies.is_empty() {
         let header = "| campaign | verdict | runs |\n|---|---|---|\n";
         page.table(header, "campaign", tallies.into_iter().map(format_campaign));

@@ -11,6 +11,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::programs::{GOAL_PREFIX, goals};
 use hearsay_engine::report::{ProblemKind, RunReport};
 use hearsay_engine::unavailable::{FAULT_INJECTION, unavailable_faults};
+use hearsay_support::internal::OrderBy;
 use serde::{Deserialize, Serialize};
 
 use super::labels::label;
@@ -170,7 +171,7 @@ impl Check {
     /// Returns the findings, worst first.
     pub fn worst_first(&self) -> Vec<(&str, &Finding)> {
         let mut findings: Vec<_> = self.findings.iter().map(|(kind, finding)| (kind.as_str(), finding)).collect();
-        findings.sort_by_key(|(_, finding)| (Reverse(finding.outcome), Reverse(finding.runs)));
+        findings.order_by_key(|(_, finding)| (Reverse(finding.outcome), Reverse(finding.runs)));
         findings
     }
 }
@@ -415,7 +416,7 @@ impl Night {
         });
         let mut rows: Vec<Row<'_>> = batch_problems.chain(campaign_findings).collect();
         rows.retain(|row| row.outcome != Outcome::AsExpected);
-        rows.sort_by_key(|row| {
+        rows.order_by_key(|row| {
             let runs = row.finding.map_or(u64::MAX, |finding| finding.runs);
             let is_known = row.known_since().is_some();
             (is_known, Reverse((Some(row.outcome).filter(|_| !is_known), runs)))

@@ -3,13 +3,14 @@
 //! Every log gets an equal share of the excerpt, so that a chatty node cannot hide the others. A log
 //! fills its share with the lines nearest to the violation.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use hearsay_engine::internal::judge::shell_word;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
 use hearsay_report::logs::{EntryKind, LogEntry, LogExcerpt};
 use hearsay_report::page::is_allowed;
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::merge::{LogFilter, MergedLog, list};
 use super::violation::{Finding, Violation};
@@ -37,7 +38,7 @@ type Distance = Option<(u64, u64)>;
 /// Returns the excerpts for the most important violations. An error becomes a note in its excerpt.
 pub(crate) fn excerpts(run: &RunDirectory, report: &RunReport) -> Vec<LogExcerpt> {
     // The page shows models with the same counterexample as one violation.
-    let mut explanations = BTreeSet::new();
+    let mut explanations = SortedSet::new();
     let findings = Finding::all(run, report).filter(|finding| match *finding {
         Finding::Exit => true,
         Finding::Model(verdict) => !is_allowed(report, verdict) && explanations.insert(&verdict.explanation),
@@ -66,7 +67,7 @@ fn fill(
     let log = MergedLog::open(run, &filter)?;
     excerpt.notes = log.notes();
 
-    let mut shares: BTreeMap<(EntryKind, String), Share> = BTreeMap::new();
+    let mut shares: SortedMap<(EntryKind, String), Share> = SortedMap::new();
     for (position, entry) in log.entries()?.enumerate() {
         let mut entry = entry?;
         let is_forbidden = entry.violation && entry.kind == EntryKind::Log;
@@ -84,7 +85,7 @@ fn fill(
     // The shares take turns. In a large cluster, the nearest entries win the last turn.
     let mut turns: Vec<_> = shares.values().flat_map(|share| share.nearest.keys().enumerate()).collect();
     turns.sort_unstable();
-    let chosen: BTreeSet<usize> = turns.iter().take(ENTRIES_MAX).map(|(_, (_, position))| *position).collect();
+    let chosen: SortedSet<usize> = turns.iter().take(ENTRIES_MAX).map(|(_, (_, position))| *position).collect();
 
     let (mut entries, mut omitted) = (BTreeMap::new(), Vec::new());
     for ((_, source), mut share) in shares {

@@ -1,10 +1,9 @@
 //! Converts an imported history to the operations of an HTML page, for `hearsay check FILE --html
 //! OUT`.
 
-use std::collections::BTreeMap;
-
 use hearsay_checkers::record::{Datum, Process, RecordedOperation, Recording};
 use hearsay_report::page::PageOperation;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use crate::RunsError;
 
@@ -46,7 +45,7 @@ pub(super) fn operations(recording: &Recording, origin: Option<u64>) -> Result<(
         });
     }
 
-    operations.sort_by_key(|operation| operation.invoked);
+    operations.order_by_key(|operation| operation.invoked);
     Ok((operations, has_times))
 }
 
@@ -61,7 +60,7 @@ fn format_datum(datum: &Datum) -> String {
 /// Assigns numbers to named and anonymous clients.
 #[derive(Default)]
 struct ClientNumbers {
-    named: BTreeMap<Process, u64>,
+    named: SortedMap<Process, u64>,
     /// For operations without a process, the time until which each timeline row is occupied.
     busy_until: Vec<u64>,
 }

@@ -17,6 +17,7 @@ use fuser::{
     ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
 };
 use hearsay_faults::Operation;
+use hearsay_support::internal::SortedMap;
 use nix::errno::Errno;
 use nix::libc;
 
@@ -39,7 +40,7 @@ type Listing = Vec<(Ino, FileType, OsString)>;
 /// The directories that are open.
 #[derive(Default)]
 struct Listings {
-    by_handle: BTreeMap<u64, Listing>,
+    by_handle: SortedMap<u64, Listing>,
     next_handle: u64,
 }
 

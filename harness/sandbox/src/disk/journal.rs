@@ -4,9 +4,11 @@
 //! in order. With POSIX semantics, any record can commit together with the earlier records that it
 //! depends on.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::ffi::OsString;
 use std::time::{Duration, SystemTime};
+
+use hearsay_support::internal::SortedMap;
 
 use super::tree::{Change, Ino};
 
@@ -61,7 +63,7 @@ pub(super) struct Journal {
     records: VecDeque<Record>,
     last: Position,
     /// How often each inode occurs as a link target in the records.
-    link_targets: BTreeMap<Ino, usize>,
+    link_targets: SortedMap<Ino, usize>,
 }
 
 impl Journal {

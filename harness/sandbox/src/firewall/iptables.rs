@@ -18,6 +18,8 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
+use hearsay_support::internal::SortedSet;
+
 use super::{AddressPair, Firewall, FirewallError};
 
 /// The programs in order of preference. The legacy ones are several times faster. Those that
@@ -141,7 +143,7 @@ fn check(what: &'static str, output: Output) -> Result<Output, FirewallError> {
 
 /// Returns the complete filter table in the format of `iptables-restore`.
 fn render_table(blocked: &BTreeSet<AddressPair>) -> String {
-    let sources: BTreeSet<Ipv4Addr> = blocked.iter().map(|&(source, _)| source).collect();
+    let sources: SortedSet<Ipv4Addr> = blocked.iter().map(|&(source, _)| source).collect();
     let mut text = "*filter\n:INPUT ACCEPT\n:FORWARD ACCEPT\n:OUTPUT ACCEPT\n:hearsay -\n".to_string();
     let mut rules = "-A FORWARD -j hearsay\n-A OUTPUT -j hearsay\n".to_string();
     // Writing to a string does not fail.

@@ -8,6 +8,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use hearsay_support::internal::OrderBy;
 use nix::fcntl::OFlag;
 use nix::mount::{MsFlags, mount};
 
@@ -213,7 +214,7 @@ impl ImageRoot {
         all.extend(
             self.image.mounts.keys().enumerate().map(|(index, target)| (self.mount_view(index), target.clone())),
         );
-        all.sort_by_key(|(_, target)| target.components().count());
+        all.order_by_key(|(_, target)| target.components().count());
 
         for (source, target) in all {
             let attach = || {

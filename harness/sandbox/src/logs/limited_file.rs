@@ -12,6 +12,7 @@ use std::os::unix::fs::FileExt;
 
 use hearsay_engine::facts::{CRASH_MARKERS, FATAL_WORDS};
 use hearsay_engine::store::log_times::OMISSION_NOTICE;
+use hearsay_support::internal::OrderBy;
 use memchr::{memmem, memrchr};
 
 /// The size of the head of a log.
@@ -161,7 +162,7 @@ impl LimitedFile {
     fn kept_parts(&self, range: &Range<u64>) -> Vec<(String, u64, &[u8])> {
         let passages = self.passages.values().flatten().map(|(start, bytes)| (*start, bytes));
         let mut parts: Vec<_> = passages.chain([(self.tail_start, &self.tail)]).collect();
-        parts.sort_by_key(|(start, _)| *start);
+        parts.order_by_key(|(start, _)| *start);
 
         let (mut output, mut next) = (Vec::new(), self.head_end.max(range.start));
         for (start, bytes) in parts {

@@ -22,6 +22,7 @@ use hearsay_core::NodeId;
 use hearsay_engine::facts::Exit;
 use hearsay_plan::Subject;
 use hearsay_plan::subject::{Ready, RestartPolicy};
+use hearsay_support::internal::SortedMap;
 use nix::sys::signal::Signal;
 
 use super::{NodeDied, Nodes, ProcessError, Slot, Standing};
@@ -62,7 +63,7 @@ pub(super) struct Supervisor {
     /// The signal with which the harness ended the current process.
     held_by: Option<Signal>,
     restarts: u64,
-    statuses: BTreeMap<String, u64>,
+    statuses: SortedMap<String, u64>,
     last_exit: Option<(NodeDied, Exit)>,
     /// The first exit whose cause is in doubt.
     doubt: Option<String>,
@@ -187,7 +188,7 @@ impl Nodes {
                 is_waiting: false,
                 held_by: None,
                 restarts: 0,
-                statuses: BTreeMap::new(),
+                statuses: SortedMap::new(),
                 last_exit: None,
                 doubt: None,
                 refusal: None,

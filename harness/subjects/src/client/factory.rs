@@ -1,6 +1,6 @@
 //! Creates the clients of a run, and holds the state that they share.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
@@ -11,6 +11,7 @@ use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Client, TransactionShapes};
 use hearsay_sandbox::recorder::Line;
+use hearsay_support::internal::SortedMap;
 use hearsay_workloads::{Action, DataType, WorkloadSpec, single_append_steps};
 
 use super::deletes;
@@ -179,7 +180,7 @@ fn drain_time(plan: &Plan) -> Duration {
     if plan.workload.data_type() != Some(DataType::Queue) {
         return Duration::ZERO;
     }
-    let mut enqueues: BTreeMap<&str, u32> = BTreeMap::new();
+    let mut enqueues: SortedMap<&str, u32> = SortedMap::new();
     for operation in plan.operations.iter().filter(|operation| matches!(operation.action, Action::Write { .. })) {
         *enqueues.entry(operation.action.key()).or_default() += 1;
     }

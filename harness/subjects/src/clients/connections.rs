@@ -4,7 +4,6 @@
 //! is passed to exactly one connection, once. If no connection can be opened, the request fails,
 //! because it was never sent.
 
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::future::Future;
 use std::time::Duration;
@@ -13,6 +12,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_checkers::record::Refusal;
 use hearsay_core::NodeId;
+use hearsay_support::internal::SortedMap;
 use serde_json::Value;
 
 use super::Session;
@@ -47,12 +47,12 @@ pub(super) trait Connection: Sized + Send + 'static {
 /// The open connections of one client.
 pub(super) struct Connections<C> {
     endpoints: Endpoints,
-    open: BTreeMap<NodeId, C>,
+    open: SortedMap<NodeId, C>,
 }
 
 impl<C: Connection> Connections<C> {
     pub(super) fn session(endpoints: Endpoints) -> Box<dyn Session> {
-        Box::new(Connections::<C> { endpoints, open: BTreeMap::new() })
+        Box::new(Connections::<C> { endpoints, open: SortedMap::new() })
     }
 
     async fn answer(&mut self, node: NodeId, request: &Request) -> Answer {

@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use hearsay_support::internal::SortedMap;
 use rand::{Rng, RngExt};
 use serde_json::{Map, Value, json};
 
@@ -102,7 +103,7 @@ struct Sequential {
     /// The index of the newest state, counted from the start of the run.
     newest: u64,
     /// The index of the last state that each client observed.
-    seen: BTreeMap<String, u64>,
+    seen: SortedMap<String, u64>,
 }
 
 impl Sequential {

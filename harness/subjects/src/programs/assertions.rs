@@ -14,6 +14,7 @@ use std::time::Instant;
 
 use hearsay_engine::facts::Assertions;
 use hearsay_plan::internal::Plan;
+use hearsay_support::internal::SortedMap;
 use hearsay_workloads::ASSERTIONS;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, WatchDescriptor};
@@ -43,7 +44,7 @@ pub(crate) struct AssertionFiles {
 struct State {
     sources: BTreeMap<WatchDescriptor, String>,
     /// The number of bytes that were read from each file.
-    offsets: BTreeMap<PathBuf, u64>,
+    offsets: SortedMap<PathBuf, u64>,
     starts: u64,
     renames: usize,
     load_began: Option<Instant>,

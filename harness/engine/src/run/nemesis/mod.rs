@@ -28,6 +28,7 @@ use futures::StreamExt;
 use futures::future::{Either, LocalBoxFuture, select};
 use futures::stream::FuturesUnordered;
 use hearsay_core::NodeId;
+use hearsay_support::internal::{SortedMap, SortedSet};
 use hearsay_workloads::stream;
 use rand::Rng;
 
@@ -86,7 +87,7 @@ pub(super) struct Nemesis<'a> {
     /// The link faults, the restores and the disk faults of Hearsay's nodes that had nothing to act on.
     idle_faults: Vec<usize>,
     /// The faults that the schedule could not reach, by index.
-    obstacles: BTreeMap<usize, Obstacle>,
+    obstacles: SortedMap<usize, Obstacle>,
     /// For each healed partition, whether it dropped only probes.
     partitions_probed: Vec<bool>,
     /// The names of the faults on connections that saw replies but affected none.
@@ -100,11 +101,11 @@ pub(super) struct Nemesis<'a> {
     /// Whether the plan has triggers or waits.
     waits_for_events: bool,
     /// The faults that were redirected to other nodes, by index.
-    redirected: BTreeMap<usize, Fault>,
+    redirected: SortedMap<usize, Fault>,
     /// The nodes' incarnations before each fault that restarts them.
-    incarnations_before: BTreeMap<usize, BTreeMap<NodeId, u64>>,
-    injected: BTreeMap<usize, Evidence>,
-    reports: BTreeMap<usize, FaultReport>,
+    incarnations_before: SortedMap<usize, BTreeMap<NodeId, u64>>,
+    injected: SortedMap<usize, Evidence>,
+    reports: SortedMap<usize, FaultReport>,
     verifications: FuturesUnordered<LocalBoxFuture<'a, Verification>>,
 }
 
@@ -129,7 +130,7 @@ impl<'a> Nemesis<'a> {
             has_found_leader: false,
             leader_misses: Vec::new(),
             idle_faults: Vec::new(),
-            obstacles: BTreeMap::new(),
+            obstacles: SortedMap::new(),
             partitions_probed: Vec::new(),
             kinds_with_replies: Vec::new(),
             triggers: Triggers::of(plan),
@@ -137,10 +138,10 @@ impl<'a> Nemesis<'a> {
             backups: backups::schedule(&plan.faults, plan.subject.is_some()),
             restored: BTreeSet::new(),
             waits_for_events: plan.waits_for_events(),
-            redirected: BTreeMap::new(),
-            incarnations_before: BTreeMap::new(),
-            injected: BTreeMap::new(),
-            reports: BTreeMap::new(),
+            redirected: SortedMap::new(),
+            incarnations_before: SortedMap::new(),
+            injected: SortedMap::new(),
+            reports: SortedMap::new(),
             verifications: FuturesUnordered::new(),
         }
     }
@@ -239,7 +240,7 @@ impl<'a> Nemesis<'a> {
         // A fault on idle nodes is not a failed injection. But if no fault of its kind took effect, the
         // run has not tested that kind.
         let kind = |index: &usize| self.faults[*index].fault.kind();
-        let effective: BTreeSet<&str> =
+        let effective: SortedSet<&str> =
             self.reports.iter().filter(|(_, report)| report.bit).map(|(index, _)| kind(index)).collect();
         for index in self.idle_faults.iter().filter(|index| effective.contains(kind(index))) {
             if let Some(report) = self.reports.get_mut(index).filter(|report| report.healed) {

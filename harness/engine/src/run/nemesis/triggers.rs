@@ -8,7 +8,7 @@
 //! The trigger is armed before those heals, so it sees the entire recovery of a node that restarts.
 //! At most one trigger is armed, and no other fault is injected until it is disarmed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -17,6 +17,7 @@ use hearsay_core::NodeId;
 use hearsay_faults::{Event, HarnessResult, PartitionShape, Step, Trigger};
 use hearsay_plan::Wait;
 use hearsay_plan::internal::{Fault, Plan};
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::{MILLISECOND, Nemesis, Obstacle, new_report};
 use crate::RunOutcome;
@@ -30,12 +31,12 @@ const PROGRESS_WRITES: u64 = 4;
 
 /// The triggers and waits of a run. The maps are keyed by the index of the fault.
 pub(super) struct Triggers<'a> {
-    planned: BTreeMap<usize, Trigger>,
+    planned: SortedMap<usize, Trigger>,
     waits: &'a [Wait],
     armed: Option<usize>,
-    unfired: BTreeSet<usize>,
+    unfired: SortedSet<usize>,
     /// A description of each event at which a trigger fired.
-    pub(super) fired: BTreeMap<usize, String>,
+    pub(super) fired: SortedMap<usize, String>,
     /// The most recently observed leader.
     pub(super) leader: Option<NodeId>,
 }
@@ -48,8 +49,8 @@ impl<'a> Triggers<'a> {
             planned: planned.collect(),
             waits: &plan.waits,
             armed: None,
-            unfired: BTreeSet::new(),
-            fired: BTreeMap::new(),
+            unfired: SortedSet::new(),
+            fired: SortedMap::new(),
             leader: None,
         }
     }
@@ -221,7 +222,7 @@ impl Nemesis<'_> {
             let trigger = &self.triggers.planned[index];
             (trigger.entry, self.fault(*index).kind(), &trigger.event)
         };
-        let mut covered: BTreeSet<_> = self.triggers.fired.keys().map(combination).collect();
+        let mut covered: SortedSet<_> = self.triggers.fired.keys().map(combination).collect();
 
         for (index, report) in self.reports.iter().filter(|(index, _)| self.triggers.has(**index)) {
             if covered.insert(combination(index)) {

@@ -1,9 +1,8 @@
 //! Claim 5: after a replica misses writes, reading some keys at level ALL repairs exactly those
 //! keys.
 
-use std::collections::BTreeSet;
-
 use hearsay_core::{ClusterConfig, Key, Level, NodeId, ReadRepair};
+use hearsay_support::internal::SortedSet;
 
 use super::scenario::{ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
@@ -120,7 +119,7 @@ fn run_scenario(options: &Options, read_repair: ReadRepair) -> Result<(StaleCoun
 /// Copies on n3 that differ from those on n1.
 fn stale(scenario: &mut ScenarioCluster, read_keys: &[Key]) -> Result<StaleCounts, String> {
     let (newest, on_n3) = (scenario.scan(N1)?, scenario.scan(N3)?);
-    let read_keys: BTreeSet<&Key> = read_keys.iter().collect();
+    let read_keys: SortedSet<&Key> = read_keys.iter().collect();
     let stale = newest.iter().filter(|(key, entry)| on_n3.get(*key) != Some(*entry));
     let (read, others): (Vec<&Key>, Vec<&Key>) = stale.map(|(key, _)| key).partition(|key| read_keys.contains(key));
     Ok(StaleCounts { read: read.len(), others: others.len() })

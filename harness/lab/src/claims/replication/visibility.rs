@@ -17,6 +17,7 @@ use hearsay_plan::internal::{Plan, make_plan};
 use hearsay_plan::{PlannedOperation, campaign};
 use hearsay_sim::Settings;
 use hearsay_sim::internal::simulate;
+use hearsay_support::internal::OrderBy;
 use hearsay_workloads::Action;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
@@ -136,7 +137,7 @@ fn predict(quorums: Quorums, choice: Choice) -> Curve {
 
         // S alone is independent of the other delays, so it orders the remote replicas at random.
         let mut replicas: [usize; REPLICAS] = std::array::from_fn(|at| at);
-        replicas.sort_by_key(|at| match choice {
+        replicas.order_by_key(|at| match choice {
             Choice::Fastest => r[*at] + s[*at],
             Choice::Random => s[*at],
         });

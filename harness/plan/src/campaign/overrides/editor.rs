@@ -1,6 +1,7 @@
 //! Applies the overrides to the tree of a campaign, and parses the result.
 
 use hearsay_faults::reading::{Key, Mistake, Mistakes, Node, Place, Value};
+use hearsay_support::internal::OrderBy;
 
 use super::key_history::{FIRST_RELEASE, added_in};
 use super::paths::{Paths, Step, assign, dotted, entry, switched_workload};
@@ -41,7 +42,7 @@ pub fn load_with(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> 
     }
     let mut resolved = editor.resolve(&nested, &editor.parameters()?)?;
     // Expectations come last, because the derived ones depend on the other keys.
-    resolved.sort_by_key(|(_, path)| (path[0].name == "expect", path.len()));
+    resolved.order_by_key(|(_, path)| (path[0].name == "expect", path.len()));
     for (index, path) in resolved {
         if path[0].name == "expect" {
             editor.write_derived_expectations(index)?;

@@ -25,6 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
 use hearsay_plan::disk::Semantics;
+use hearsay_support::internal::SortedMap;
 use nix::errno::Errno;
 use nix::libc;
 
@@ -114,10 +115,10 @@ pub(super) struct Volume {
     dirty: BTreeMap<Ino, DirtyFile>,
     /// The keys of `dirty`, ordered by the time at which they became dirty.
     writeback_queue: BTreeSet<(Duration, Ino)>,
-    inode_states: BTreeMap<Ino, InodeState>,
+    inode_states: SortedMap<Ino, InodeState>,
     /// The inodes of the cached tree that have no links.
     unlinked: BTreeSet<Ino>,
-    handles: BTreeMap<HandleId, Handle>,
+    handles: SortedMap<HandleId, Handle>,
     next_ino: Ino,
     next_handle: HandleId,
     /// The number of pages that the cached tree occupies.
@@ -147,9 +148,9 @@ impl Volume {
             journal: Journal::default(),
             dirty: BTreeMap::new(),
             writeback_queue: BTreeSet::new(),
-            inode_states: BTreeMap::new(),
+            inode_states: SortedMap::new(),
             unlinked: BTreeSet::new(),
-            handles: BTreeMap::new(),
+            handles: SortedMap::new(),
             next_ino: ROOT + 1,
             next_handle: 0,
             allocated_pages: 0,

@@ -11,6 +11,7 @@ use hearsay_core::NodeId;
 use hearsay_engine::gossip::Item;
 use hearsay_faults::{ActiveFaults, Endpoint};
 use hearsay_plan::internal::Plan;
+use hearsay_support::internal::SortedMap;
 use serde_json::json;
 use tokio::time::Instant;
 
@@ -151,12 +152,12 @@ impl Store {
 /// A client whose token for a key is the newest version that it has read or written.
 pub(super) struct Driver {
     store: Arc<Mutex<Store>>,
-    tokens: BTreeMap<(String, Option<NodeId>), Version>,
+    tokens: SortedMap<(String, Option<NodeId>), Version>,
 }
 
 impl Driver {
     pub(super) fn new(store: Arc<Mutex<Store>>) -> Driver {
-        Driver { store, tokens: BTreeMap::new() }
+        Driver { store, tokens: SortedMap::new() }
     }
 
     /// Returns `None` if the node does not respond.

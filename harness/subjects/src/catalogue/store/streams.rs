@@ -1,7 +1,6 @@
 //! The operations that expose the order of changes: watches, revisions and logs.
 
-use std::collections::BTreeMap;
-
+use hearsay_support::internal::{OrderBy, SortedMap};
 use serde_json::{Value, json};
 
 use super::Flaw;
@@ -16,9 +15,9 @@ const DISPATCH_MS: u64 = 2;
 #[derive(Default)]
 pub(super) struct Consumer {
     /// The number of versions of each key that watches have delivered.
-    delivered: BTreeMap<String, usize>,
+    delivered: SortedMap<String, usize>,
     /// The node that serves each key's open stream.
-    streams: BTreeMap<String, u64>,
+    streams: SortedMap<String, u64>,
 }
 
 impl Consumer {
@@ -40,7 +39,7 @@ impl Consumer {
         match node.store.flaw {
             Some(Flaw::OmitsDeletes) => events.retain(|event| !event.value.is_null()),
             Some(Flaw::ReordersEvents) => {
-                events.sort_by_key(|event| event.time_ms + if event.node == node.index { 0 } else { DISPATCH_MS });
+                events.order_by_key(|event| event.time_ms + if event.node == node.index { 0 } else { DISPATCH_MS });
             }
             Some(Flaw::CoalescesEvents) => {
                 let batches = events.chunk_by(|earlier, later| later.time_ms < earlier.time_ms + DISPATCH_MS);

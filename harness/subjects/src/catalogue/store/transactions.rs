@@ -3,8 +3,7 @@
 //! A transaction reads from a snapshot and buffers its writes. It aborts if it has writes and a row
 //! that it used has changed. Most flaws omit one part of this protocol.
 
-use std::collections::BTreeMap;
-
+use hearsay_support::internal::SortedMap;
 use serde_json::{Value, json};
 
 use super::node::{Node, Reply};
@@ -80,9 +79,9 @@ struct Transaction<'a> {
     snapshot: u64,
     began_ms: u64,
     /// The revision of each row that was read.
-    reads: BTreeMap<&'a str, u64>,
+    reads: SortedMap<&'a str, u64>,
     /// The replaced revision and the new value of each row that was written.
-    writes: BTreeMap<&'a str, (u64, Value)>,
+    writes: SortedMap<&'a str, (u64, Value)>,
     changes: Vec<(&'a str, Change<'a>)>,
 }
 
@@ -93,8 +92,8 @@ impl<'a> Transaction<'a> {
             is_read_only: request.is_read(),
             snapshot: node.storage().revision,
             began_ms: node.store.now_ms(),
-            reads: BTreeMap::new(),
-            writes: BTreeMap::new(),
+            reads: SortedMap::new(),
+            writes: SortedMap::new(),
             changes: Vec::new(),
         }
     }

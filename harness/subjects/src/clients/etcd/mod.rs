@@ -18,6 +18,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hearsay_engine::client::{CORRUPT_MARK, MALFORMED_MARK};
+use hearsay_support::internal::SortedMap;
 use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use serde_json::{Value, json};
@@ -42,12 +43,12 @@ const UNAUTHENTICATED: u64 = 16;
 #[derive(Debug)]
 pub(super) struct Etcd {
     endpoints: Endpoints,
-    open: BTreeMap<NodeId, Http>,
+    open: SortedMap<NodeId, Http>,
     /// The authentication token from each node. Tokens outlive connections, because authenticating
     /// is slow and needs a quorum.
     tokens: BTreeMap<NodeId, HeaderValue>,
     /// The state of the watch on each key.
-    watches: BTreeMap<String, Watch>,
+    watches: SortedMap<String, Watch>,
     /// The task that renews the lease of each lock that this client holds.
     renewals: BTreeMap<String, Task<()>>,
 }
@@ -62,9 +63,9 @@ impl Etcd {
     pub(super) fn new(endpoints: Endpoints) -> Etcd {
         Etcd {
             endpoints,
-            open: BTreeMap::new(),
+            open: SortedMap::new(),
             tokens: BTreeMap::new(),
-            watches: BTreeMap::new(),
+            watches: SortedMap::new(),
             renewals: BTreeMap::new(),
         }
     }
