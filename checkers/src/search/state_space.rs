@@ -2,10 +2,10 @@
 //!
 //! A state is identified by the ID that interning gave it, and a call by its index.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 
 use super::frontier::{Called, SequentialModel};
-use crate::util::hash::Table;
+use crate::util::hash::{Table, hash_bytes, hash_pair};
 
 /// A model with its calls and the states that a search has reached.
 pub(super) trait StateSpace {
@@ -79,18 +79,18 @@ impl<M: SequentialModel> StateSpace for ModelSpace<'_, M> {
 /// A hasher that also counts its input bytes, which estimates the size of a state of any type.
 #[derive(Default)]
 struct MeasuringHasher {
-    hasher: DefaultHasher,
+    hash: u64,
     bytes: u64,
 }
 
 impl Hasher for MeasuringHasher {
     fn write(&mut self, bytes: &[u8]) {
         self.bytes += bytes.len() as u64;
-        self.hasher.write(bytes);
+        self.hash = hash_pair(self.hash.rotate_left(26), hash_bytes(bytes));
     }
 
     fn finish(&self) -> u64 {
-        self.hasher.finish()
+        self.hash
     }
 }
 
