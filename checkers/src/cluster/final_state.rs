@@ -5,7 +5,7 @@
 //! [replaced](super::write_order) every stored value. These rules apply to the scans of Hearsay's
 //! nodes and to the polls of a subject.
 
-use std::collections::{BTreeMap, BTreeSet};
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use super::write_order::{Proof, Source, WriteOrder};
 use crate::checker::case::{Case, FinalEntry};
@@ -29,7 +29,7 @@ pub(crate) struct FinalKey<'c> {
 
 /// Returns every key of the history or the final state, in sorted order.
 pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [KeyHistory<'c>]) -> Vec<FinalKey<'c>> {
-    let mut keys: BTreeMap<&str, FinalKey<'c>> = BTreeMap::new();
+    let mut keys: SortedMap<&str, FinalKey<'c>> = SortedMap::new();
     for history in histories {
         keys.insert(history.key, FinalKey { key: history.key, history: Some(history), entries: Vec::new() });
     }
@@ -38,21 +38,21 @@ pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [KeyHistory<'c>]) ->
         key.or_insert_with(|| FinalKey { key: &entry.key, history: None, entries: Vec::new() }).entries.push(entry);
     }
     let mut keys: Vec<FinalKey<'c>> = keys.into_values().collect();
-    keys.iter_mut().for_each(|key| key.entries.sort_by(|a, b| a.node.cmp(&b.node)));
+    keys.iter_mut().for_each(|key| key.entries.order_by(|a, b| a.node.cmp(&b.node)));
     keys
 }
 
 impl FinalKey<'_> {
     /// Describes which nodes hold which value, such as `n1 and n2 hold 7, n3 holds a tombstone`.
     pub(crate) fn describe_holders(&self) -> String {
-        let mut by_value: BTreeMap<(Option<u64>, Option<&str>), Vec<&str>> = BTreeMap::new();
+        let mut by_value: SortedMap<(Option<u64>, Option<&str>), Vec<&str>> = SortedMap::new();
         for entry in &self.entries {
             by_value.entry((entry.value, entry.content.as_deref())).or_default().push(&entry.node);
         }
         if by_value.is_empty() {
             return "no node holds the key".to_owned();
         }
-        let groups = by_value.iter().rev().map(|((stored, content), nodes)| {
+        let groups = Vec::from_iter(&by_value).into_iter().rev().map(|((stored, content), nodes)| {
             let value_text = match (stored, content) {
                 (_, Some(content)) => quote_tail(content),
                 (Some(stored), None) => stored.to_string(),
@@ -202,7 +202,7 @@ pub(crate) fn find_differing_read(
     };
 
     let read = finals.iter().map(|read| key.operation(*read)).find(|read| {
-        let (known, new): (BTreeSet<u64>, BTreeSet<u64>) =
+        let (known, new): (SortedSet<u64>, SortedSet<u64>) =
             values_read(read).iter().partition(|value| agreed.contains(value));
         let lacks_value = known.len() < agreed.len() && (lists_siblings || known.is_empty());
         if new.is_empty() {

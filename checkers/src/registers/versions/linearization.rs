@@ -14,6 +14,8 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
+use hearsay_support::internal::OrderBy;
+
 use crate::history::by_key::{KeyHistory, Origin};
 
 /// The kinds of steps, in their order at equal deadlines.
@@ -83,7 +85,7 @@ fn steps(key: &KeyHistory<'_>) -> Option<Vec<Step>> {
 /// Returns whether every `null` read gets a time at which the register is empty.
 fn sweep(steps: &[Step]) -> bool {
     let mut future_deletes: Vec<usize> = (0..steps.len()).filter(|at| steps[*at].kind == Kind::Delete).collect();
-    future_deletes.sort_by_key(|at| Reverse(steps[*at].begin));
+    future_deletes.order_by_key(|at| Reverse(steps[*at].begin));
     let mut unused_deletes = BinaryHeap::new();
     // While the register is empty, `since` is the time of the latest delete. Otherwise it is the time at which
     // the register stopped being empty.
@@ -112,6 +114,7 @@ fn sweep(steps: &[Step]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use hearsay_support::internal::OrderBy;
     use proptest::prelude::*;
 
     use super::*;
@@ -150,7 +153,7 @@ mod tests {
                 error: None,
             });
         }
-        operations.sort_by_key(|operation| operation.invoked);
+        operations.order_by_key(|operation| operation.invoked);
         History { operations, ..History::default() }
     }
 
