@@ -3,8 +3,8 @@
 use hearsay_core::NodeId;
 
 use crate::Sandbox;
-use crate::cluster::make_disks_with;
-use crate::disk::{DiskKind, DiskOptions, Disks};
+use crate::cluster::{Disks, make_disks_with};
+use crate::disk::{DiskKind, DiskOptions};
 
 /// Calls [`make_disks_with`] with the default options.
 ///
