@@ -94,7 +94,7 @@ impl Kubectl {
         Ok(if text.trim().is_empty() { Value::Null } else { serde_json::from_str(&text)? })
     }
 
-    /// Executes an action of [`pod::act`] in a pod.
+    /// Executes an action of [`act_in_pod`](crate::actions::act_in_pod) in a pod.
     pub(crate) fn exec(&self, pod: &str, action: &str, output: File) -> io::Result<BufReader<File>> {
         let command = pod::command(action);
         let mut arguments = vec!["exec", pod, "--container", CONTAINER, "--"];
