@@ -169,7 +169,11 @@ pub fn processes_using_path(needle: &Path) -> Vec<(i32, String)> {
 
 /// Returns a small campaign with three nodes and a register workload. `faults` is the YAML below
 /// `faults:`, or empty for no faults.
+///
+/// It also reserves a medium load for the test, because the nodes of a test build are mostly unoptimized.
 pub fn small_campaign(faults: &str, phases: &str) -> String {
+    reserve(Load::Medium);
+
     let faults = if faults.is_empty() { String::new() } else { format!("faults:\n{faults}\n") };
     format!(
         "campaign: small\n\

@@ -3,6 +3,7 @@
 
 use std::process::Command;
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::program;
 
 const TIMING: &str = "request_timeout: 500ms, heartbeat_interval: 150ms, heartbeat_timeout: 450ms";
@@ -18,6 +19,7 @@ fn campaign(cluster: &str, workload: &str, faults: &str) -> String {
 
 /// Simulates seeds until one fails, asserts the exit code, and returns the output.
 fn assert_exit(code: i32, campaign: &str, arguments: &str) -> String {
+    reserve(Load::Medium);
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("campaign.yaml"), campaign).unwrap();
     let arguments = format!("run campaign.yaml --sim --seed 1 --jobs 1 --stop-after 1 {arguments}");

@@ -6,11 +6,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use hearsay::store::plain_or_compressed;
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::program;
 use serde_json::Value;
 
 /// Runs `hearsay run --sim --json` and returns the exit code and the parsed output.
 fn hearsay(store: &Path, arguments: &[&str]) -> (i32, Value) {
+    reserve(Load::Medium);
     let mut command = Command::new(program());
     let output = command.arg("run").args(arguments).args(["--sim", "--json", "--store"]).arg(store).output().unwrap();
     let printed = String::from_utf8_lossy(&output.stdout);
