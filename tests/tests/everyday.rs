@@ -173,7 +173,12 @@ fn real_and_simulated_seed_summaries_have_the_same_json_shape() {
     for field in ["outcome", "exit_code", "finished", "by_outcome"] {
         assert!(!real[field].is_null() && real[field] == simulated[field], "{field}: {real} and {simulated}");
     }
-    let keys = |object: &Value| object.as_object().expect("the value is an object").keys().cloned().collect::<Vec<_>>();
+
+    // A real run has the key `overloaded` only if the machine was slow.
+    let keys = |object: &Value| -> Vec<String> {
+        let all = object.as_object().expect("the value is an object").keys();
+        all.filter(|key| *key != "overloaded").cloned().collect()
+    };
     assert_eq!(keys(&real["findings"]), keys(&simulated["findings"]));
     assert_eq!(keys(&real["failing"][0]), keys(&simulated["failing"][0]));
 }
