@@ -222,7 +222,7 @@ fn counter_limits_are_checked_in_real_simulated_and_stored_runs() {
     workdir.run(&["shrink", "latest"]).expect_code(0).expect_output("too-many-writes-applied");
 
     // A delay can make a missed limit unknown, so the real run must meet its limit.
-    run("writes_applied: [1, 1000000]", &[]).expect_code(0).expect_output("limits holds holds");
+    run("writes_applied: [1, 1000000]", &["-v"]).expect_code(0).expect_output("limits holds holds");
     workdir.run(&["check", "latest"]).expect_code(0).expect_output("limits holds holds");
 }
 
