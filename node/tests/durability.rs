@@ -182,6 +182,7 @@ async fn local_key_count(connection: &ClientConnection) -> usize {
 #[tokio::test]
 async fn a_disk_that_fills_up_while_hints_are_handed_over_loses_none_of_them() {
     const WRITES: u64 = 200;
+    cores::reserve(cores::Load::Heavy);
     let mut cluster =
         Cluster::new(2, "{ replication: 2, hints: coordinator, read_repair: none, merkle_interval_ms: 0 }");
     let (endpoint, connections) = cluster.serve().await;
@@ -210,6 +211,7 @@ async fn a_disk_that_fills_up_while_hints_are_handed_over_loses_none_of_them() {
 
 #[tokio::test]
 async fn a_full_disk_stops_the_node_with_a_message_and_loses_nothing_acknowledged() {
+    cores::reserve(cores::Load::Heavy);
     let mut cluster = Cluster::new(1, "{ replication: 1 }");
     let command = size_limited(&cluster, 1);
     cluster.spawn(1, command);

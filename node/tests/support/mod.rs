@@ -17,7 +17,8 @@ use nix::unistd::Pid;
 pub const BINARY: &str = env!("CARGO_BIN_EXE_hearsay-node");
 /// The timeout of every polling loop. It is long enough for a busy machine.
 pub const DEADLINE: Duration = Duration::from_secs(30);
-pub const TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout of a request or a handshake that is expected to finish.
+pub const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A cluster's files, and the processes started so far.
 pub struct Cluster {
@@ -176,7 +177,8 @@ impl Cluster {
     pub async fn connect_at(&self, endpoint: &ClientEndpoint, id: u16, address: SocketAddr) -> ClientConnection {
         let end = Instant::now() + DEADLINE;
         loop {
-            match endpoint.connect(NodeId(id), address, Duration::from_millis(300)).await {
+            // A short timeout would abandon a slow handshake, which the node counts as a failure.
+            match endpoint.connect(NodeId(id), address, TIMEOUT).await {
                 Ok(connection) => return connection,
                 Err(error) if Instant::now() < end => {
                     drop(error);
