@@ -173,7 +173,12 @@ fn real_and_simulated_seed_summaries_have_the_same_json_shape() {
     for field in ["outcome", "exit_code", "finished", "by_outcome"] {
         assert!(!real[field].is_null() && real[field] == simulated[field], "{field}: {real} and {simulated}");
     }
-    let keys = |object: &Value| object.as_object().expect("the value is an object").keys().cloned().collect::<Vec<_>>();
+
+    // A real run has the key `overloaded` only if the machine was slow.
+    let keys = |object: &Value| -> Vec<String> {
+        let all = object.as_object().expect("the value is an object").keys();
+        all.filter(|key| *key != "overloaded").cloned().collect()
+    };
     assert_eq!(keys(&real["findings"]), keys(&simulated["findings"]));
     assert_eq!(keys(&real["failing"][0]), keys(&simulated["failing"][0]));
 }
@@ -217,7 +222,7 @@ fn counter_limits_are_checked_in_real_simulated_and_stored_runs() {
     workdir.run(&["shrink", "latest"]).expect_code(0).expect_output("too-many-writes-applied");
 
     // A delay can make a missed limit unknown, so the real run must meet its limit.
-    run("writes_applied: [1, 1000000]", &[]).expect_code(0).expect_output("limits holds holds");
+    run("writes_applied: [1, 1000000]", &["-v"]).expect_code(0).expect_output("limits holds holds");
     workdir.run(&["check", "latest"]).expect_code(0).expect_output("limits holds holds");
 }
 
