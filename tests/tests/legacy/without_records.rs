@@ -51,6 +51,7 @@ fn check(level: &str, seed: u64) -> Verdicts {
 
 #[test]
 fn a_violation_that_only_the_records_show_is_not_a_pass() {
+    hearsay_tests::run_as_computation();
     let is_hidden = |run: &Verdicts| run.complete == Judgement::Violated && run.history_alone == Judgement::Holds;
     let hidden: Vec<Verdicts> = (1..=300).map(|seed| check("one", seed)).filter(is_hidden).take(3).collect();
 
