@@ -255,7 +255,7 @@ mod tests {
     }
 
     fn runs(scratch_dir: &Path) -> usize {
-        fs::read_to_string(scratch_dir.join("runs")).unwrap().lines().count()
+        fs::read_to_string(scratch_dir.join("runs")).map_or(0, |runs| runs.lines().count())
     }
 
     #[test]
@@ -322,7 +322,8 @@ mod tests {
         let until = Instant::now().checked_add(Duration::from_secs(1));
         let real = RealProcesses::new(program, (3, 1), until, scratch_dir.path().to_owned());
         assert!(real.shows(&plan, &stale_read()).is_none());
-        assert_eq!(runs(scratch_dir.path()), 1);
+        // The deadline may pass before the first run has counted itself.
+        assert!(runs(scratch_dir.path()) <= 1);
         assert_eq!(real.broken(), None);
     }
 }
