@@ -83,6 +83,8 @@ pub(crate) fn lane_order(environment: &dyn Environment) {
     });
     let probe = |prefix: &str, at_ms: u64| write(at_ms, 0, 1, &format!("{prefix}{at_ms}"), 100_000 + at_ms);
     let mut operations: Vec<PlannedOperation> = filling.collect();
+    // The clients connect early, because a busy machine cannot complete 180 handshakes per second.
+    operations.extend((0..HEAVY).map(|at| read(200 + at * 25, (CLIENTS + at) as u32, 1, "warm")));
     operations.extend(heavy);
     operations.extend(BUSY_MS.step_by(100).map(|at_ms| probe("busy", at_ms)));
     operations.extend((19_500..20_500).step_by(100).map(|at_ms| probe("idle", at_ms)));
