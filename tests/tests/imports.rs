@@ -59,6 +59,16 @@ fn collect_paths(stream: TokenStream, is_top_level: bool, module: &mut Module) {
     for (index, token) in tokens.iter().enumerate() {
         let continues_a_path = index >= 2 && tokens[index - 2..index].iter().all(|token| is_punct(token, ':'));
         match token {
+            TokenTree::Group(group)
+                if index >= 2 && matches!(&tokens[index - 2], TokenTree::Ident(word) if word == "mod") =>
+            {
+                // In an inline module, the first `super` is the file's own module.
+                let outer = module.paths.len();
+                collect_paths(group.stream(), false, module);
+                for path in module.paths[outer..].iter_mut().filter(|path| path[0] == "super") {
+                    path[0] = "self".to_owned();
+                }
+            }
             TokenTree::Group(group) => collect_paths(group.stream(), false, module),
             TokenTree::Ident(name) if name == "use" && is_top_level => {
                 module.uses.extend(expand(&[], &tokens[index + 1..]));
