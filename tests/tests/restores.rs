@@ -202,27 +202,3 @@ fn a_subject_converges_after_restores_only_if_its_peers_repeat_changes() {
     place.run(&run).expect_code(0);
     place.run(&[&run[..], &["--set", "bug=cursor-never-rewinds"]].concat()).expect_code(3);
 }
-
-#[test]
-fn the_released_functions_refuse_a_restore_and_accept_everything_else() {
-    hearsay_tests::run_as_computation();
-    let error = campaign::load("restores").unwrap_err().to_string();
-    assert!(error.contains("`restore`") && error.contains("campaign::v2"), "{error}");
-    assert!(hearsay::faults::KINDS.iter().all(|kind| kind.name != "restore"));
-
-    let with_restore = plan::internal::make_plan(&campaign::internal::load("restores").unwrap(), 1).to_yaml();
-    let error = plan::Plan::from_yaml(Path::new("plan.yaml"), &with_restore).unwrap_err();
-    assert!(matches!(error, plan::PlanError::Invalid { .. }), "{error}");
-
-    for (name, _) in hearsay_workloads::all_campaigns() {
-        let is_listed = hearsay_workloads::campaigns().iter().any(|(listed, _)| listed == name);
-        assert_eq!(campaign::load(name).is_ok(), is_listed, "{name}");
-    }
-
-    let every_fault = concat!(env!("CARGO_MANIFEST_DIR"), "/released/every-fault.yaml");
-    let frozen = plan::make_plan(&campaign::load(every_fault).unwrap(), 2);
-    let successor = plan::internal::make_plan(&campaign::internal::load(every_fault).unwrap(), 2);
-    assert_eq!((frozen.to_yaml(), (&frozen).into()), (successor.to_yaml(), successor.clone()));
-    let settings = sim::Settings::default();
-    assert_eq!(sim::simulate(&frozen, settings).run_hash(), sim::internal::simulate(&successor, settings).run_hash());
-}

@@ -8,6 +8,7 @@ use hearsay::{campaign, plan, sim};
 
 #[test]
 fn the_released_functions_refuse_a_restore_and_accept_everything_else() {
+    hearsay_tests::run_as_computation();
     let error = campaign::load("restores").unwrap_err().to_string();
     assert!(error.contains("`restore`") && error.contains("campaign::v2"), "{error}");
     assert!(hearsay::faults::KINDS.iter().all(|kind| kind.name != "restore"));
