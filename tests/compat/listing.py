@@ -190,8 +190,8 @@ class Api:
 
         # Without the copies of other crates' traits, the listing omits their provided methods.
         index = {item_id: item for item_id, item in self.index.items() if self.is_ours(item_id)}
-        paths = {item_id: self.document["paths"][item_id] for item_id in mentioned_ids(index) if item_id in self.document["paths"]}
-        return self.document | {"index": index, "paths": paths}
+        names = {item_id: self.document["paths"][item_id] for item_id in mentioned_ids(index) if item_id in self.document["paths"]}
+        return self.document | {"index": index, "paths": names}
 
 
 def is_implied(item: Json) -> bool:
