@@ -14,7 +14,6 @@
 pub mod cli;
 #[cfg(not(without_legacy))]
 mod legacy;
-pub mod testing;
 
 pub use hearsay_analysis::{shrink, trace};
 pub use hearsay_engine::{self as engine, COMMIT, exit, store};

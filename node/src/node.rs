@@ -6,19 +6,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hearsay_core::internal::{PeerProtocol, Planted};
-use hearsay_core::links::limits::{link_idle_timeout_ms, link_keep_alive_ms};
+use hearsay_core::links::limits::{idle_timeout_ms, keep_alive_ms};
 use hearsay_core::{ConfigError, NodeId, Replica};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
 
 use crate::certificates::{CertificateError, Identity};
 use crate::clock_correction::{CorrectionError, CorrectionFile};
-use crate::config::{NodeConfig, NodeFile};
+use crate::config::internal::NodeConfig;
 use crate::counters::Counters;
 use crate::driver::clock::Clock;
 use crate::driver::{Driver, DriverError, INBOX_MAX};
 #[cfg(not(without_legacy))]
-pub use crate::legacy::run_planted;
+pub use crate::legacy::{run, run_planted};
 use crate::logs::LogRateLimiter;
 use crate::names::{self, Subject};
 use crate::storage::commit::Committer;
@@ -92,21 +92,12 @@ pub enum NodeError {
     System(std::io::Error),
 }
 
-/// Runs a node until `stop` completes and the requests in flight are answered. This must be called
-/// within a current-thread Tokio runtime.
-///
-/// # Errors
-/// Returns an error if the node cannot start or does not shut down gracefully.
-pub async fn run(config: NodeConfig, stop: impl Future<Output = ()>) -> Result<(), NodeError> {
-    run_with(Planted::NONE, config.into(), stop).await
-}
-
+/// Runs a node until `stop` completes. It must be called within a current-thread Tokio runtime.
 pub(crate) async fn run_with(
     planted: Planted,
-    file: NodeFile,
+    config: &NodeConfig,
     stop: impl Future<Output = ()>,
 ) -> Result<(), NodeError> {
-    let config = &file.config;
     let clock = match &config.clock_correction {
         Some(path) => {
             let file = CorrectionFile::open(path)?;
@@ -124,14 +115,14 @@ pub(crate) async fn run_with(
     let identity = Identity::read(&paths.certificate, &paths.key)?;
     check_own_certificate(config, &identity)?;
 
-    let cluster_state = file.cluster()?;
-    let idle_timeout = Duration::from_millis(link_idle_timeout_ms(&config.settings));
+    let cluster_state = config.cluster()?;
+    let idle_timeout = Duration::from_millis(idle_timeout_ms(&config.settings));
     let peer_crypto = tls::dialling(&identity, &authority_pem, &PeerProtocol::ALL.map(PeerProtocol::alpn), None)?;
     let mut dialling = quinn::ClientConfig::new(peer_crypto);
     dialling.transport_config(settings::transport(
         settings::PEER_STREAMS_MAX,
         idle_timeout,
-        Some(Duration::from_millis(link_keep_alive_ms(&config.settings))),
+        Some(Duration::from_millis(keep_alive_ms(&config.settings))),
     ));
     let mut accepting =
         quinn::ServerConfig::with_crypto(tls::accepting(&identity, &authority_pem, &PeerProtocol::ALL)?);

@@ -73,7 +73,7 @@ fn a_wipe_that_a_failed_repair_prevents_is_untested() {
         PlannedFault::new("f3".to_owned(), 3_500, 200, Fault::Wipe { node: wiped }),
     ];
     let report =
-        sim::internal::simulate(&plan, sim::Settings::default()).to_report(&plan, String::new(), String::new());
+        sim::internal::simulate(&plan, sim::Settings::default()).build_report(&plan, String::new(), String::new());
 
     let [problem] = &report.problems[..] else { panic!("{:?}", report.problems) };
     assert_eq!((report.exit_code, report.faults[2].left_out), (2, true));

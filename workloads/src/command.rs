@@ -1,7 +1,4 @@
 //! The command workload: the user's own programs generate the load and check the result.
-//!
-//! [`WorkloadSpec`] cannot gain a variant, so this workload is a custom workload that has commands
-//! instead of operations and a model program.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -11,12 +8,30 @@ use hearsay_checkers::import::{Reading, ReadingError};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{CustomSpec, RegisterSpec, WorkloadSpec};
+use crate::RegisterSpec;
 
 /// The name of the workload, and of the check on the exits of its programs.
 pub const COMMAND: &str = "command";
 /// The name of the check on the assertions that nodes and programs report.
 pub const ASSERTIONS: &str = "assertions";
+
+/// The command workload.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CommandWorkload {
+    /// The programs and their settings.
+    pub spec: CommandSpec,
+    /// The working directory of the programs.
+    pub directory: PathBuf,
+    /// The timeouts and levels of Hearsay's own requests to the nodes. No load is generated from them.
+    pub(crate) probes: RegisterSpec,
+}
+
+impl CommandWorkload {
+    /// Returns the workload that runs the programs of `spec` in `directory`.
+    pub fn new(spec: CommandSpec, directory: PathBuf) -> CommandWorkload {
+        CommandWorkload { spec, directory, probes: RegisterSpec::minimal() }
+    }
+}
 
 /// Parameters of the command workload.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,14 +76,6 @@ pub enum DriverStop {
 }
 
 impl CommandSpec {
-    /// Returns the workload that runs these programs in `directory`.
-    pub fn into_workload(self, directory: PathBuf) -> WorkloadSpec {
-        // Every workload has these parameters, but nothing is generated from them.
-        let load = RegisterSpec::minimal();
-        let custom = CustomSpec::new(load, Vec::new(), directory, Vec::new());
-        WorkloadSpec::Custom(CustomSpec { command: Some(Box::new(self)), ..custom })
-    }
-
     /// Returns the drivers and then the checks.
     pub fn programs(&self) -> impl Iterator<Item = &Vec<String>> {
         self.run.iter().chain(&self.check)

@@ -30,7 +30,7 @@ pub struct CustomSpec {
     pub directory: PathBuf,
     /// The operations, in the order of the campaign.
     pub operations: Vec<CustomOperation>,
-    /// The programs that replace the operations and the model program in the command workload.
+    /// The encoded command workload. Only plan files and the released `WorkloadSpec` set this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) command: Option<Box<CommandSpec>>,
 }

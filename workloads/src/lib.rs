@@ -27,6 +27,7 @@ mod register;
 mod scan;
 mod scripts;
 mod settings;
+mod stored;
 mod stream;
 mod subjects;
 mod workload;
@@ -52,11 +53,13 @@ pub use scripts::scripts;
 pub use settings::Settings;
 pub use stream::stream;
 pub use subjects::{subject, subjects};
-pub use workload::{DataKind, END_CHECKERS, GeneratedOperation, OPERATIONS_MAX, WorkloadSpec};
+pub use workload::{DataKind, END_CHECKERS, GeneratedOperation, OPERATIONS_MAX};
 
 /// The items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::command::CommandWorkload;
     pub use crate::level::ZoneLevel;
     pub use crate::settings::Setting;
+    pub use crate::workload::WorkloadSpec;
 }

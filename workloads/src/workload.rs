@@ -4,6 +4,7 @@
 use hearsay_checkers::{DataOptions, GossipBounds};
 use serde::{Deserialize, Serialize};
 
+use crate::command::CommandWorkload;
 use crate::{
     Action, COMMAND, CommandSpec, CounterSpec, CustomSpec, DEFINITIONS, DataSpec, DataType, Level, MembershipSpec,
     PublishSpec, RegisterSpec, ScanSpec, SetSpec,
@@ -15,7 +16,7 @@ pub const OPERATIONS_MAX: u64 = 2_000_000;
 
 /// A workload with its parameters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(remote = "Self", rename_all = "kebab-case")]
 pub enum WorkloadSpec {
     /// Registers: put, get and delete on a few keys.
     Register(RegisterSpec),
@@ -33,13 +34,16 @@ pub enum WorkloadSpec {
     Data(DataSpec),
     /// Polls of each node's view of the cluster's members.
     Membership(MembershipSpec),
-    /// Operations that the campaign defines, or the programs of the [command workload](WorkloadSpec::command).
+    /// Operations that the campaign defines.
     Custom(CustomSpec),
+    /// The user's own load drivers and checks.
+    #[serde(skip)]
+    Command(Box<CommandWorkload>),
 }
 
 /// The checkers of the nodes' end state, which apply to every workload. The state is collected only
 /// if a campaign has an expectation for one of them. They are part of
-/// [`WorkloadSpec::checkers_on_demand`].
+/// [`crate::WorkloadSpec::checkers_on_demand`].
 pub const END_CHECKERS: &[&str] = &["hints-drained", "dot-log-bounded", "second-exchange-empty", "gossip-cost"];
 
 /// The kind of data that a key holds.
@@ -112,7 +116,7 @@ impl WorkloadSpec {
 
     /// Returns the programs if this is the command workload.
     pub fn command(&self) -> Option<&CommandSpec> {
-        if let WorkloadSpec::Custom(custom) = self { custom.command.as_deref() } else { None }
+        if let WorkloadSpec::Command(command) = self { Some(&command.spec) } else { None }
     }
 
     /// Returns the name used in campaigns.
@@ -126,7 +130,7 @@ impl WorkloadSpec {
             WorkloadSpec::Options(_) => "options",
             WorkloadSpec::Data(data) => data.data.name(),
             WorkloadSpec::Membership(_) => "membership",
-            WorkloadSpec::Custom(_) if self.command().is_some() => COMMAND,
+            WorkloadSpec::Command(_) => COMMAND,
             WorkloadSpec::Custom(_) => "custom",
         }
     }
@@ -142,6 +146,7 @@ impl WorkloadSpec {
             WorkloadSpec::Data(data) => &data.load,
             WorkloadSpec::Membership(membership) => &membership.load,
             WorkloadSpec::Custom(custom) => &custom.load,
+            WorkloadSpec::Command(command) => &command.probes,
         }
     }
 
@@ -156,6 +161,7 @@ impl WorkloadSpec {
             WorkloadSpec::Data(data) => &mut data.load,
             WorkloadSpec::Membership(membership) => &mut membership.load,
             WorkloadSpec::Custom(custom) => &mut custom.load,
+            WorkloadSpec::Command(command) => &mut command.probes,
         }
     }
 
@@ -185,7 +191,8 @@ impl WorkloadSpec {
             | WorkloadSpec::Scan(_)
             | WorkloadSpec::Data(_)
             | WorkloadSpec::Membership(_)
-            | WorkloadSpec::Custom(_) => DataKind::Register,
+            | WorkloadSpec::Custom(_)
+            | WorkloadSpec::Command(_) => DataKind::Register,
             WorkloadSpec::Set(_) => DataKind::Set,
             WorkloadSpec::Counter(_) => DataKind::Counter,
             WorkloadSpec::Broadcast(_) => DataKind::Broadcast,
@@ -203,7 +210,7 @@ impl WorkloadSpec {
             WorkloadSpec::Broadcast(_) | WorkloadSpec::Options(_) => PublishSpec::CHECKERS,
             WorkloadSpec::Data(data) => data.data.checkers(),
             WorkloadSpec::Membership(_) => MembershipSpec::CHECKERS,
-            WorkloadSpec::Custom(_) if self.command().is_some() => &[COMMAND],
+            WorkloadSpec::Command(_) => &[COMMAND],
             WorkloadSpec::Custom(_) => CustomSpec::CHECKERS,
         }
     }
@@ -214,7 +221,7 @@ impl WorkloadSpec {
         match self {
             WorkloadSpec::Membership(_) => Some(crate::MEMBERSHIP),
             WorkloadSpec::Register(load) if load.settings.bounds_staleness() => Some(crate::STALENESS),
-            WorkloadSpec::Custom(_) if self.command().is_some() => Some(COMMAND),
+            WorkloadSpec::Command(_) => Some(COMMAND),
             WorkloadSpec::Custom(_) => Some(crate::MODEL_PROGRAM),
             _ => None,
         }
@@ -235,10 +242,13 @@ impl WorkloadSpec {
             .collect()
     }
 
-    /// Returns whether clients can read without changing the state. Only a custom workload may have
-    /// no such operation.
+    /// Returns whether clients can read without changing the state.
     pub fn has_reads(&self) -> bool {
-        !matches!(self, WorkloadSpec::Custom(custom) if custom.read().is_none())
+        match self {
+            WorkloadSpec::Custom(custom) => custom.read().is_some(),
+            WorkloadSpec::Command(_) => false,
+            _ => true,
+        }
     }
 
     /// Returns the data type of a workload that only subjects run. For a Maelstrom workload, it is
@@ -282,7 +292,7 @@ impl WorkloadSpec {
                 WorkloadSpec::Data(spec) => spec.data.allows_call(call),
                 _ => false,
             },
-            _ if matches!(self, WorkloadSpec::Custom(_)) => false,
+            _ if matches!(self, WorkloadSpec::Custom(_) | WorkloadSpec::Command(_)) => false,
             Action::Read { .. } => true,
             _ if matches!(self, WorkloadSpec::Membership(_)) => false,
             Action::Write { .. } => matches!(self.kind(), DataKind::Register | DataKind::Options),
@@ -354,6 +364,7 @@ impl WorkloadSpec {
             WorkloadSpec::Data(data) => data.generate(nodes, load_ms, seed),
             WorkloadSpec::Membership(membership) => membership.load.generate(nodes, load_ms, seed),
             WorkloadSpec::Custom(custom) => custom.generate(nodes, load_ms, seed),
+            WorkloadSpec::Command(_) => Vec::new(),
         }
     }
 }

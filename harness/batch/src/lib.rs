@@ -15,10 +15,10 @@
 //! This crate prints nothing and does not parse arguments. The caller supplies the commands of
 //! child processes and receives progress through callbacks.
 
-pub mod campaigns;
 mod channel;
 mod children;
 mod error;
+mod execution;
 pub mod explore;
 #[cfg(not(without_legacy))]
 mod legacy;
@@ -26,8 +26,8 @@ mod pace;
 mod parent;
 mod recorder;
 pub mod reports;
-pub mod runner;
 pub mod seeds;
+mod selection;
 mod shard;
 mod signals;
 
@@ -37,3 +37,14 @@ pub use parent::{freeze_inputs, record_failure, set_tally_file};
 pub use recorder::Recorder;
 pub use shard::{SHARDS_MAX, Seeds, Shard, ShardError};
 pub use signals::{block_signals, watch_signals, watch_signals_in_stages};
+
+#[cfg(not(without_legacy))]
+pub use legacy::{campaigns, runner};
+
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::execution::{Entry, Finished, Frontend, run_in_sequence, run_pooled};
+    pub use crate::seeds::jobs::{Executor, Job, JobResult, Processes, SimulatedJobs, record_store_failure};
+    pub use crate::selection::{Chosen, Variation, check_process_count, choose_all, is_directory, of_plan};
+}

@@ -2,7 +2,7 @@
 //! results. The tally is sent to the parent process, which generates the reports.
 
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::StoreError;
 use hearsay_report::batch::CampaignTally;
 
@@ -37,10 +37,11 @@ impl Recorder {
 
     /// Records a finished run. Call this before printing the run, so that a killed batch has saved
     /// every run that it printed.
-    pub fn add(&mut self, report: &RunReport) {
+    #[doc(hidden)]
+    pub fn record(&mut self, report: &RunReport) {
         // Prefer a replay by seed, because the reader may not have access to this machine's store.
         let replay = self.replay_command(report.seed).unwrap_or_else(|| report.replay.clone());
-        self.tally.add_run(report, &replay);
+        self.tally.record_run(report, &replay);
 
         if report.outcome == Outcome::AsExpected && report.directory.is_empty() {
             self.changes.other += 1;
@@ -57,8 +58,8 @@ impl Recorder {
     }
 
     /// Records whether `retry`, a second run of the same plan, reproduced the findings of `first`.
-    pub(crate) fn add_retry(&mut self, first: &RunReport, retry: &RunReport) {
-        self.tally.add_retry(first, retry);
+    pub(crate) fn record_retry(&mut self, first: &RunReport, retry: &RunReport) {
+        self.tally.record_retry(first, retry);
         self.changes.urgent += 1;
         self.save_if_due();
     }

@@ -59,12 +59,13 @@ pub(super) type Proof = Result<Duration, String>;
 
 impl<'a> ClusterProbe<'a> {
     /// Creates a probe for a started cluster with no active faults.
-    pub fn for_plan(plan: &Plan, primitives: &'a dyn Primitives, poll_interval: Duration) -> ClusterProbe<'a> {
+    #[doc(hidden)]
+    pub fn from_plan(plan: &Plan, primitives: &'a dyn Primitives, poll_interval: Duration) -> ClusterProbe<'a> {
         ClusterProbe {
             primitives,
             injector: Injector::default(),
-            non_members: RefCell::new(NonMembers::for_plan(plan)),
-            neighbourhood: Neighbourhood::for_plan(plan),
+            non_members: RefCell::new(NonMembers::from_plan(plan)),
+            neighbourhood: Neighbourhood::from_plan(plan),
             nodes: all_nodes(plan),
             poll_interval,
             latest_poll: Cell::new(0),
@@ -77,7 +78,7 @@ impl<'a> ClusterProbe<'a> {
 
     /// Creates a probe whose timeouts do not count the delays of the machine.
     pub(super) fn in_environment(plan: &Plan, environment: &'a dyn Environment) -> ClusterProbe<'a> {
-        let probe = ClusterProbe::for_plan(plan, environment.primitives(), environment.look_interval());
+        let probe = ClusterProbe::from_plan(plan, environment.primitives(), environment.look_interval());
         ClusterProbe { environment: Some(environment), ..probe }
     }
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_checkers::FinalEntry;
-use hearsay_core::{ClusterConfig, Hints, Key, LocalEntry, NodeId, StatusReport, Value};
+use hearsay_core::{Key, LocalEntry, NodeId, StatusReport, Value};
 use hearsay_plan::internal::Plan;
 use hearsay_support::counted;
 use hearsay_support::internal::SortedMap;
@@ -17,6 +17,9 @@ use super::proof::Statuses;
 #[allow(deprecated)]
 #[cfg(not(without_legacy))]
 pub use crate::legacy::names::{keeps, kept};
+
+#[cfg(not(without_legacy))]
+pub use crate::legacy::queries::stores_hints;
 
 /// The local entries of each node, or the reason why the scan failed.
 pub type Scans = BTreeMap<NodeId, Result<Vec<LocalEntry>, String>>;
@@ -71,11 +74,6 @@ pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) 
         }
     }
     differing
-}
-
-/// Returns whether the nodes of this cluster store hints or fallback writes for other nodes.
-pub fn stores_hints(cluster: &ClusterConfig) -> bool {
-    cluster.sloppy || cluster.hints != Hints::None
 }
 
 /// Returns a message for each node that has undelivered hints or did not report its status.

@@ -7,8 +7,8 @@ use hearsay_checkers::{
     Case, EventType, Judgement, Opportunity, Reason, Verdict, export, implies, judge, lost_writes, opportunities,
 };
 use hearsay_plan::internal::Plan;
-use hearsay_workloads::internal::Setting;
-use hearsay_workloads::{DataType, WorkloadSpec, single_append_steps};
+use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_workloads::{DataType, single_append_steps};
 use serde_json::Value;
 
 use crate::ending::final_reads::{checks_commits, require_every_key};

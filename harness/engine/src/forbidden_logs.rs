@@ -74,7 +74,8 @@ impl LogChecker {
     ///
     /// # Errors
     /// Returns an error if a pattern is invalid or the subject's password cannot be found.
-    pub fn for_plan(plan: &Plan, first_line: u64) -> Result<LogChecker, String> {
+    #[doc(hidden)]
+    pub fn from_plan(plan: &Plan, first_line: u64) -> Result<LogChecker, String> {
         let password = plan.subject.as_ref().map(|subject| subject.password()).transpose();
         let password = password.map_err(|error| error.to_string())?.flatten();
         let (mut logs, mut findings) = (SortedMap::new(), Findings { password, ..Findings::default() });
@@ -314,7 +315,7 @@ mod tests {
         let mut plan = make_plan(&campaign::internal::load("quickstart").unwrap(), 1);
         plan.log_patterns.forbidden = vec!["^panic".to_owned(), r"\bFATAL\b".to_owned(), "lost$".to_owned()];
         plan.log_patterns.allowed = vec!["starting up".to_owned()];
-        LogChecker::for_plan(&plan, 1).unwrap()
+        LogChecker::from_plan(&plan, 1).unwrap()
     }
 
     fn finish(checker: LogChecker) -> Verdict {

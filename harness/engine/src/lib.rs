@@ -42,6 +42,7 @@ pub mod overload;
 pub mod programs;
 pub mod proof;
 mod records;
+mod reply_error;
 pub mod report;
 mod run;
 mod schedule;
@@ -50,7 +51,6 @@ pub mod settled;
 pub mod sightings;
 mod spans;
 pub mod store;
-pub mod unavailable;
 mod units;
 mod verdicts;
 mod version;
@@ -63,7 +63,6 @@ pub use fault_line::FaultLine;
 pub use legacy::*;
 pub use outcome::{RunOutcome, UnstartedOperations};
 pub use records::Records;
-pub use verdicts::unexercised::stalled_writes;
 pub use version::{COMMIT, commit, set_commit};
 
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
@@ -74,9 +73,16 @@ pub mod internal {
     pub use crate::evidence::require_evidence;
     pub use crate::gossip::curves::curves;
     pub use crate::outcome::tombstones_collected;
+    pub use crate::reply_error::ReplyError;
+    pub use crate::report::expectations::outcome_of;
+    pub use crate::report::results::Results;
+    pub use crate::report::staleness::StalenessMeasurement;
+    pub use crate::report::types::RunReport;
+    pub use crate::report::unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
     pub use crate::run::run;
     pub use crate::schedule::{load, non_members, timeline};
     pub use crate::verdicts::judge;
+    pub use crate::verdicts::unexercised::stalled_writes;
 }
 
 #[cfg(test)]

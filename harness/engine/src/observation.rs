@@ -9,7 +9,7 @@ use hearsay_checkers::gossip::{self, Item, Node, Update};
 use hearsay_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::client::CORRUPT_MARK;
+use crate::reply_error::ReplyError;
 use crate::store::{RunDirectory, StoreError, open_lines};
 
 /// Converts node IDs for the checkers, which share no code with the node.
@@ -160,7 +160,7 @@ impl Observation {
             }
             Observation::Silent { node, reason, .. } => Update::Silent { node: Node(node.0), reason },
             Observation::Invalid { node, reason, .. } => {
-                let corrupt = reason.strip_prefix(CORRUPT_MARK).map(str::to_owned);
+                let corrupt = ReplyError::CorruptReply.decode(&reason).map(str::to_owned);
                 Update::Invalid { node: Node(node.0), reason, corrupt }
             }
             Observation::End { waited, .. } => Update::End { waited },

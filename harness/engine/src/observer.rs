@@ -14,12 +14,12 @@ use hearsay_core::metadata::MemberState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::{Endpoint, HarnessResult, Primitives};
 use hearsay_plan::internal::Plan;
-use hearsay_workloads::WorkloadSpec;
+use hearsay_workloads::internal::WorkloadSpec;
 
 use crate::convergence::watch_time;
 use crate::gossip::{Faults, Item, Observation, PolledKeys, Reply, Topic, facts_of, polled_nodes, setup};
 use crate::records::Records;
-use crate::semantics::semantics_of;
+use crate::semantics::derive_semantics;
 use crate::units::NS_PER_MS;
 use crate::{ClusterProbe, Environment};
 
@@ -50,7 +50,7 @@ impl<'a> Observer<'a> {
         environment: &'a dyn Environment,
         probe: &'a ClusterProbe<'a>,
     ) -> Option<Observer<'a>> {
-        let topic = Topic::for_plan(plan)?;
+        let topic = Topic::from_plan(plan)?;
         let interval = match &plan.workload {
             WorkloadSpec::Membership(membership) => Duration::from_millis(membership.interval_ms.clamp(1, 60_000)),
             _ => INTERVAL,
@@ -202,7 +202,7 @@ impl<'a> Observer<'a> {
             Topic::Views => (Case::default(), Default::default()),
             _ => (self.environment.history().await?, self.environment.versions()?),
         };
-        let semantics = semantics_of(self.plan, &case, &Records { versions, ..Records::default() });
+        let semantics = derive_semantics(self.plan, &case, &Records { versions, ..Records::default() });
         let (changes, facts) = (Changes::of(&case), facts_of(self.plan, &case, &semantics));
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms()) + FINAL_TIMEOUT_MARGIN;
         let mut nodes = polled_nodes(self.plan);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::report::RunReport;
+use crate::report::types::RunReport;
 use crate::store::RunDirectory;
 
 /// The beginning of the note in the report of an overloaded run.
@@ -32,7 +32,8 @@ impl Overload {
     }
 
     /// Returns whether the report says that the machine was overloaded.
-    pub fn is_noted_in(report: &RunReport) -> bool {
+    #[doc(hidden)]
+    pub fn is_reported_in(report: &RunReport) -> bool {
         report.notes.iter().any(|note| note.starts_with(NOTE_PREFIX))
     }
 

@@ -5,8 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_core::internal::ClusterConfig;
 use hearsay_core::ring::Ring;
-use hearsay_core::{ClusterConfig, NodeId, StatusReport};
+use hearsay_core::{NodeId, StatusReport};
 use hearsay_support::internal::SortedSet;
 
 pub use crate::schedule::list;
@@ -29,7 +30,8 @@ pub struct Neighbourhood {
 impl Neighbourhood {
     /// Returns the pairs for a plan. If the ring changes, these are the pairs that share a range
     /// whenever both nodes are members. Other pairs connect only to serve a request.
-    pub fn for_plan(plan: &Plan) -> Neighbourhood {
+    #[doc(hidden)]
+    pub fn from_plan(plan: &Plan) -> Neighbourhood {
         if plan.spares == 0 && !plan.faults.iter().any(|planned| planned.fault.changes_ring()) {
             return Neighbourhood::on(&plan.ring_of(&plan.cluster.members));
         }
@@ -54,7 +56,8 @@ impl Neighbourhood {
     }
 
     /// Returns the pairs for a cluster's configured members.
-    pub fn of(cluster: &ClusterConfig) -> Neighbourhood {
+    #[doc(hidden)]
+    pub fn from_config(cluster: &ClusterConfig) -> Neighbourhood {
         Neighbourhood::on(&Ring::new(&cluster.members, cluster.vnodes, cluster.replication))
     }
 
@@ -162,7 +165,7 @@ mod tests {
         NodeId(number)
     }
     fn neighbourhood() -> Neighbourhood {
-        Neighbourhood::of(&ClusterConfig { members: vec![n(1), n(2), n(3)], ..ClusterConfig::default() })
+        Neighbourhood::from_config(&ClusterConfig { members: vec![n(1), n(2), n(3)], ..ClusterConfig::default() })
     }
     fn status(node: u16) -> StatusReport {
         let peers = (1..=3).filter(|&peer| peer != node);

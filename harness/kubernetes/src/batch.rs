@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{env, fs};
 
-use hearsay_batch::campaigns::Chosen;
 use hearsay_batch::explore::{Options, Search};
+use hearsay_batch::internal::Chosen;
 use hearsay_batch::{BatchError, Shard};
 
 use crate::Error;
@@ -17,7 +17,7 @@ use crate::pod::Request;
 const PLACEHOLDERS_MAX: usize = 1000;
 
 /// A validated `hearsay run` or `hearsay explore`.
-#[derive(Default)]
+#[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct Batch {
     /// `run` or `explore`, followed by the options that every shard gets. They include the seed.
@@ -63,7 +63,7 @@ impl Batch {
     /// Returns an error if the campaign cannot be explored, or if a state is damaged.
     pub fn continue_exploration(&mut self) -> Result<(), Error> {
         let overrides = &self.chosen[0].overrides;
-        let campaign = &self.chosen[0].loaded().expect("an exploration has a campaign");
+        let campaign = self.chosen[0].campaign.as_ref().expect("an exploration has a campaign");
 
         // Opening a search changes its state, so the check uses copies.
         let copies = tempfile::tempdir()?;
@@ -71,12 +71,12 @@ impl Batch {
             let mut shard = Shard::WHOLE;
             (shard.number, shard.of) = (number, self.shards);
             let [local, copy] = [self.store.as_path(), copies.path()]
-                .map(|store| Options::for_campaign(campaign, overrides, Some(shard), store, Duration::ZERO));
+                .map(|store| Options::from_campaign(campaign, overrides, Some(shard), store, Duration::ZERO));
             if local.state.exists() {
                 fs::copy(&local.state, &copy.state)?;
             }
 
-            Search::for_campaign(campaign.clone(), copy).map_err(|error| match error {
+            Search::from_campaign(campaign.clone(), copy).map_err(|error| match error {
                 BatchError::ReadState(_, error) => Error::input(BatchError::ReadState(local.state.clone(), error)),
                 BatchError::OtherState(_, name) => Error::input(BatchError::OtherState(local.state.clone(), name)),
                 error => Error::input(error),
@@ -91,7 +91,10 @@ impl Batch {
         let directory = env::current_dir()?;
         let mut files = Files::new(&self.store);
         files.add_directory(&directory)?;
-        self.chosen.iter().filter_map(Chosen::loaded).try_for_each(|campaign| files.add_programs(&campaign))?;
+        self.chosen
+            .iter()
+            .filter_map(|chosen| chosen.campaign.as_ref())
+            .try_for_each(|campaign| files.add_programs(&campaign))?;
         self.files.iter().try_for_each(|path| files.add_tree(path))?;
         self.states.values().filter(|state| state.exists()).for_each(|state| files.add_to_store(state));
         files.add_inputs()?;
@@ -139,7 +142,7 @@ impl Batch {
 
     /// Returns the requested variables, and those that hold the passwords of built-in clients.
     fn environment(&self) -> Result<BTreeMap<String, String>, Error> {
-        let subjects = self.chosen.iter().filter_map(|chosen| chosen.loaded()?.subject);
+        let subjects = self.chosen.iter().filter_map(|chosen| chosen.campaign.as_ref()?.subject.as_ref());
         let passwords = subjects.filter_map(|subject| subject.client.password_variable().map(String::from));
 
         let look_up = |name: String| match (name.split_once('='), env::var(&name)) {

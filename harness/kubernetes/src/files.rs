@@ -11,7 +11,7 @@ use std::path::{Component, Path, PathBuf};
 
 use hearsay_plan::Inputs;
 use hearsay_plan::campaign::internal::Campaign;
-use hearsay_workloads::WorkloadSpec;
+use hearsay_workloads::internal::WorkloadSpec;
 use serde_json::{Value, json};
 use walkdir::{DirEntry, WalkDir};
 
@@ -115,10 +115,10 @@ impl Files {
             self.variables.append(&mut others);
         }
         match &campaign.workload {
-            WorkloadSpec::Custom(custom) if let Some(spec) = campaign.workload.command() => {
+            WorkloadSpec::Command(command) => {
                 // A test runner finds its files without being given their names.
-                self.program_directories.insert(custom.directory.clone());
-                spec.programs().try_for_each(|program| self.add_named(&json!(program), &custom.directory))
+                self.program_directories.insert(command.directory.clone());
+                command.spec.programs().try_for_each(|program| self.add_named(&json!(program), &command.directory))
             }
             WorkloadSpec::Custom(custom) => self.add_named(&json!(custom.model), &custom.directory),
             _ => Ok(()),

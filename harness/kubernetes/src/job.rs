@@ -1,5 +1,6 @@
 //! Creates the Job and its Secret, keeps them alive, and removes them.
 
+use std::borrow::Cow;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,9 +11,10 @@ use std::{io, thread};
 use serde_json::{Value, json};
 use tempfile::tempfile;
 
+use crate::batch::Batch;
 use crate::kubectl::Kubectl;
 use crate::watch::{ACCESS_HELP, Watch};
-use crate::{Batch, Error, Event, Finished, Inventory, Settings, manifests};
+use crate::{Error, Event, Finished, Inventory, Settings, manifests};
 
 const RENEWAL_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// The time that the shards get to stop and to send their results after a signal.
@@ -24,7 +26,7 @@ const LAST_REMOVAL_TIMEOUT: Duration = Duration::from_millis(1500);
 /// A Job that is ready to be submitted.
 pub struct Job<'a> {
     name: String,
-    batch: &'a Batch,
+    batch: Cow<'a, Batch>,
     settings: Settings,
     job: Value,
     secret: Value,
@@ -37,11 +39,12 @@ impl<'a> Job<'a> {
     ///
     /// # Errors
     /// Returns an error if the files cannot be read or are too large, or if the patch is invalid.
-    pub fn new(batch: &'a Batch, settings: Settings) -> Result<Job<'a>, Error> {
+    #[doc(hidden)]
+    pub fn build(batch: Cow<'a, Batch>, settings: Settings) -> Result<Job<'a>, Error> {
         let name = format!("hearsay-{:012x}", RandomState::new().hash_one(()) >> 16);
         let (archive, inventory) = batch.pack()?;
         let secret = manifests::secret(&name, &settings, &archive);
-        let mut job = manifests::job(&name, &settings, batch);
+        let mut job = manifests::job(&name, &settings, &batch);
 
         if let Some(path) = settings.patch.as_deref().map(|path| path.display()) {
             let invalid = |reason: String| {
@@ -78,7 +81,7 @@ impl<'a> Job<'a> {
     /// Returns an error if the Job cannot be created. Later errors are part of the results.
     pub fn run(&self, interrupted: &Arc<AtomicBool>, show: &dyn Fn(Event)) -> Result<Finished, Error> {
         let kubectl = Kubectl::connect(&self.settings)?.until(&self.aborted);
-        let mut watch = Watch::new(&self.name, self.batch, &self.settings, kubectl.until(interrupted), show)?;
+        let mut watch = Watch::new(&self.name, &self.batch, &self.settings, kubectl.until(interrupted), show)?;
 
         let login = self.log_in(&kubectl.until(interrupted));
         if interrupted.load(Ordering::Relaxed) {

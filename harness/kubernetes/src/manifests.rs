@@ -6,7 +6,8 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 
-use crate::{Batch, pod};
+use crate::batch::Batch;
+use crate::pod;
 
 pub(crate) const CONTAINER: &str = "hearsay";
 /// The working directory of a pod. It is replaced in retrieved files, so its name is distinctive.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use hearsay_batch::reports::merge;
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::{RunDirectory, load_json};
 use hearsay_report::batch::CampaignTally;
 use serde::{Deserialize, Serialize};

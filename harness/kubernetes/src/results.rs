@@ -12,9 +12,10 @@ use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::batch::{CampaignTally, Finding, Night, problem_name};
 use tempfile::TempDir;
 
+use crate::Error;
+use crate::batch::Batch;
 use crate::pod::{RESULTS, STORE, Status, is_failure};
 use crate::relocation::Relocation;
-use crate::{Batch, Error};
 
 /// The exit code of a process that SIGKILL has ended.
 const KILLED: i32 = 137;

@@ -10,11 +10,12 @@ use hearsay_report::counted;
 use serde_json::Value;
 use tempfile::{TempDir, tempfile, tempfile_in};
 
+use crate::batch::Batch;
 use crate::health::{self, Pod, State};
 use crate::kubectl::{Kubectl, items};
 use crate::pod::Status;
 use crate::results::Results;
-use crate::{Batch, Error, Settings, archive};
+use crate::{Error, Settings, archive};
 
 /// The limits of the pause between two polls, which grows with the age of the Job.
 const POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));

@@ -101,6 +101,7 @@ impl Plan {
         if plan.format != FORMAT {
             return Err(PlanError::Format { path: path.to_owned(), found: plan.format.into() });
         }
+        let plan = plan.upgraded();
         let problems = plan.validate();
         if problems.is_empty() { Ok(plan) } else { Err(PlanError::Invalid { path: path.to_owned(), problems }) }
     }

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_core::{ClusterConfig, Key, NodeId};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_core::{Key, NodeId};
 use hearsay_workloads::{Action, stream};
 use rand::seq::IndexedRandom;
 

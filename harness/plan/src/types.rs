@@ -8,9 +8,10 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use hearsay_core::NodeId;
+use hearsay_core::internal::ClusterConfig;
 use hearsay_core::ring::Ring;
 use hearsay_core::ring::topology::{MemberMap, RingMember, Topology};
-use hearsay_core::{ClusterConfig, NodeId};
 use hearsay_workloads::{ACTIONS_ALLOWED, Level};
 use serde::{Deserialize, Serialize};
 
@@ -54,7 +55,7 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "is_zero")]
     pub spares: u16,
     /// The workload with all of its parameters resolved. It also determines the checkers.
-    pub workload: hearsay_workloads::WorkloadSpec,
+    pub workload: hearsay_workloads::internal::WorkloadSpec,
     /// The lengths of the phases.
     pub phases: Phases,
     /// The expected verdict of each checker: `holds`, `violated` or `any`.
@@ -178,11 +179,17 @@ impl TryFrom<String> for PlannedOperation {
     }
 }
 
-fn is_zero(number: &u16) -> bool {
-    *number == 0
+pub(crate) fn is_zero<T: Copy + Into<u64>>(number: &T) -> bool {
+    (*number).into() == 0
 }
 
 impl Plan {
+    /// Moves the values that earlier releases stored elsewhere.
+    pub(crate) fn upgraded(mut self) -> Plan {
+        self.zones.move_near_neighbors(&mut self.cluster);
+        self
+    }
+
     /// Returns a copy to which `change` is applied.
     #[must_use]
     pub fn changed(&self, change: impl FnOnce(&mut Plan)) -> Plan {

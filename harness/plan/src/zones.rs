@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_core::{Cluster, ClusterConfig, ConfigError, NodeId, ZoneReplication};
+use hearsay_core::internal::{Cluster, ClusterConfig};
+use hearsay_core::{ConfigError, NodeId, ZoneReplication};
 use hearsay_faults::nodes::node_names;
 use hearsay_faults::{Endpoint, Pair, RingChange};
 use hearsay_support::internal::SortedSet;
@@ -28,6 +29,8 @@ pub struct Zones {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failover_ms: Option<u64>,
     /// The number of gossip neighbors that each of Hearsay's own nodes chooses by round-trip time.
+    // Only released types and their files set this field. Current code uses `ClusterConfig::near_neighbors`.
+    #[serde(skip_serializing_if = "crate::types::is_zero")]
     pub near_neighbors: u8,
 }
 
@@ -101,8 +104,16 @@ impl Zones {
     ///
     /// # Errors
     /// Returns an error if the configuration is invalid or does not fit the zones.
-    pub fn cluster(&self, config: &ClusterConfig) -> Result<Cluster, ConfigError> {
-        Cluster::new(config.clone())?.with_zones(self.replication()?)?.with_near_neighbors(self.near_neighbors)
+    #[doc(hidden)]
+    pub fn build_cluster(&self, config: &ClusterConfig) -> Result<Cluster, ConfigError> {
+        Cluster::new(config.clone())?.with_zones(self.replication()?)
+    }
+
+    /// Moves `near_neighbors` from its place in release 0.1.1 to the settings of the cluster.
+    pub(crate) fn move_near_neighbors(&mut self, config: &mut ClusterConfig) {
+        if self.near_neighbors > 0 {
+            config.near_neighbors = std::mem::take(&mut self.near_neighbors);
+        }
     }
 
     pub(crate) fn replication(&self) -> Result<ZoneReplication, ConfigError> {
@@ -174,6 +185,6 @@ impl Zones {
         if let Some((node, by)) = replacements.find(|(node, by)| self.index_of(*node) != self.index_of(*by)) {
             return Some(format!("{by} replaces {node}, so both must be in the same zone"));
         }
-        self.cluster(config).err().map(|error| Diagnostic::from(error).one_line())
+        self.build_cluster(config).err().map(|error| Diagnostic::from(error).one_line())
     }
 }

@@ -24,5 +24,14 @@ pub use digest::{render_digest, worst_of};
 pub use hearsay_support::counted;
 pub use layout::Layout;
 #[cfg(not(without_legacy))]
-pub use legacy::night;
-pub use text::{header, render, render_brief, render_judgement, render_verdicts, simulated_header, verdict_line};
+pub use legacy::{night, render, render_brief, render_judgement, verdict_line};
+pub use text::{header, render_verdicts, simulated_header};
+
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::text::render;
+    pub use crate::text::render_brief;
+    pub use crate::text::render_judgement;
+    pub use crate::text::verdict_line;
+}

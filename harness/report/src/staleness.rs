@@ -2,29 +2,24 @@
 
 use std::ops::Range;
 
-use hearsay_checkers::{ReadCounts, STALENESS, Staleness, Verdict, Visibility};
+use hearsay_checkers::{ReadCounts, Staleness, Visibility};
+use hearsay_engine::internal::StalenessMeasurement;
 use hearsay_support::internal::OrderBy;
 
 pub(crate) const HEADING: &str = "Staleness";
 pub(crate) const NO_DATA: &str = "no data";
 
-/// Returns the verdict that has the figures, or that explains why there are none.
-pub(crate) fn find<'a>(verdicts: impl IntoIterator<Item = &'a Verdict>) -> Option<&'a Verdict> {
-    // Earlier releases counted reads, but stored no figures.
-    let is_old = |it: &Verdict| it.evidence.get("reads_judged") > Some(&0.0) && Staleness::of(it).is_none();
-    verdicts.into_iter().find(|verdict| verdict.checker == STALENESS && !is_old(verdict))
-}
-
 /// Returns the name and value of each main figure.
-pub(crate) fn summary(verdict: &Verdict) -> Vec<(&'static str, String)> {
-    let Some(figures) = Staleness::of(verdict) else {
-        return vec![(NO_DATA, verdict.explanation.first().cloned().unwrap_or_default())];
+pub(crate) fn summary(measurement: &StalenessMeasurement) -> Vec<(&'static str, String)> {
+    let figures = match &measurement.figures {
+        Ok(figures) => figures,
+        Err(reason) => return vec![(NO_DATA, reason.clone())],
     };
     let describe = |reads: ReadCounts| with_sample(stale_percentage(reads), reads.stale, reads);
 
     let mut lines = vec![("stale reads", describe(figures.reads()))];
     if let [Some(p50), Some(p99), Some(max)] = [50, 99, 100].map(|percentile| figures.age_ms(percentile)) {
-        if let both @ [_, _] = curves(&figures).as_slice() {
+        if let both @ [_, _] = curves(figures).as_slice() {
             lines.extend(both.iter().map(|(name, curve)| (*name, describe(curve.reads()))));
         }
         lines.push(("age of stale reads", format!("p50 {p50} ms, p99 {p99} ms, maximum {max} ms")));

@@ -4,11 +4,12 @@
 
 mod table;
 
-use hearsay_checkers::{Judgement, Staleness, Verdict};
+use hearsay_checkers::{Judgement, Verdict};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::judge::shell_word;
+use hearsay_engine::internal::{Results, RunReport, StalenessMeasurement};
 use hearsay_engine::report::marks::{marks_count, marks_line};
-use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind, RunReport, Simulation, VersionSpan};
+use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind, Simulation, VersionSpan};
 use hearsay_workloads::Expectation;
 
 use self::table::Table;
@@ -53,11 +54,11 @@ pub fn verdict_line(report: &RunReport) -> String {
 pub fn render_judgement(
     title: &str,
     notes: &[String],
-    verdicts: &[JudgedVerdict],
+    results: &Results,
     problems: &[Problem],
     outcome: Outcome,
 ) -> String {
-    Layout::terminal().judgement(title, notes, verdicts, problems, outcome)
+    Layout::terminal().judgement(title, notes, results, problems, outcome)
 }
 
 /// Renders verdicts that have no expectations, at the terminal's width. `found` is the worst of
@@ -69,14 +70,13 @@ pub fn render_verdicts(title: &str, notes: &[String], verdicts: &[Verdict], foun
 impl Layout {
     /// Renders a run's report without its heading, which the command line prints before the run.
     /// With `verbose`, the report lists the coverage probes that were not hit.
-    pub fn run_details(self, report: &RunReport, verbose: bool) -> String {
+    #[doc(hidden)]
+    pub fn details(self, report: &RunReport, verbose: bool) -> String {
         let mut text = ReportWriter::new(self);
         text.faults(&report.faults);
         text.versions(&report.versions);
         text.operations(report);
-        text.gossip(&report.verdicts);
-        text.staleness(report.verdicts.iter().map(|judged| &judged.verdict), verbose);
-        text.add_verdict_table(&report.verdicts);
+        text.results(&report.results(), verbose);
         text.problems(&report.problems);
         if !report.pending.is_empty() {
             text.add_section("Still pending at the convergence deadline");
@@ -86,12 +86,15 @@ impl Layout {
     }
 
     /// Renders the report of a run on one screen, without the evidence for faults and verdicts. A run that
-    /// needs an explanation is rendered by [`Layout::run_details`] instead.
-    pub fn run_overview(self, report: &RunReport) -> String {
+    /// needs an explanation is rendered by [`Layout::details`] instead.
+    #[doc(hidden)]
+    pub fn overview(self, report: &RunReport) -> String {
         let is_verified = report.faults.iter().all(|fault| fault.bit && fault.healed);
-        let needs_details = report.checks().any(needs_explanation) || !report.problems.is_empty();
+        let needs_details = report.verdicts.iter().any(needs_explanation)
+            || !report.problems.is_empty()
+            || !report.unavailable.kinds.is_empty();
         if report.outcome != Outcome::AsExpected || !is_verified || needs_details {
-            return self.run_details(report, false);
+            return self.details(report, false);
         }
 
         let mut text = ReportWriter::new(self);
@@ -105,10 +108,11 @@ impl Layout {
         text.operations(report);
         text.gossip(&report.verdicts);
         // The overview must fit on one screen, so it omits a measurement that found nothing.
-        let has_stale_reads = |verdict: &&Verdict| Staleness::of(verdict).is_some_and(|it| it.reads().stale > 0);
-        text.staleness(report.verdicts.iter().map(|judged| &judged.verdict).filter(has_stale_reads), false);
+        let has_stale_reads =
+            |measured: &StalenessMeasurement| measured.figures.as_ref().is_ok_and(|it| it.reads().stale > 0);
+        text.staleness(report.results().any_staleness().filter(has_stale_reads), false);
 
-        let models: Vec<&str> = report.checks().map(|judged| judged.verdict.checker.as_str()).collect();
+        let models: Vec<&str> = report.verdicts.iter().map(|judged| judged.verdict.checker.as_str()).collect();
         text.add_section("Verdicts (see report.txt or use --verbose for the evidence)");
         text.item(&format!("holds: {}", models.join(", ")));
         text.end_run(report, false)
@@ -117,30 +121,28 @@ impl Layout {
     /// Renders the section on staleness, which is empty if no verdict measured it.
     pub(crate) fn staleness(self, verdicts: &[Verdict]) -> String {
         let mut text = ReportWriter::new(self);
-        text.staleness(verdicts.iter().filter(|verdict| Staleness::of(verdict).is_some()), true);
+        text.staleness(StalenessMeasurement::of_model(verdicts).filter(|measured| measured.figures.is_ok()), true);
         text.out
     }
 
     fn run(self, report: &RunReport, verbose: bool) -> String {
         let header = if report.simulation.is_some() { simulated_header } else { header };
         let heading = format!("{}\n{}\n", header(&report.campaign, report.seed, &report.commit), report.about);
-        self.wrap(&heading) + &self.run_details(report, verbose)
+        self.wrap(&heading) + &self.details(report, verbose)
     }
 
     fn judgement(
         self,
         title: &str,
         notes: &[String],
-        verdicts: &[JudgedVerdict],
+        results: &Results,
         problems: &[Problem],
         outcome: Outcome,
     ) -> String {
         let mut text = ReportWriter::with_title(self, title, notes);
-        text.gossip(verdicts);
-        text.staleness(verdicts.iter().map(|judged| &judged.verdict), true);
-        text.add_verdict_table(verdicts);
+        text.results(results, true);
         text.problems(problems);
-        let unavailable = unavailable_in_run(verdicts);
+        let unavailable = unavailable_in_run(&results.unavailable);
         text.end(&format!("\nverdict: {} (exit code {}){unavailable}", outcome.words(), outcome.exit_code()))
     }
 
@@ -159,7 +161,7 @@ impl Layout {
                 _ => text.explanation(verdict),
             }
         }
-        text.staleness(verdicts, true);
+        text.staleness(StalenessMeasurement::of_model(verdicts), true);
         text.end(&format!("\nverdict: {found} (exit code {exit_code})"))
     }
 }
@@ -308,12 +310,13 @@ impl ReportWriter {
     }
 
     /// Adds the figures of staleness. The curves are omitted if every read was fresh.
-    fn staleness<'a>(&mut self, verdicts: impl IntoIterator<Item = &'a Verdict>, with_curves: bool) {
-        let Some(verdict) = staleness::find(verdicts) else { return };
+    fn staleness(&mut self, measurement: Option<StalenessMeasurement>, with_curves: bool) {
+        let Some(measurement) = measurement else { return };
         self.add_section(staleness::HEADING);
-        staleness::summary(verdict).iter().for_each(|(name, value)| self.item(&format!("{name}: {value}")));
+        staleness::summary(&measurement).iter().for_each(|(name, value)| self.item(&format!("{name}: {value}")));
 
-        if let Some(figures) = Staleness::of(verdict).filter(|it| with_curves && it.reads().fresh < it.reads().total())
+        if let Some(figures) =
+            measurement.figures.ok().filter(|it| with_curves && it.reads().fresh < it.reads().total())
         {
             let (headings, rows) = staleness::curve_table(&figures);
             let mut table = Table::new(&headings.iter().map(String::as_str).collect::<Vec<_>>(), "");
@@ -325,12 +328,11 @@ impl ReportWriter {
 
     /// Adds the table of verdicts, followed by the explanations that do not fit in it.
     fn add_verdict_table(&mut self, verdicts: &[JudgedVerdict]) {
-        let verdicts: Vec<&JudgedVerdict> = verdicts.iter().filter(|judged| !judged.is_measurement()).collect();
         if verdicts.is_empty() {
             return;
         }
         let mut table = Table::new(&["model", "expected", "found"], "evidence");
-        for judged in &verdicts {
+        for judged in verdicts {
             let verdict = &judged.verdict;
             let cells = vec![
                 verdict.checker.clone(),
@@ -342,6 +344,16 @@ impl ReportWriter {
         self.table("Verdicts", &table);
         for judged in verdicts.iter().filter(|judged| needs_explanation(judged)) {
             self.explanation(&judged.verdict);
+        }
+    }
+
+    fn results(&mut self, results: &Results, with_curves: bool) {
+        self.gossip(&results.verdicts);
+        self.staleness(results.any_staleness(), with_curves);
+        self.add_verdict_table(&results.verdicts);
+        if !results.unavailable.kinds.is_empty() {
+            self.add_section(crate::unavailable::HEADING);
+            results.unavailable.kinds.iter().for_each(|fault| self.item(&fault.explanation));
         }
     }
 
@@ -364,7 +376,7 @@ impl ReportWriter {
 
 fn format_verdict(report: &RunReport) -> String {
     let planted = report.planted.as_ref().map_or(String::new(), |bug| format!(", with the planted bug {bug}"));
-    let unavailable = unavailable_in_run(&report.verdicts);
+    let unavailable = unavailable_in_run(&report.unavailable);
     format!("verdict: {} (exit code {}){planted}{unavailable}", report.outcome.words(), report.exit_code)
 }
 

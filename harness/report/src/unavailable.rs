@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_engine::report::JudgedVerdict;
-use hearsay_engine::unavailable::unavailable_faults;
+use hearsay_engine::internal::UnavailableFaults;
 
-/// Returns the [`clause`] for the verdicts of one run.
-pub(crate) fn unavailable_in_run(verdicts: &[JudgedVerdict]) -> String {
-    clause(unavailable_faults(verdicts).map(|(kind, _)| kind).collect())
+pub(crate) const HEADING: &str = "Unavailable faults";
+
+/// Returns the [`clause`] for one run.
+pub(crate) fn unavailable_in_run(unavailable: &UnavailableFaults) -> String {
+    clause(unavailable.kinds.iter().map(|fault| fault.kind.as_str()).collect())
 }
 
 /// Returns a clause such as `; could not inject: links, power-cut`, or an empty string.

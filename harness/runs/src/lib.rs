@@ -22,12 +22,13 @@ pub use error::RunsError;
 pub use legacy::*;
 pub use listing::{Listing, Stored, prune, stored};
 pub use logs::{LogFilter, MergedLog, Violation};
-pub use reports::{page_of, stored_report, write_history_page};
+pub use reports::{page_of, write_history_page};
 pub use server::serve;
 
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::create::make_directory;
+    pub use crate::reports::stored_report;
     pub use crate::reports::write_reports;
 }

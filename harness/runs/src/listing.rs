@@ -6,7 +6,7 @@ use std::{fs, io};
 
 use comfy_table::{CellAlignment, Table, presets};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::{RunDirectory, load_json};
 use hearsay_report::counted;
 use hearsay_support::internal::OrderBy;

@@ -14,7 +14,8 @@ use anyhow::{Context, anyhow};
 use hearsay_core::NodeId;
 use hearsay_node::certificates::Authority;
 use hearsay_node::client::ClientEndpoint;
-use hearsay_node::config::{CertificatePaths, JoinConfig, Member, NodeConfig, NodeFile, ZoneConfig};
+use hearsay_node::config::internal::NodeConfig;
+use hearsay_node::config::{CertificatePaths, JoinConfig, Member, ZoneConfig};
 use rustix::process::{Pid, getpriority_process, setpriority_pgrp};
 use tokio::sync::mpsc;
 
@@ -86,7 +87,8 @@ impl Cluster {
     /// # Errors
     /// Returns an error if any step fails. Processes that were already started end with the
     /// sandbox.
-    pub fn launch(
+    #[doc(hidden)]
+    pub fn spawn(
         plan: &Plan,
         directory: &RunDirectory,
         sandbox: &Sandbox,
@@ -111,7 +113,7 @@ impl Cluster {
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));
         let (data, logs) = (absolute(&directory.data())?, absolute(&directory.logs())?);
-        let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::of_plan(plan))?;
+        let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::from_plan(plan))?;
         let skewed = plan.faults.iter().any(|planned| planned.fault.kind() == "clock");
         let clock_file = |&node: &NodeId| (node, configurations.join(format!("{node}.clock")));
         let clock_files: BTreeMap<_, _> =
@@ -125,6 +127,7 @@ impl Cluster {
             let known = members.iter().filter(|&other| *other < node || plan.cluster.members.contains(other));
             let has_seeds = known.clone().count() > plan.cluster.members.len();
             let initial_members = if has_seeds { plan.cluster.members.clone() } else { Vec::new() };
+            let zones = plan.zones.list.iter();
             let config = NodeConfig {
                 join: join_config(plan, node, addresses[&node]),
                 cluster: CLUSTER.to_owned(),
@@ -137,17 +140,17 @@ impl Cluster {
                     key: configurations.join(format!("{name}.key")),
                 },
                 members: known.map(|&node| (Member(node), addresses[&node])).collect(),
-                settings: hearsay_core::ClusterConfig { members: initial_members, ..plan.cluster.clone() },
+                settings: hearsay_core::internal::ClusterConfig { members: initial_members, ..plan.cluster.clone() },
                 clock_correction: clock_files.get(&node).cloned(),
                 log: "info".to_owned(),
+                zones: zones
+                    .filter_map(|zone| Some(ZoneConfig::new(&zone.name, zone.replication?, &zone.nodes)))
+                    .collect(),
+                zone: None,
+                near_neighbors: None,
             };
             let path = configurations.join(format!("{name}.yaml"));
-            let mut file = NodeFile::from(config);
-            let zones = plan.zones.list.iter();
-            file.zones =
-                zones.filter_map(|zone| Some(ZoneConfig::new(&zone.name, zone.replication?, &zone.nodes))).collect();
-            file.near_neighbors = plan.zones.near_neighbors;
-            let text = file.to_yaml().map_err(|reason| anyhow!("{}: {reason}", path.display()))?;
+            let text = config.to_yaml().map_err(|reason| anyhow!("{}: {reason}", path.display()))?;
             fs::write(&path, text).with_context(|| format!("could not write {}", path.display()))?;
             places.insert(node, NodePlaces { log: logs.join(format!("{name}.log")), disk });
         }
@@ -196,10 +199,11 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns the condition that was still unmet at the timeout.
-    pub async fn await_health(&self, plan: &Plan) -> Result<Duration, String> {
+    #[doc(hidden)]
+    pub async fn wait_for_health(&self, plan: &Plan) -> Result<Duration, String> {
         let firewall = FirewallKind::default().open(1).map_err(|error| error.to_string())?;
         let machine = self.machine(firewall);
-        ClusterProbe::for_plan(plan, &machine, POLL_INTERVAL).wait_until_healthy(self.ready_within()).await
+        ClusterProbe::from_plan(plan, &machine, POLL_INTERVAL).wait_until_healthy(self.ready_within()).await
     }
 
     /// Stops all nodes.

@@ -25,7 +25,7 @@ use hearsay_faults::internal::Fault;
 use hearsay_plan::internal::Plan;
 
 #[cfg(not(without_legacy))]
-pub use crate::legacy::plans::examine_for;
+pub use crate::legacy::plans::{examine_for, examine_plan};
 
 /// A generous estimate of the files that the harness opens per node: namespaces, log, connections
 /// and pipes.
@@ -125,7 +125,8 @@ struct Probe {
 
 /// Checks every feature that a plan uses. A feature is required if all of the plan's faults need
 /// it, or if one fault has no effect without it.
-pub fn examine_plan(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<Check> {
+#[doc(hidden)]
+pub fn examine_requirements(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<Check> {
     let faults = || plan.faults.iter().map(|planned| &planned.fault);
     let needs_disks = faults().any(Fault::needs_disks)
         || plan.triggers.values().any(|trigger| trigger.event.file_operation().is_some());

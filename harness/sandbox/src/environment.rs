@@ -98,7 +98,7 @@ fn boxed_run<'a>(
     sandbox: &'a Sandbox,
     progress: &'a Progress,
 ) -> LocalBoxFuture<'a, RunOutcome> {
-    Box::pin(execute_on(plan, directory, firewall, progress, move || Cluster::launch(plan, directory, sandbox, disks)))
+    Box::pin(execute_on(plan, directory, firewall, progress, move || Cluster::spawn(plan, directory, sandbox, disks)))
 }
 
 /// Executes a plan like [`execute`], on the system that `start` starts. The channel reports nodes
@@ -153,7 +153,7 @@ async fn start_run_and_stop<S: System>(
         let effect = format!("the disks are plain directories ({reason}), so the nodes were only killed");
         unavailable.insert("power-cut", effect);
     }
-    hearsay_engine::unavailable::save(plan, directory, unavailable)?;
+    hearsay_engine::internal::UnavailableFaults::save(plan, directory, unavailable)?;
     if plan.record_events || !plan.triggers.is_empty() {
         machine.events.attach(system.nodes()).context("cannot follow the logs of the nodes")?;
     }
@@ -162,7 +162,7 @@ async fn start_run_and_stop<S: System>(
     let machine = machine.with_stop(stop.subscribe());
     let processes = ProcessEnvironment {
         plan,
-        failover: Failover::for_plan(plan),
+        failover: Failover::from_plan(plan),
         directory,
         system: &system,
         machine,
@@ -174,7 +174,7 @@ async fn start_run_and_stop<S: System>(
         faults: RefCell::new(JsonLines::create(&directory.faults())?),
         metrics: RefCell::new(JsonLines::create(&directory.metrics())?),
         observations: RefCell::new(
-            Topic::for_plan(plan).map(|_| JsonLines::create(&directory.observations())).transpose()?,
+            Topic::from_plan(plan).map(|_| JsonLines::create(&directory.observations())).transpose()?,
         ),
     };
 
@@ -335,7 +335,7 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
 
     async fn clients(&self) -> HarnessResult<UnstartedOperations> {
         let stop = self.stop.subscribe();
-        load::run(&Load::for_plan(self.plan), self.plan, self.failover(), self.system, self.recorder(), &stop)
+        load::run(&Load::from_plan(self.plan), self.plan, self.failover(), self.system, self.recorder(), &stop)
             .await
             .map_err(harness_error)
     }

@@ -144,7 +144,7 @@ async fn read_in_rounds<C: Client>(
     client: impl Fn((u64, u64), ClientSettings, VecDeque<PlannedOperation>) -> C,
 ) -> anyhow::Result<()> {
     let from = history.now();
-    let (load, readers) = (Load::for_plan(plan), final_readers(plan, &needed_keys(plan, history).await?));
+    let (load, readers) = (Load::from_plan(plan), final_readers(plan, &needed_keys(plan, history).await?));
     let rounds = if plan.subject.is_some() { ROUNDS_MAX } else { 1 };
     let final_read = |read: PlannedOperation| {
         Some(PlannedOperation { action: plan.workload.final_read(read.action.key())?, ..read })

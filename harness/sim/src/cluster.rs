@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_core::internal::Planted;
-use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId};
+use hearsay_core::internal::{ClusterConfig, Planted};
+use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 
 use crate::connection::{ConnectionId, Party, Side};
 use crate::observe::run_hash::Watch;
@@ -31,7 +31,8 @@ impl SimulatedCluster {
     ///
     /// # Errors
     /// Returns an error if the configuration is invalid.
-    pub fn with_bug(config: &ClusterConfig, seed: u64, planted: Planted) -> Result<SimulatedCluster, String> {
+    #[doc(hidden)]
+    pub fn from_config(config: &ClusterConfig, seed: u64, planted: Planted) -> Result<SimulatedCluster, String> {
         let world = World::new(config, seed, Settings::default(), Watch::default());
         let mut world = world.map_err(|error| error.to_string())?.with(planted);
         for &node in &config.members {
@@ -189,7 +190,7 @@ mod tests {
     #[test]
     fn running_nodes_answer_requests_and_a_killed_node_does_not() {
         let config = ClusterConfig { members: (1..=3).map(NodeId).collect(), ..ClusterConfig::default() };
-        let mut cluster = SimulatedCluster::with_bug(&config, 1, Planted::NONE).expect("a cluster");
+        let mut cluster = SimulatedCluster::from_config(&config, 1, Planted::NONE).expect("a cluster");
         cluster.pass(5_000);
         let put = |n: u8| ClientRequest::Put { key: Key(vec![n]), value: Value(vec![n]), level: Level::Quorum };
         // This exceeds `IN_FLIGHT_MAX`.

@@ -7,8 +7,9 @@
 //! control lane and writes use the data lane. Both go directly to the late node.
 
 use hearsay_core::dissemination::{BroadcastKind, DisseminationConfig, MembershipKind};
+use hearsay_core::internal::ClusterConfig;
 use hearsay_core::ring::{Ring, Token, TokenSet};
-use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Key, Level, NodeId, Value};
+use hearsay_core::{ClientRequest, ClientResponse, Key, Level, NodeId, Value};
 
 use crate::observe::run_hash::Watch;
 use crate::settings::{MILLISECOND, SECOND, Settings};
@@ -67,7 +68,8 @@ pub struct Pair {
 
 impl Pair {
     /// Selects the pair for a cluster configuration.
-    pub fn of(config: &ClusterConfig) -> Pair {
+    #[doc(hidden)]
+    pub fn from_config(config: &ClusterConfig) -> Pair {
         let ring = Ring::new(&config.members, config.vnodes, config.replication);
         let away = *ring.neighbours(FIRST).last().expect("a node shares its ranges");
         Pair { ring, away }
@@ -159,7 +161,7 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
     let dissemination = Some(dissemination(nodes));
     // With one token per node, two given nodes share a range large enough to find keys in.
     let config = ClusterConfig { members, replication: 3, vnodes: 1, dissemination, ..ClusterConfig::default() };
-    let pair = Pair::of(&config);
+    let pair = Pair::from_config(&config);
     let away = pair.away;
 
     let mut settings = Settings::default();

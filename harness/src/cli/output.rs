@@ -6,9 +6,10 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_plan::subject::Password;
-use hearsay_report::{Layout, escape, verdict_line};
+use hearsay_report::internal::verdict_line;
+use hearsay_report::{Layout, escape};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// Prints clap's help or error. Colors are omitted if the message may quote an unsafe argument.
@@ -108,8 +109,8 @@ const DETAILED_NODES_MAX: usize = 50;
 pub(crate) fn print_report(report: &RunReport, nodes: usize) {
     print(&match verbosity() {
         Verbosity::Quiet => verdict_line(report),
-        Verbosity::Normal if nodes > DETAILED_NODES_MAX => Layout::terminal().run_overview(report),
-        level => Layout::terminal().run_details(report, level == Verbosity::Verbose),
+        Verbosity::Normal if nodes > DETAILED_NODES_MAX => Layout::terminal().overview(report),
+        level => Layout::terminal().details(report, level == Verbosity::Verbose),
     });
 }
 

@@ -1,4 +1,6 @@
-//! The former paths of items that have moved to other crates.
+//! The former paths of items that have moved to other crates, and the functions that return a released report.
+
+pub mod testing;
 
 #[cfg(sandbox)]
 pub use with_sandbox::*;

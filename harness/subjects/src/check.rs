@@ -11,7 +11,8 @@ use hearsay_plan::internal::Plan;
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::process::log_tail;
 use hearsay_sandbox::{NodeDied, Sandbox, System};
-use hearsay_workloads::{DataType, WorkloadSpec};
+use hearsay_workloads::DataType;
+use hearsay_workloads::internal::WorkloadSpec;
 use serde_json::Value;
 use tokio::sync::mpsc::Receiver;
 
@@ -64,7 +65,7 @@ async fn start_and_probe(
 ) -> Result<Duration, Trouble> {
     let trouble = |key, message: String| Trouble { key, message, log: String::new() };
     let began = Instant::now();
-    let started = Cluster::launch(plan, directory, sandbox, DiskKind::Auto);
+    let started = Cluster::spawn(plan, directory, sandbox, DiskKind::Auto);
     let (cluster, mut died) = started.map_err(|error| trouble("start", format!("{error:#}")))?;
 
     let startup = async {
@@ -161,7 +162,7 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
 
     match *cluster.operator.workload {
         // Only the model program knows what a custom operation must return.
-        WorkloadSpec::Custom(_) => return Ok(()),
+        WorkloadSpec::Custom(_) | WorkloadSpec::Command(_) => return Ok(()),
         // The readiness check has already sent the only operation of this workload.
         ref workload if workload.data_type() == Some(DataType::UniqueIds) => return Ok(()),
         WorkloadSpec::Membership(_) => {

@@ -82,7 +82,7 @@ fn boxed_run<'a>(
     if plan.subject.as_ref().is_some_and(|subject| subject.maelstrom().is_some()) {
         return Box::pin(maelstrom::execute(plan, directory, firewall, sandbox, progress));
     }
-    let run = execute_on(plan, directory, firewall, progress, move || Cluster::launch(plan, directory, sandbox, disks));
+    let run = execute_on(plan, directory, firewall, progress, move || Cluster::spawn(plan, directory, sandbox, disks));
     Box::pin(crate::redaction::redacted_run(plan, run))
 }
 
@@ -139,7 +139,8 @@ impl Cluster {
     /// # Errors
     /// Returns an error if any step fails. Processes that were already started end with the
     /// sandbox.
-    pub fn launch(
+    #[doc(hidden)]
+    pub fn spawn(
         plan: &Plan,
         directory: &RunDirectory,
         sandbox: &Sandbox,
@@ -156,7 +157,7 @@ impl Cluster {
             .with_settings(&plan.workload.load().settings)
             .with_initial_members(plan.cluster.members.len());
 
-        let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::of_plan(plan))?;
+        let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::from_plan(plan))?;
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));
         let (data, logs) = (absolute(&directory.data())?, absolute(&directory.logs())?);

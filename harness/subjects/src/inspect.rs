@@ -6,8 +6,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_engine::client::{CORRUPT_MARK, MALFORMED_MARK};
 use hearsay_engine::gossip::{Item, Reply, Topic};
+use hearsay_engine::internal::ReplyError;
 use hearsay_workloads::{Level, NEWS};
 use serde_json::Value;
 
@@ -56,7 +56,7 @@ impl Inspector {
             };
             let parsed = match answer {
                 _ if let Some(error) = corruption(&answer) => Err(Reply::Invalid(error)),
-                Answer::Unknown(ref reason) if let Some(description) = reason.strip_prefix(MALFORMED_MARK) => {
+                Answer::Unknown(ref reason) if let Some(description) = ReplyError::MalformedResult.decode(reason) => {
                     Err(Reply::Invalid(description.to_owned()))
                 }
                 Answer::Ok(result) => parse(topic, key, &result, &operator.places.members.all).map_err(Reply::Invalid),
@@ -105,7 +105,7 @@ pub(crate) fn parse(
         let values = result.as_array().map_or(std::slice::from_ref(result), Vec::as_slice);
         let is_corrupt = |value: &&Value| !(value.is_u64() || value.is_null() || is_quoted_integer(value));
         match values.iter().find(is_corrupt).filter(|_| topic != Topic::Views) {
-            Some(value) => format!("{CORRUPT_MARK}`{}`", excerpt(&value.to_string())),
+            Some(value) => ReplyError::CorruptReply.encode(format!("`{}`", excerpt(&value.to_string()))),
             None => format!("the client returned {}, but the result must be {expected}", excerpt(&result.to_string())),
         }
     })

@@ -3,7 +3,7 @@
 
 use std::fmt::Display;
 
-use hearsay_engine::client::{CORRUPT_MARK, MALFORMED_MARK};
+use hearsay_engine::internal::ReplyError;
 use serde_json::Value;
 
 use crate::Answer;
@@ -14,20 +14,20 @@ const QUOTED_MAX: usize = 100;
 /// The result of an operation whose successful reply contained `value`, which no client wrote. The
 /// reason has the entire value, so that a password in it can still be recognized.
 pub(crate) fn corrupt(value: impl Display) -> Answer {
-    Answer::Unknown(format!("{CORRUPT_MARK}{value}"))
+    Answer::Unknown(ReplyError::CorruptReply.encode(value))
 }
 
 /// The result of an operation whose reply lacks the required form.
 pub(crate) fn malformed(description: impl Display) -> Answer {
-    Answer::Unknown(format!("{MALFORMED_MARK}{description}"))
+    Answer::Unknown(ReplyError::MalformedResult.encode(description))
 }
 
 /// Returns the error to record if the answer reports a corrupt reply.
 pub(crate) fn corruption(answer: &Answer) -> Option<String> {
     let (Answer::Fail(reason) | Answer::Unknown(reason)) = answer else { return None };
-    Some(match reason.strip_prefix(CORRUPT_MARK)? {
-        "" => format!("{CORRUPT_MARK}zero bytes"),
-        value => format!("{CORRUPT_MARK}`{}`", excerpt(value)),
+    Some(match ReplyError::CorruptReply.decode(reason)? {
+        "" => ReplyError::CorruptReply.encode("zero bytes"),
+        value => ReplyError::CorruptReply.encode(format!("`{}`", excerpt(value))),
     })
 }
 

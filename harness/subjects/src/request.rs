@@ -6,7 +6,8 @@ use std::sync::{Mutex, PoisonError};
 use hearsay_checkers::export;
 use hearsay_checkers::record::Datum;
 use hearsay_support::internal::OrderBy;
-use hearsay_workloads::{Action, CustomSpec, DataOperation, Level, WorkloadSpec};
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{Action, CustomSpec, DataOperation, Level};
 use serde_json::Value;
 
 /// The result of `read-local` at a node that does not store the key.
@@ -49,7 +50,8 @@ pub struct Request {
 
 impl Request {
     /// Converts a planned action of `workload` into a request.
-    pub fn of(action: Action, workload: &WorkloadSpec) -> Request {
+    #[doc(hidden)]
+    pub fn for_action(action: Action, workload: &WorkloadSpec) -> Request {
         let (read_level, write_level) = (workload.read_level(), workload.write_level());
         let data = data_type_name(workload);
         let request = |f, key, value, level| Request { f, data, key, value, level };
@@ -102,6 +104,9 @@ impl Request {
     pub(crate) fn probe(workload: &WorkloadSpec, key: &str, number: Option<u64>) -> Request {
         if let WorkloadSpec::Custom(custom) = workload {
             return Request::custom_read(custom, key, workload);
+        }
+        if let WorkloadSpec::Command(_) = workload {
+            return Request::custom("read", key.to_owned(), Value::Null, workload);
         }
         let data = data_type_name(workload);
         if let WorkloadSpec::Data(spec) = workload {

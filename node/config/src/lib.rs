@@ -22,9 +22,8 @@
 //! join: { address: 127.0.0.1:7104, replaces: n2 }   # `replaces` is only for replacing a dead node
 //! ```
 //!
-//! Relative paths are resolved against the file's directory. `settings` is a
-//! [`hearsay_core::ClusterConfig`] and must be the same on every node, except for `reconciliation`.
-//! Nodes with different settings reject each other.
+//! Relative paths are resolved against the file's directory. Nodes with different `settings` reject each
+//! other; `docs/reference/node-settings.md` lists the exceptions.
 
 mod correction;
 mod file;
@@ -35,16 +34,17 @@ mod legacy;
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use hearsay_core::{Joining, NodeId};
+use hearsay_core::NodeId;
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 pub use correction::Correction;
 pub use file::ZoneConfig;
-pub use keys::{NodeConfig, NodeFile};
 pub use label::{NameError, check_label};
+#[cfg(not(without_legacy))]
+pub use legacy::{NodeConfig, NodeFile};
 
 /// An error in reading or validating a configuration file.
 #[derive(Debug, thiserror::Error)]
@@ -126,105 +126,20 @@ fn yaml_message(error: &serde_yaml::Error) -> String {
     message.strip_prefix("error: ").unwrap_or(&message).to_owned()
 }
 
-impl NodeConfig {
-    /// Validates the configuration, and resolves its paths against the directory of `path`.
-    fn checked(self, path: &Path) -> Result<NodeConfig, NodeConfigError> {
-        let mut config = self;
-        config.check().map_err(|reason| NodeConfigError::Unfit(path.to_owned(), reason))?;
-        let base = path.parent().unwrap_or(Path::new(""));
-        let paths = &mut config.certificates;
-        for relative in [&mut config.data, &mut paths.authority, &mut paths.certificate, &mut paths.key] {
-            *relative = base.join(&*relative);
-        }
-        config.clock_correction = config.clock_correction.map(|relative| base.join(relative));
-        Ok(config)
-    }
-
-    /// Serializes the configuration as YAML.
-    ///
-    /// # Errors
-    /// Returns an error if a path is not valid UTF-8.
-    pub fn to_yaml(&self) -> Result<String, String> {
-        serde_yaml::to_string(self).map_err(|error| error.to_string())
-    }
-
-    fn check(&mut self) -> Result<(), String> {
-        check_label("cluster", &self.cluster).map_err(|error| error.to_string())?;
-        let own = match (self.members.get(&self.node), &self.join) {
-            (Some(own), None) => *own,
-            (None, Some(join)) => join.address,
-            (None, None) => {
-                return Err(format!(
-                    "node: {} is not among the members\nhelp: add `join: {{address: ...}}`, or add it to `members` \
-                     if the cluster is new",
-                    self.node.0
-                ));
-            }
-            (Some(_), Some(_)) => {
-                return Err(format!(
-                    "join: {} is one of the cluster's initial members\nhelp: remove `join`",
-                    self.node.0
-                ));
-            }
-        };
-
-        if let Some(Member(replaced)) = self.join.as_ref().and_then(|join| join.replaces)
-            && replaced == self.node.0
-        {
-            return Err(format!("join: {replaced} cannot replace itself\nhelp: give the new node a new name"));
-        }
-        if own.ip().is_unspecified() && (self.listen.is_none() || self.join.is_some()) {
-            return Err(format!(
-                "members: other nodes cannot reach {} at {own}\nhelp: use a specific IP address",
-                self.node.0
-            ));
-        }
-
-        let members: Vec<NodeId> = self.members.keys().map(|member| member.0).collect();
-        if self.settings.members.is_empty() {
-            self.settings.members = members;
-        } else if self.join.is_none() && self.settings.members != members {
-            return Err(
-                "settings: `members` differs from the top-level `members`\nhelp: remove it from `settings`".into()
-            );
-        } else if let Some(node) = self.settings.members.iter().find(|node| !members.contains(node)) {
-            return Err(format!(
-                "members: the initial member {node} has no address\nhelp: add it, even if it has left"
-            ));
-        }
-
-        self.settings.validate().map_err(|error| format!("settings: {error}"))
-    }
-
-    /// Returns the address at which other nodes reach this node.
-    pub fn address(&self) -> SocketAddr {
-        match &self.join {
-            Some(join) => join.address,
-            None => self.members[&self.node],
-        }
-    }
-
-    /// Returns the join configuration in the form that the replica takes.
-    pub fn joining(&self) -> Option<Joining> {
-        let join = self.join.as_ref()?;
-        Some(Joining { replaces: join.replaces.map(|member| member.0), address: join.address.to_string().into_bytes() })
-    }
-
-    /// Returns the nodes in `members` that are not initial members.
-    pub fn seeds(&self) -> Vec<NodeId> {
-        self.members.keys().map(|member| member.0).filter(|node| !self.settings.members.contains(node)).collect()
-    }
-
-    /// Returns the address to listen on.
-    pub fn listen_address(&self) -> SocketAddr {
-        // `check` guarantees that the node is a member or has a join address.
-        self.listen.unwrap_or_else(|| self.address())
-    }
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::keys::NodeConfig;
 }
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
+    use hearsay_core::Joining;
+
     use super::*;
+    use crate::keys::NodeConfig;
 
     const GOOD: &str = "\
 cluster: demo
@@ -238,16 +153,16 @@ settings: { replication: 2 }
 ";
 
     fn parse(text: &str) -> Result<NodeConfig, String> {
-        let file = NodeFile::parse(text, Path::new("/etc/hearsay/n1.yaml"));
+        let file = NodeConfig::parse(text, Path::new("/etc/hearsay/n1.yaml"));
         file.map(|file| file.config).map_err(|error| error.to_string())
     }
 
     #[test]
     fn a_joining_node_must_have_a_name_of_its_zone() {
         let zones = "zones: [{name: east, replication: 1, nodes: [n1]}, {name: west, replication: 1, nodes: [n2]}]";
-        let parse = |node: &str| NodeFile::parse(&(GOOD.replace("node: n1", node) + zones), Path::new("n.yaml"));
+        let parse = |node: &str| NodeConfig::parse(&(GOOD.replace("node: n1", node) + zones), Path::new("n.yaml"));
         let file = parse("node: n1").unwrap();
-        assert_eq!(NodeFile::parse(&file.to_yaml().unwrap(), Path::new("n.yaml")).unwrap(), file);
+        assert_eq!(NodeConfig::parse(&file.to_yaml().unwrap(), Path::new("n.yaml")).unwrap(), file);
 
         let join = |zone: &str| parse(&format!("node: n3\njoin: {{address: 127.0.0.1:7103}}\n{zone}"));
         join("zone: east").unwrap();
@@ -264,7 +179,7 @@ settings: { replication: 2 }
         assert_eq!(config.certificates.key, Path::new("/keys/n1.key"));
         assert_eq!(config.listen_address(), "127.0.0.1:7101".parse().unwrap());
         assert_eq!(config.settings.members, [NodeId(1), NodeId(2)]);
-        assert_eq!(config.settings.vnodes, hearsay_core::ClusterConfig::default().vnodes);
+        assert_eq!(config.settings.vnodes, hearsay_core::internal::ClusterConfig::default().vnodes);
         assert_eq!(config.log, "info");
     }
 

@@ -7,8 +7,11 @@ pub use crate::api::peer::dissemination::DisseminationMessage;
 pub use crate::api::peer::protocol::PeerProtocol;
 pub use crate::api::peer::proximity::{Costs, ProximityMessage, TradeId};
 pub use crate::api::peer::retirement::{RetirementReport, RetirementStep};
+pub use crate::config::settings::{Setting, SettingDefault, SettingValues};
+pub use crate::config::{ClusterConfig, Detection, SETTINGS};
 pub use crate::gossip::dissemination::{DisseminationInput, Effects};
 #[cfg(feature = "planted-bugs")]
 pub use crate::planted::Bug;
 pub use crate::planted::Planted;
+pub use crate::replica::cluster::Cluster;
 pub use crate::storage::causal::CausalConfig;

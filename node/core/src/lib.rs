@@ -97,11 +97,10 @@ pub use common::coverage::{CoverageCounts, CoverageProbe, Trigger};
 pub use common::key_range::{KeyBound, KeyRange};
 pub use common::types::{Key, NodeId, Now, Time, Value, Version, WallTime};
 pub use config::zones::ZoneReplication;
-pub use config::{ClusterConfig, ConfigError, Conflict, Detection, Hints, ReadRepair, Reconciliation};
+pub use config::{ConfigError, Conflict, Hints, ReadRepair, Reconciliation};
 #[cfg(not(without_legacy))]
 pub use legacy::root::*;
 pub use paths::*;
-pub use replica::cluster::Cluster;
 pub use replica::{Joining, Replica};
 pub use storage::batch::{RecoveredState, WriteBatch};
 pub use storage::disk_format::{stored_key, stored_version};

@@ -17,7 +17,8 @@ use hearsay_core::{
 use super::{AskedNode, EXIT_USAGE, fail, ring};
 use crate::certificates::Identity;
 use crate::client::{ClientConnection, ClientEndpoint};
-use crate::config::{Member, NodeFile};
+use crate::config::Member;
+use crate::config::internal::NodeConfig;
 
 /// Send one request to a node: put, get, delete, status, scan and others.
 ///
@@ -224,7 +225,7 @@ impl KvArgs {
 
         let (directory, cluster, node, address) = match &self.asked.config {
             Some(file) => {
-                let config = NodeFile::read(file).map_err(|error| usage(&error))?.config;
+                let config = NodeConfig::read(file).map_err(|error| usage(&error))?;
                 let ca_directory =
                     config.certificates.authority.parent().map(std::path::PathBuf::from).unwrap_or_default();
                 let address = config.address();
@@ -579,6 +580,9 @@ fn print_status(report: &StatusReport, out: &mut Vec<u8>) {
     let ready = if report.ready { "yes".to_owned() } else { format!("no, catching up from {}", waiting.join(" ")) };
     text += &format!("ready         {ready}\nkeys          {}\n", report.keys);
     text += &format!("state digest  {}\n", hex(&report.state_digest));
+    if let Some(zone) = report.zone() {
+        text += &format!("zone          {zone}\n");
+    }
     for peer in &report.peers {
         let linked = if peer.linked { "linked" } else { "not linked" };
         let alive = if peer.alive { "alive" } else { "marked down" };
@@ -625,7 +629,7 @@ mod tests {
         for name in ["repair_timeout_ms", "repair_patience_ms"] {
             let command = Line::parse_from(["kv", "option", name, "70"]).command;
             let ClientRequest::SetOption { name, .. } = command.request(None, None) else { panic!("{command:?}") };
-            assert!(hearsay_core::ClusterConfig::is_option(&name), "{name}");
+            assert!(hearsay_core::internal::ClusterConfig::is_option(&name), "{name}");
         }
     }
 

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::{EXIT_USAGE, fail};
-use crate::config::NodeFile;
+use crate::config::internal::NodeConfig;
 use crate::{logs, node};
 
 /// Run a node until it receives SIGTERM or SIGINT.
@@ -52,11 +52,10 @@ pub fn bug_name(name: &str) -> Result<String, String> {
 impl NodeArgs {
     /// Runs the node until it stops, and returns the exit code.
     pub fn run(self) -> ExitCode {
-        let mut file = match NodeFile::read(&self.config) {
-            Ok(file) => file,
+        let mut config = match NodeConfig::read(&self.config) {
+            Ok(config) => config,
             Err(error) => return fail(EXIT_USAGE, &error),
         };
-        let config = &mut file.config;
         config.listen = self.listen.or(config.listen);
         if let Some(data) = self.data {
             config.data = data;
@@ -82,7 +81,7 @@ impl NodeArgs {
         };
         let result = runtime.block_on(async {
             let (terminate, interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-            Ok::<_, std::io::Error>(node::run_with(planted, file, wait_for_signal(name, terminate, interrupt)).await)
+            Ok::<_, std::io::Error>(node::run_with(planted, &config, wait_for_signal(name, terminate, interrupt)).await)
         });
 
         match result {

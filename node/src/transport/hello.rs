@@ -1,6 +1,7 @@
 //! The hello message, which is the first frame that each side sends on a peer connection.
 
-use hearsay_core::{ClusterConfig, NodeId, Reconciliation, codec};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_core::{NodeId, codec};
 use serde::{Deserialize, Serialize};
 
 /// The sender's identity and configuration. The codec adds the protocol version.
@@ -17,11 +18,9 @@ pub(crate) struct Hello {
 }
 
 /// Returns a digest of the configuration that does not depend on the order of the members. It
-/// omits `reconciliation`, so that nodes can change that setting one at a time.
+/// omits the settings that nodes can change one at a time.
 pub(crate) fn config_digest(config: &ClusterConfig) -> [u8; 32] {
-    let mut config = ClusterConfig { reconciliation: Reconciliation::Merkle, ..config.clone() };
-    config.members.sort_unstable();
-    blake3::derive_key("hearsay 2026-11 cluster configuration", &codec::encode(&config))
+    blake3::derive_key("hearsay 2026-11 cluster configuration", &codec::encode(&config.shared()))
 }
 
 impl Hello {

@@ -178,7 +178,7 @@ fn anomalies(truth: &Truth, model: &str) -> Option<Vec<Anomaly>> {
 /// Adds a run to the survey, and stores it if a verdict differs from the truth.
 fn compare(plan: &Plan, store: &Path, survey: &mut Survey) {
     let (run, truth) = inspect(plan);
-    let complete = run.to_report(plan, String::new(), String::new());
+    let complete = run.build_report(plan, String::new(), String::new());
     let mut records = run.records();
     records.versions = ReportedVersions::default();
     let case = run.case.as_ref().map(Result::as_ref);

@@ -6,7 +6,8 @@ use hearsay_checkers::record::Datum;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{Action, WorkloadSpec};
+use crate::Action;
+use crate::workload::WorkloadSpec;
 
 fn write(key: &str, value: u64) -> Action {
     Action::Write { key: key.to_owned(), value }

@@ -1,8 +1,10 @@
 //! Deprecated aliases that keep programs written for earlier releases compiling.
 
 mod campaigns;
+mod workload;
 
 pub use campaigns::campaigns;
+pub use workload::WorkloadSpec;
 
 use crate::{DataKind, PublishSpec};
 

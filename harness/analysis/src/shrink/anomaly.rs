@@ -5,7 +5,8 @@ use std::fmt;
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::report::{ProblemKind, RunReport};
+use hearsay_engine::internal::RunReport;
+use hearsay_engine::report::ProblemKind;
 use hearsay_support::internal::OrderBy;
 use hearsay_workloads::{Expectation, RESTARTS};
 use serde::Serialize;
@@ -33,7 +34,8 @@ pub enum Anomaly {
 
 impl Anomaly {
     /// Returns whether a run has this anomaly.
-    pub fn occurs_in(&self, report: &RunReport, facts: &Facts) -> bool {
+    #[doc(hidden)]
+    pub fn is_found_in(&self, report: &RunReport, facts: &Facts) -> bool {
         anomalies_of(report, facts).iter().any(|found| match self {
             Anomaly::NodeDied { words } => found.anomaly.is_exit() && has_crash(facts, words),
             _ => found.anomaly == *self,

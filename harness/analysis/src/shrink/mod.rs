@@ -49,7 +49,7 @@ pub use search::{Budget, processor_time};
 pub use size::PlanSize;
 pub use sweep::sweep;
 pub use trial::Simulator;
-pub use witness::{Focus, Witness, witness_with_records};
+pub use witness::{Focus, Witness};
 
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
@@ -59,4 +59,5 @@ pub mod internal {
     pub use super::search::Search;
     pub use super::times::with_more_time;
     pub use super::trial::Trial;
+    pub use super::witness::witness_with_records;
 }

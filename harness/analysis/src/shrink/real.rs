@@ -14,7 +14,8 @@ use std::{fs, thread};
 
 use hearsay_engine::Records;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::report::{Problem, ProblemKind, RunReport};
+use hearsay_engine::internal::RunReport;
+use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
 use hearsay_plan::internal::Plan;
 
@@ -67,7 +68,8 @@ impl RealProcesses {
 
     /// Registers a stored run of `plan` in `folder`. Its anomaly then need not be reproduced, which
     /// could take most of the budget.
-    pub fn with_stored_run(self, plan: Plan, folder: PathBuf) -> Self {
+    #[doc(hidden)]
+    pub fn with_original_run(self, plan: Plan, folder: PathBuf) -> Self {
         RealProcesses { stored: Some((plan, folder)), ..self }
     }
 
@@ -96,7 +98,8 @@ impl RealProcesses {
 
     /// Runs a plan once and stores the run under `store`. Returns `None` if the run could not be
     /// executed or was killed at the deadline.
-    pub fn run(&self, plan: &Path, store: &Path) -> Option<(RunDirectory, RunReport)> {
+    #[doc(hidden)]
+    pub fn run_plan_file(&self, plan: &Path, store: &Path) -> Option<(RunDirectory, RunReport)> {
         self.run_unless(plan, store, &AtomicBool::new(false))
     }
 
@@ -171,8 +174,8 @@ fn stored_witness(plan: &Plan, directory: &RunDirectory, report: &RunReport, ano
     }
     let case = load_case(directory.path()).ok();
     if let Anomaly::NodeDied { .. } = anomaly {
-        let facts = Facts::load(directory, report).ok()?;
-        return anomaly.occurs_in(report, &facts).then(|| witness_of_exit(plan, case.as_ref()));
+        let facts = Facts::read_or_infer(directory, report).ok()?;
+        return anomaly.is_found_in(report, &facts).then(|| witness_of_exit(plan, case.as_ref()));
     }
 
     let ended = report.phases.last().map_or(0, |phase| phase.to);
@@ -241,7 +244,7 @@ mod tests {
         let directory = RunDirectory::create(&scratch_dir.join("made"), &plan.campaign, "run", 1).unwrap();
         let simulated = simulate(plan, Settings::default());
         simulated.write(&directory).unwrap();
-        let report = simulated.to_report(plan, String::new(), String::new());
+        let report = simulated.build_report(plan, String::new(), String::new());
         hearsay_engine::store::write_json(&directory.verdict(), &report).unwrap();
         let program = scratch_dir.join("program");
         let head = "#!/bin/sh\ncd \"$(dirname \"$0\")\"\nfor last; do :; done\necho >> runs\nruns=$(wc -l < runs)\n";
@@ -282,7 +285,7 @@ mod tests {
             None,
             scratch_dir.path().to_owned(),
         );
-        let real = real.with_stored_run(plan.clone(), scratch_dir.path().join("made/latest"));
+        let real = real.with_original_run(plan.clone(), scratch_dir.path().join("made/latest"));
         assert!(real.shows(&plan, &stale_read()).is_some());
         assert!(real.shows(&plan.changed(|plan| plan.faults.clear()), &stale_read()).is_none());
         assert_eq!(runs(scratch_dir.path()), 1);

@@ -23,7 +23,8 @@ pub struct PlanSize {
 
 impl PlanSize {
     /// Measures a plan.
-    pub fn for_plan(plan: &Plan) -> PlanSize {
+    #[doc(hidden)]
+    pub fn from_plan(plan: &Plan) -> PlanSize {
         let clients: SortedSet<u32> = plan.operations.iter().map(|operation| operation.client).collect();
         let keys: SortedSet<&str> =
             plan.operations.iter().flat_map(|operation| plan.workload.keys(&operation.action)).collect();

@@ -32,7 +32,7 @@ impl Trial for Simulator {
         let ended = simulated.ran.phases.last().map_or(0, |phase| phase.to);
         let events = simulated.ran.simulation.as_ref().map_or(0, |simulation| simulation.events);
         let witness = if needs_report(plan, anomaly) {
-            witness_from_report(plan, &simulated.to_report(plan, String::new(), String::new()), anomaly)?
+            witness_from_report(plan, &simulated.build_report(plan, String::new(), String::new()), anomaly)?
         } else {
             witness_with_records(plan, case, &simulated.records(), ended, &simulated.ran.problems, anomaly)?
         };

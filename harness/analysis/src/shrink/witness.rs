@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use hearsay_checkers::{Case, FinalEntry, Function, Judgement, KindCount, Operation, Verdict};
 use hearsay_engine::Records;
 use hearsay_engine::facts::Facts;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::internal::judge::{judge_run, needs_more_than_case, options_of};
 use hearsay_engine::internal::load::Load;
-use hearsay_engine::report::{Problem, ProblemKind, RunReport};
+use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_plan::internal::Plan;
 use hearsay_plan::{FORBIDDEN_LOGS, PlannedOperation};
 use hearsay_support::internal::{OrderBy, SortedMap};
@@ -110,7 +111,7 @@ pub(super) fn needs_report(plan: &Plan, anomaly: &Anomaly) -> bool {
 
 /// Returns a witness that covers the entire plan if the report contains the violation.
 pub(super) fn witness_from_report(plan: &Plan, report: &RunReport, anomaly: &Anomaly) -> Option<Witness> {
-    let is_reported = anomaly.occurs_in(report, &Facts::default());
+    let is_reported = anomaly.is_found_in(report, &Facts::default());
     is_reported.then(|| Witness { until_ms: plan.phases.load_ms(), ..Witness::default() })
 }
 
@@ -119,7 +120,7 @@ pub(super) fn witness_from_report(plan: &Plan, report: &RunReport, anomaly: &Ano
 fn witness_from_verdict(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness {
     let mut witness = Witness::default();
     let load_ms = plan.phases.load_ms();
-    let load = Load::for_plan(plan);
+    let load = Load::from_plan(plan);
     let executed = executed(plan, case);
     witness.started = executed.iter().map(|(&position, operation)| (position, operation.invoked / 1_000_000)).collect();
 
@@ -184,7 +185,7 @@ fn focus_of<'a>(operations: impl Iterator<Item = (&'a usize, &'a &'a Operation)>
 /// Returns the planned operations that started, by index in the plan. Overdue operations were
 /// skipped and are not in the history.
 fn executed<'a>(plan: &Plan, case: &'a Case) -> BTreeMap<usize, &'a Operation> {
-    let load = Load::for_plan(plan);
+    let load = Load::from_plan(plan);
     let mut by_client: SortedMap<Option<u32>, VecDeque<&Operation>> = SortedMap::new();
     for operation in &case.history.operations {
         by_client.entry(load.client_of(operation.process)).or_default().push_back(operation);

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use hearsay_checkers::{Case, Function, History, Judgement, OpIndex, Operation};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::{JudgedVerdict, RunReport};
+use hearsay_engine::internal::RunReport;
+use hearsay_engine::report::JudgedVerdict;
 use hearsay_support::internal::SortedSet;
 use hearsay_workloads::Expectation;
 

@@ -26,7 +26,7 @@ pub use crate::legacy::trace::*;
 pub use chart::{Chart, Life, Row, Shape, Tone};
 pub use compare::{Difference, both_files};
 pub use event_file::{EventFile, EventsError, EventsHeader, write_events};
-pub use focus::{Around, Focus, FocusError, counterpart, find_focus};
+pub use focus::{Around, Focus, FocusError, counterpart};
 pub use replay::{ReplayError, chart_of, draw};
 pub use rows::tell;
 pub use svg::render_svg;
@@ -36,4 +36,5 @@ pub use text::render_text;
 #[doc(hidden)]
 pub mod internal {
     pub use super::compare::{record_events, run_both, words_at};
+    pub use super::focus::find_focus;
 }

@@ -4,16 +4,16 @@
 use std::path::{Path, PathBuf};
 
 use hearsay_checkers::{Case, Operation};
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::internal::judge::about;
 use hearsay_engine::internal::load::Load;
-use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed, write_atomically};
 use hearsay_plan::internal::Plan;
 use hearsay_sim::internal::{simulate, simulate_with};
 use hearsay_sim::{Settings, Simulated, Trace, Watch};
 
-use super::focus::counterpart_by;
-use super::{Around, Chart, find_focus, render_svg, tell};
+use super::focus::{counterpart_by, find_focus};
+use super::{Around, Chart, render_svg, tell};
 
 /// Writes the SVG diagram of the first violation of a stored run.
 pub fn draw(run: &Path, diagram: &Path) -> Result<(), ReplayError> {
@@ -54,7 +54,7 @@ pub fn chart_of(
 
     let simulated = simulate(plan, Settings::default());
     recorded.verify_replay(&simulated)?;
-    let report = simulated.to_report(plan, String::new(), String::new());
+    let report = simulated.build_report(plan, String::new(), String::new());
     let case = match &simulated.case {
         Some(Ok(case)) => case,
         Some(Err(error)) => return Err(ReplayError::Simulation(error.clone())),
@@ -72,14 +72,14 @@ pub fn chart_of(
         lines.push(
             "runs on real processes do not record messages, so this trace shows a simulation of the same plan".into(),
         );
-        if let Some(found) = counterpart_of(&around, real, case, &Load::for_plan(plan))? {
+        if let Some(found) = counterpart_of(&around, real, case, &Load::from_plan(plan))? {
             let Counterpart { of, operation } = found;
             lines.push(format!("{of} of the real run corresponds to {} in the simulation", operation.index));
             around = Around::Operation(operation.index.0);
         }
     }
 
-    let timeout = u64::try_from(Load::for_plan(plan).timeout().as_nanos()).unwrap_or(u64::MAX);
+    let timeout = u64::try_from(Load::from_plan(plan).timeout().as_nanos()).unwrap_or(u64::MAX);
     let focus = find_focus(&around, (at, window), case, &report, timeout).map_err(input_error)?;
     let watch = Watch { tape: Some(Trace::of(focus.keys.iter().cloned())), ..Watch::default() };
     let traced = simulate_with(plan, Settings::default(), watch);

@@ -3,15 +3,17 @@
 use std::ops::Range;
 use std::path::Path;
 
-use hearsay_analysis::shrink::{Anomaly, witness_with_records};
+use hearsay_analysis::shrink::Anomaly;
+use hearsay_analysis::shrink::internal::witness_with_records;
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_core::NodeId;
+use hearsay_engine::Records;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::{Exit, Facts};
+use hearsay_engine::internal::{RunReport, stalled_writes};
 use hearsay_engine::programs::failure_time;
-use hearsay_engine::report::{FaultReport, ProblemKind, RunReport};
+use hearsay_engine::report::{FaultReport, ProblemKind};
 use hearsay_engine::store::{RunDirectory, load_case};
-use hearsay_engine::{Records, stalled_writes};
 use hearsay_faults::Endpoint;
 use hearsay_faults::internal::Fault;
 use hearsay_workloads::RESTARTS;
@@ -180,6 +182,7 @@ pub(super) fn failures(script: &Script, report: &RunReport, facts: &Facts, playe
 
     let mut verdicts = unexpected().map(|it| format!("{}: {}", it.verdict.checker, it.verdict.explanation.join("\n")));
     let reason = problem.map(|problem| problem.message.clone()).or_else(|| verdicts.next());
+    let reason = reason.or_else(|| report.unavailable.failure());
     let effect = "the run has no verdict".to_owned();
     Vec::from_iter(reason.map(|reason| failure(Symptom::Undecided, Outcome::Unknown, effect, reason, &[])))
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::programs::goals;
-use hearsay_engine::report::RunReport;
 use hearsay_engine::sightings::Sightings;
 use hearsay_plan::campaign::internal::Campaign;
 use hearsay_plan::campaign::overrides::Override;
@@ -24,8 +24,8 @@ use super::failure::{Failure, Played, Symptom};
 use super::findings::Findings;
 use super::script::Script;
 use super::state::{SavedFinding, State};
+use crate::execution::check_store;
 use crate::reports::short_hash;
-use crate::runner::check_store;
 use crate::{BatchError, Shard};
 
 /// The intended length of the episodes of one run. Each run costs a start and a check, but a failure in
@@ -79,7 +79,8 @@ pub struct Options {
 impl Options {
     /// Returns the options of a search with one job. The state's file depends on the campaign's name,
     /// its `overrides` and the shard.
-    pub fn for_campaign(
+    #[doc(hidden)]
+    pub fn from_campaign(
         campaign: &Campaign,
         overrides: &[Override],
         shard: Option<Shard>,
@@ -163,7 +164,8 @@ impl Search {
     ///
     /// # Errors
     /// Returns an error if the campaign has no fault to aim, or if the state cannot be read or written.
-    pub fn for_campaign(campaign: Campaign, options: Options) -> Result<Search, BatchError> {
+    #[doc(hidden)]
+    pub fn from_campaign(campaign: Campaign, options: Options) -> Result<Search, BatchError> {
         let mut allowed = Allowed::of(&campaign);
         if allowed.actions().is_empty() {
             return Err(BatchError::NothingToAim(campaign.name));
@@ -289,7 +291,7 @@ impl Search {
         for (goal, is_reached) in goals(&ran.report.verdicts) {
             *self.counts.models.entry(goal.to_owned()).or_default().get_or_insert(0) += u64::from(is_reached);
         }
-        for judged in ran.report.checks().filter(|_| !ran.report.interrupted) {
+        for judged in ran.report.verdicts.iter().filter(|_| !ran.report.interrupted) {
             let held = self.counts.models.entry(judged.verdict.checker.clone()).or_insert(Some(0));
             match judged.verdict.judgement {
                 Judgement::Holds => *held = held.map(|runs| runs + 1),

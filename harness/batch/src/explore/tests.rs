@@ -113,7 +113,10 @@ fn after_a_failover_only_the_damaged_node_has_seen_the_latest_writes() {
 
 fn open(store: &Path, shard: Option<Shard>) -> Result<Search, BatchError> {
     let campaign = campaign(3, EVERYTHING);
-    Search::for_campaign(campaign.clone(), Options::for_campaign(&campaign, &[], shard, store, Duration::from_secs(60)))
+    Search::from_campaign(
+        campaign.clone(),
+        Options::from_campaign(&campaign, &[], shard, store, Duration::from_secs(60)),
+    )
 }
 
 fn restart() -> Played {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::sightings::Sightings;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::internal::Plan;
@@ -19,7 +19,7 @@ use super::failure::{Failure, Symptom, failures, played};
 use super::search::{Options, Ran, Search, Trial};
 use super::summary::Summary;
 use crate::reports::Outputs;
-use crate::seeds::executors::{Executor, Job, JobResult};
+use crate::seeds::jobs::{Executor, Job, JobResult};
 
 /// The time after the time limit during which replays may still start.
 const OVERTIME: Duration = Duration::from_secs(90);
@@ -55,7 +55,8 @@ enum Task {
 impl<'a> Explorer<'a> {
     /// Searches until the time limit or a signal. `executor` must run the plan file of each job. The
     /// caller completes the reports with [`Outputs::end`].
-    pub fn run(
+    #[doc(hidden)]
+    pub fn explore(
         search: Search,
         executor: &'a dyn Executor,
         outputs: &'a mut Outputs,
@@ -158,7 +159,7 @@ impl<'a> Explorer<'a> {
         let (report, sightings) =
             executed.map_err(|reason| self.lock().0.record_error(Outcome::HarnessFailed, reason)).ok()??;
 
-        let facts = Facts::of_report(&report);
+        let facts = Facts::for_report(&report);
         let facts =
             facts.map_err(|error| self.lock().0.record_error(Outcome::HarnessFailed, error.to_string())).ok()?;
 

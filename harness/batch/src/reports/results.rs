@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fingerprint::{Fingerprint, short_hash};
 use super::reserved::rewrite;
-use crate::campaigns::Chosen;
+use crate::selection::Chosen;
 use crate::shard::Shard;
 use crate::{BatchError, FormatError};
 
@@ -87,7 +87,8 @@ pub struct ResultsFile {
 impl ResultsFile {
     /// Creates the file in `directory`. `seeds` describes the seeds of all shards together, and
     /// `plan` is the plan file if the command replays one.
-    pub fn create(
+    #[doc(hidden)]
+    pub fn begin(
         directory: &Path,
         shard: Option<Shard>,
         seeds: Option<String>,
@@ -99,8 +100,9 @@ impl ResultsFile {
         let (begin, end) = NAME_AFFIXES;
         let name = format!("{begin}{}-of-{}-{time}-{}{end}", shard.number, shard.of, std::process::id());
         let campaigns = chosen.iter().map(|campaign| (campaign.name.clone(), hash_campaign(plan, campaign))).collect();
-        let fingerprint =
-            |chosen: &Chosen| Some((chosen.name.clone(), Fingerprint::of(&chosen.loaded()?, Path::new(&chosen.typed))));
+        let fingerprint = |chosen: &Chosen| {
+            Some((chosen.name.clone(), Fingerprint::of(chosen.campaign.as_ref()?, Path::new(&chosen.typed))))
+        };
         let fingerprints = chosen.iter().filter_map(fingerprint).collect();
         let results = Results { seeds, campaigns, fingerprints, ..Results::of(shard, Night::default()) };
 

@@ -9,7 +9,8 @@ use hearsay_analysis::shrink::internal::anomalies_of;
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::report::{ProblemKind, RunReport};
+use hearsay_engine::internal::{FAULT_INJECTION, RunReport};
+use hearsay_engine::report::ProblemKind;
 use hearsay_plan::internal::Plan;
 use serde::Serialize;
 
@@ -134,6 +135,7 @@ pub(super) fn names(report: &RunReport) -> Vec<String> {
             Judgement::Holds => names.push(format!("{checker}: not violated")),
         }
     }
+    names.extend(report.unavailable.failure().map(|_| format!("{FAULT_INJECTION}: unknown")));
 
     for problem in &report.problems {
         names.push(match problem.kind {
@@ -166,7 +168,7 @@ pub(super) fn problem_names() -> impl Iterator<Item = &'static str> {
 
 /// Without readable facts, an exit is still a finding, but its name lacks the message of the crash.
 fn facts_of(report: &RunReport) -> Facts {
-    Facts::of_report(report).unwrap_or_default()
+    Facts::for_report(report).unwrap_or_default()
 }
 
 fn stable_name(anomaly: &Anomaly) -> String {
@@ -202,7 +204,7 @@ mod tests {
     #[test]
     fn findings_are_counted_by_kind_with_the_shortest_plan() {
         let plan = make_plan(&campaign::internal::load("stale-reads").unwrap(), 4);
-        let mut report = simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new());
+        let mut report = simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new());
         assert_eq!(names(&report), [""; 0], "an expected violation is not a finding");
         let expected = Shortest { faults: 3, operations: 1, seed: 4, directory: String::new() };
         assert!(

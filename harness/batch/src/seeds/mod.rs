@@ -3,8 +3,8 @@
 //! [`pool`] runs real processes and matrices. [`simulated`] runs one campaign in the simulator, and
 //! also reports coverage and a hash of all runs.
 
-pub mod executors;
 mod findings;
+pub(crate) mod jobs;
 pub mod pool;
 pub mod series;
 pub mod simulated;
@@ -13,12 +13,15 @@ mod stop_on;
 use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_report::counted;
 
 use crate::Seeds;
 
 pub use stop_on::stop_on_warning;
+
+#[cfg(not(without_legacy))]
+pub use crate::legacy::executors;
 
 /// The maximum number of characters of a reason in a summary.
 const REASON_CHARS_MAX: usize = 300;
@@ -69,7 +72,7 @@ fn failure_reason(report: &RunReport) -> String {
     if report.outcome == Outcome::AsExpected {
         return String::new();
     }
-    let verdict = report.checks().find(|judged| judged.outcome == report.outcome);
+    let verdict = report.verdicts.iter().find(|judged| judged.outcome == report.outcome);
     let problem = report.problems.iter().find(|problem| problem.kind.outcome() == report.outcome);
     let reason = match (verdict, problem) {
         (Some(judged), _) => {
@@ -79,7 +82,7 @@ fn failure_reason(report: &RunReport) -> String {
             format!("{} {}: {}", judged.verdict.checker, judged.verdict.judgement, truncate(&explained))
         }
         (None, Some(problem)) => problem.message.lines().next().unwrap_or_default().to_owned(),
-        (None, None) => String::new(),
+        (None, None) => report.unavailable.failure().unwrap_or_default(),
     };
     format!("\n    {reason}")
 }

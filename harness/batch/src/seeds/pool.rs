@@ -10,10 +10,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::RunDirectory;
 
-use super::executors::{Executor, Job, JobResult};
+use super::jobs::{Executor, Job, JobResult};
 use super::series::Series;
 use crate::BatchError;
 
@@ -77,7 +77,8 @@ impl Pool {
 
     /// Runs the seeds of every series. After a signal or an error, no run starts, and the runs in
     /// progress are still recorded.
-    pub fn run(
+    #[doc(hidden)]
+    pub fn run_series(
         &self,
         series: &mut [Series],
         executor: &dyn Executor,
@@ -229,7 +230,7 @@ mod tests {
         let seed_loop = SeedLoop { stop_after, ..SeedLoop::new("c", Seeds::new(7, 3, None), String::new()) };
         let mut series = [(); 2].map(|()| Series::new(seed_loop.clone(), Recorder::new("c", "", None, None)));
         let executor = Groups { barrier: Barrier::new(jobs), jobs: Mutex::default(), interrupted_after };
-        Pool::new(jobs).run(&mut series, &executor, &mut |progress| assert!(progress.running <= jobs)).unwrap();
+        Pool::new(jobs).run_series(&mut series, &executor, &mut |progress| assert!(progress.running <= jobs)).unwrap();
         (executor.jobs.into_inner().unwrap(), series.iter().map(|series| series.summary().outcome).collect())
     }
 

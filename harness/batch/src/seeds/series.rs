@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::overload::Overload;
-use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_plan::internal::Plan;
 use hearsay_report::batch::matrix::Configuration;
@@ -15,8 +15,8 @@ use hearsay_report::batch::{CampaignTally, Retries, unavailable_clause};
 use hearsay_report::counted;
 use serde::Serialize;
 
-use super::executors::JobResult;
 use super::findings::{Findings, Shortest, names};
+use super::jobs::JobResult;
 use super::{SeedLoop, failure_reason};
 use crate::Recorder;
 use crate::pace::Changes;
@@ -169,8 +169,8 @@ impl Series {
             JobResult::Cancelled => {}
             JobResult::Crashed(reason) => self.recorder.add_crash(seed, reason),
             JobResult::Reported(report, operations) => {
-                self.recorder.add(report);
-                self.configuration.iter_mut().for_each(|row| row.add_run(report, operations));
+                self.recorder.record(report);
+                self.configuration.iter_mut().for_each(|row| row.record_run(report, operations));
             }
         }
     }
@@ -210,7 +210,7 @@ impl Series {
                 self.summary.interrupted |= report.interrupted;
                 matches_stop_on =
                     record_findings(&mut self.summary.findings, &report, self.seed_loop.stop_on.as_deref());
-                (run.outcome, run.overloaded) = (report.outcome, Overload::is_noted_in(&report));
+                (run.outcome, run.overloaded) = (report.outcome, Overload::is_reported_in(&report));
                 (run.directory, run.why) = (report.directory.clone(), failure_reason(&report));
                 run.again = self.record_replays(&report, replays);
                 self.last_report = Some(report);
@@ -234,7 +234,7 @@ impl Series {
         let (findings, mut found) = (names(first), 0);
         for replay in replays {
             if let JobResult::Reported(replay, _) = replay {
-                self.recorder.add_retry(first, replay);
+                self.recorder.record_retry(first, replay);
                 found += u64::from(names(replay).iter().any(|name| findings.contains(name)));
             }
         }
@@ -323,7 +323,7 @@ mod tests {
     #[test]
     fn stop_on_matches_expected_violations() {
         let plan = make_plan(&campaign::internal::load("stale-reads").unwrap(), 4);
-        let report = simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new());
+        let report = simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new());
         for (stop_on, found) in [(Some("stale-read"), true), (Some("lost-write"), false), (None, false)] {
             assert_eq!(record_findings(&mut Findings::default(), &report, stop_on), found, "{stop_on:?}");
         }

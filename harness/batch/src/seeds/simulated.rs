@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::marks::{marks_count, marks_line, never_hit};
 use hearsay_plan::internal::Plan;
 use hearsay_report::counted;
@@ -112,7 +112,8 @@ impl Workers {
 
     /// Simulates the plan of every seed. `store` writes a run to the store and records its
     /// directory in the report; an error from it ends the loop.
-    pub fn run_seeds<E>(
+    #[doc(hidden)]
+    pub fn simulate<E>(
         self,
         seed_loop: &SeedLoop,
         recorder: &mut Recorder,
@@ -144,7 +145,7 @@ impl Workers {
             let results = done;
             while let Some(SeedResult { mut report, mut shortest, to_store }) = next_result(&results, recorder) {
                 let stored = to_store.map_or(Ok(()), |to_store| store(&to_store.0, &to_store.1, &mut report));
-                recorder.add(&report);
+                recorder.record(&report);
                 stored.inspect_err(|_| self.stop.store(true, Ordering::Relaxed))?;
 
                 shortest.directory.clone_from(&report.directory);
@@ -182,7 +183,7 @@ impl Workers {
 
     fn run_seed(&self, plan: Plan, replay: String) -> SeedResult {
         let simulated = simulate(&plan, Settings::default());
-        let report = simulated.to_report(&plan, String::new(), replay);
+        let report = simulated.build_report(&plan, String::new(), replay);
         let shortest = Shortest::of(&plan, &report);
         let must_store = self.store_all || report.outcome != Outcome::AsExpected;
         SeedResult { report, shortest, to_store: must_store.then(|| Box::new((plan, simulated))) }

@@ -14,7 +14,8 @@ use crate::exit::Outcome::{self, AsExpected, HarnessFailed, NotConverged, Unknow
 use crate::facts::Facts;
 use crate::forbidden_logs::MATCH_TIMES;
 use crate::overload::Overload;
-use crate::report::{JudgedVerdict, Problem, ProblemKind, outcome_of, required_outcome};
+use crate::report::expectations::outcome_of;
+use crate::report::{JudgedVerdict, Problem, ProblemKind, required_outcome};
 use crate::store::{RunDirectory, recording_of};
 use crate::units::NS_PER_MS;
 

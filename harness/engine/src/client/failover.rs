@@ -51,7 +51,8 @@ impl Health {
 
 impl Failover {
     /// Returns the routes of a plan whose clients can fail over.
-    pub fn for_plan(plan: &Plan) -> Option<Failover> {
+    #[doc(hidden)]
+    pub fn from_plan(plan: &Plan) -> Option<Failover> {
         let (delay_ns, mut zones) = (plan.zones.failover_ms?.saturating_mul(NS_PER_MS), plan.zones.clone());
         zones.list.iter_mut().for_each(|zone| zone.nodes.retain(|node| plan.serves_clients(*node)));
         let health = |zone: &Zone| Health { usable: zone.nodes.clone(), noticed_at: 0, was_avoided: false };

@@ -10,11 +10,12 @@ mod schedule;
 mod sessions;
 mod values;
 
+#[cfg(not(without_legacy))]
+pub use crate::legacy::marks::*;
 pub use failover::Failover;
 pub use process::{Call, CallError, ClientProcess, ClientSettings, Next};
 pub use publish::{entries_of_node, looks_at_node};
 pub(crate) use replies::{CORRUPT_KIND, require_valid_replies};
-pub use replies::{CORRUPT_MARK, MALFORMED_MARK, NO_RESPONSE_MARK, PROGRAM_ENDED_MARK};
 pub use schedule::{Due, Schedule};
 pub use sessions::Sessions;
 pub use values::{FOREIGN_VALUE, decode_value, encode_value, encode_value_of};

@@ -22,11 +22,11 @@ use hearsay_workloads::{Action, DataKind};
 
 use hearsay_plan::PlannedOperation;
 
-use super::CORRUPT_MARK;
 use super::collections::{Collections, Content};
 use super::publish::{Received, decode_read, process_name, publish, read_request};
 use super::schedule::{Due, Schedule};
 use super::values::{FOREIGN_VALUE, decode_value, encode_value_of};
+use crate::reply_error::ReplyError;
 
 /// The settings that all clients of a run share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -308,7 +308,9 @@ impl ClientProcess {
     fn number(&self, value: &Value) -> Result<u64, String> {
         let (bytes, min_bytes) = (value.0.len(), self.settings.value_bytes);
         if bytes < min_bytes {
-            return Err(format!("{CORRUPT_MARK}{bytes} bytes, and no client wrote less than {min_bytes}"));
+            return Err(
+                ReplyError::CorruptReply.encode(format!("{bytes} bytes, and no client wrote less than {min_bytes}"))
+            );
         }
         decode_value(value)
     }

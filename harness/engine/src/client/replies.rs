@@ -1,27 +1,17 @@
-//! Marks the operations whose reply could not be used, and turns those marks into verdicts.
+//! Derives verdicts from the operations whose reply could not be used.
 //!
 //! A *corrupt reply* is a successful reply with a value that no client can have written. It violates
 //! every model of the data, including a model that ignores that operation. A *malformed result*
 //! lacks the form that its operation requires. The client may be at fault, so it only prevents a pass.
-//!
-//! A mark is a prefix of the operation's error text, so a stored history keeps it.
 
 use hearsay_checkers::{Case, Judgement, KindCount, OpIndex, Reason, Verdict};
 use hearsay_plan::internal::Plan;
 use hearsay_workloads::MEMBERSHIP;
 
 use crate::facts::legacy;
+use crate::reply_error::ReplyError;
 use crate::report::{JudgedVerdict, required_outcome};
 
-/// The start of the error of an operation with a corrupt reply. The value follows it.
-pub const CORRUPT_MARK: &str = "[corrupt-reply] ";
-/// The start of the error of an operation with a malformed result. A description follows it.
-pub const MALFORMED_MARK: &str = "[malformed-result] ";
-/// The start of the error of an operation that Hearsay abandoned, together with its connection or its
-/// client process.
-pub const NO_RESPONSE_MARK: &str = "[no-response] ";
-/// The start of the error of an operation during which the client program exited or was killed.
-pub const PROGRAM_ENDED_MARK: &str = "[client-ended] ";
 /// The kind of violation that a corrupt reply is.
 pub(crate) const CORRUPT_KIND: &str = hearsay_checkers::gossip::CORRUPT_KIND;
 
@@ -42,8 +32,9 @@ struct Marked {
 /// Revises the verdicts of a run that has corrupt replies or malformed results.
 pub(crate) fn require_valid_replies(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerdict]) {
     let is_subject = plan.subject.is_some();
-    let corrupt = find(case, CORRUPT_MARK).or_else(|| (!is_subject).then(|| find(case, legacy::CORRUPT_AT_NODE))?);
-    let malformed = is_subject.then(|| find(case, MALFORMED_MARK)).flatten();
+    let corrupt = find(case, |error| ReplyError::CorruptReply.decode(error))
+        .or_else(|| (!is_subject).then(|| find(case, |error| error.strip_prefix(legacy::CORRUPT_AT_NODE)))?);
+    let malformed = is_subject.then(|| find(case, |error| ReplyError::MalformedResult.decode(error))).flatten();
 
     for JudgedVerdict { expectation, outcome, verdict } in verdicts {
         let is_violated = verdict.judgement == Judgement::Violated;
@@ -58,10 +49,10 @@ pub(crate) fn require_valid_replies(plan: &Plan, case: &Case, verdicts: &mut [Ju
     }
 }
 
-fn find(case: &Case, mark: &str) -> Option<Marked> {
+fn find(case: &Case, decode: fn(&str) -> Option<&str>) -> Option<Marked> {
     let mut found: Option<Marked> = None;
     let mut note = |first, f: &str, key: Option<&str>, node: Option<&str>, error: Option<&str>| {
-        let Some(detail) = error.and_then(|error| error.strip_prefix(mark)) else { return };
+        let Some(detail) = error.and_then(decode) else { return };
         let key = key.map(|key| format!(" of {key}")).unwrap_or_default();
         let name = format!("The `{f}`{key} at {} ({first})", node.unwrap_or("a node"));
         found.get_or_insert_with(|| Marked { count: 0, first, name, detail: detail.to_owned() }).count += 1;

@@ -5,7 +5,7 @@
 
 use hearsay_core::Value;
 
-use super::CORRUPT_MARK;
+use crate::reply_error::ReplyError;
 
 /// The number that a history records for bytes that no client wrote. No workload writes it, so the
 /// checkers report a read of it as a read of an unwritten value.
@@ -51,7 +51,7 @@ pub fn decode_value(value: &Value) -> Result<u64, String> {
 /// Returns the error message for bytes that no client wrote.
 pub(super) fn describe_corrupt_value(value: &Value) -> String {
     let shown = value.0.get(..32).unwrap_or(&value.0).escape_ascii();
-    format!("{CORRUPT_MARK}{} bytes that no client wrote: {shown}", value.0.len())
+    ReplyError::CorruptReply.encode(format!("{} bytes that no client wrote: {shown}", value.0.len()))
 }
 
 #[cfg(test)]

@@ -45,7 +45,8 @@ pub struct Pruning {
 
 impl Pruning {
     /// Creates a waiter that does not wait unless the plan checks `dot-log-bounded`.
-    pub fn for_plan(plan: &Plan) -> Pruning {
+    #[doc(hidden)]
+    pub fn from_plan(plan: &Plan) -> Pruning {
         let checks_dot_log = plan.expect.contains_key("dot-log-bounded");
         let nodes = u64::try_from(members_at_end(plan).len()).expect("the node count is in range");
         Pruning {

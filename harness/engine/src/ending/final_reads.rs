@@ -12,7 +12,8 @@ use hearsay_core::NodeId;
 use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::Plan;
 use hearsay_support::internal::{SortedMap, SortedSet};
-use hearsay_workloads::{Action, DataType, WorkloadSpec};
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{Action, DataType};
 
 pub use super::final_readers::{FinalReader, final_readers, needs_final_read};
 use crate::client::ClientSettings;

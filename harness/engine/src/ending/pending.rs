@@ -7,13 +7,14 @@
 
 use std::collections::BTreeSet;
 
+use hearsay_core::internal::ClusterConfig;
 use hearsay_core::ring::Ring;
-use hearsay_core::{ClusterConfig, Key, LocalEntry, NodeId, StatusReport};
+use hearsay_core::{Key, LocalEntry, NodeId, StatusReport};
 use hearsay_support::counted;
 use hearsay_support::internal::{OrderBy, SortedMap};
 
 use crate::client::decode_value;
-use crate::convergence::{Scans, stores_hints, undelivered_hints};
+use crate::convergence::{Scans, undelivered_hints};
 use hearsay_faults::{ActiveFaults, Requirements};
 use hearsay_plan::internal::{Plan, topology_at_end};
 
@@ -90,7 +91,7 @@ fn explain_on_ring(cluster: &ClusterConfig, ring: &Ring, snapshot: &LastPoll<'_>
     ));
 
     // If the cluster stores data for unreachable nodes, list the nodes that still store some.
-    if stores_hints(cluster) {
+    if cluster.stores_hints() {
         messages.extend(truncate_messages(undelivered_hints(snapshot.statuses), "nodes"));
     }
     if cluster.merkle_interval_ms == 0 {

@@ -7,7 +7,8 @@ use hearsay_workloads::RESTARTS;
 
 use super::incidents::Cause;
 use super::{CrashLog, Exit, Facts, Incident};
-use crate::report::{FaultReport, JudgedVerdict, Problem, ProblemKind, RunReport};
+use crate::report::types::RunReport;
+use crate::report::{FaultReport, JudgedVerdict, Problem, ProblemKind};
 
 const EXITED: [&str; 2] = [" exited unexpectedly", " ended by itself"];
 const KILLED: &str = "Hearsay cut a shutdown short";
@@ -20,13 +21,14 @@ pub(crate) const PROGRAM_ENDED: &str = "the client program ";
 pub(crate) const CORRUPT_AT_NODE: &str = "the node answered with ";
 
 impl Facts {
-    /// Recovers the facts from the sentences of a report. Prefer [`Facts::load`].
-    pub fn from_old_report(report: &RunReport) -> Facts {
+    /// Recovers the facts from the sentences of a report. Prefer [`Facts::read_or_infer`].
+    #[doc(hidden)]
+    pub fn infer_from(report: &RunReport) -> Facts {
         let unfired = report.faults.iter().filter(|fault| fault.is_unfired()).map(|fault| fault.id.clone());
         Facts { unfired_triggers: unfired.collect(), ..Facts::from_old_results(&report.verdicts, &report.problems) }
     }
 
-    /// Recovers the exits and incidents like [`Facts::from_old_report`].
+    /// Recovers the exits and incidents like [`Facts::infer_from`].
     pub fn from_old_results(verdicts: &[JudgedVerdict], problems: &[Problem]) -> Facts {
         let of_kind = |kind| problems.iter().filter(move |it| it.kind == kind).map(|it| it.message.as_str());
         let verdicts = verdicts.iter().map(|judged| &judged.verdict);

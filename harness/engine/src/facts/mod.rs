@@ -25,7 +25,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::report::RunReport;
+use crate::report::types::RunReport;
 use crate::store::{RunDirectory, StoreError, load_json, write_json};
 
 pub use assertions::Assertions;
@@ -59,18 +59,20 @@ impl Facts {
     ///
     /// # Errors
     /// Returns an error if the file is unreadable or damaged.
-    pub fn load(run: &RunDirectory, report: &RunReport) -> Result<Facts, StoreError> {
-        Ok(Facts::recorded(run)?.unwrap_or_else(|| Facts::from_old_report(report)))
+    #[doc(hidden)]
+    pub fn read_or_infer(run: &RunDirectory, report: &RunReport) -> Result<Facts, StoreError> {
+        Ok(Facts::recorded(run)?.unwrap_or_else(|| Facts::infer_from(report)))
     }
 
     /// Returns the facts of a run that has just ended, and is therefore where its report says.
     ///
     /// # Errors
     /// Returns an error if the file is unreadable or damaged.
-    pub fn of_report(report: &RunReport) -> Result<Facts, StoreError> {
+    #[doc(hidden)]
+    pub fn for_report(report: &RunReport) -> Result<Facts, StoreError> {
         match report.directory.as_str() {
-            "" => Ok(Facts::from_old_report(report)),
-            directory => Facts::load(&RunDirectory::open(Path::new(directory)), report),
+            "" => Ok(Facts::infer_from(report)),
+            directory => Facts::read_or_infer(&RunDirectory::open(Path::new(directory)), report),
         }
     }
 

@@ -52,7 +52,7 @@ fn counts(topic: Topic, state: &State, failed: &BTreeSet<(Node, Node)>) -> Vec<u
 
 /// Returns the curves of a run, or none if its nodes were not polled.
 pub fn curves(plan: &Plan, observations: &[Observation]) -> Vec<Curve> {
-    let Some((topic, end)) = Topic::for_plan(plan).zip(observations.last().map(Observation::time)) else {
+    let Some((topic, end)) = Topic::from_plan(plan).zip(observations.last().map(Observation::time)) else {
         return Vec::new();
     };
     let mut curves: Vec<Curve> = names(topic).iter().map(|name| Curve { name, points: Vec::new() }).collect();

@@ -24,7 +24,7 @@ const BACKUP_DELAY_MAX: u64 = 500 * NS_PER_MS;
 pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, semantics: &'a Semantics) -> Facts<'a> {
     let mut facts = Facts::new(semantics);
     facts.client_timeout = plan.workload.client_timeout_ms().saturating_mul(NS_PER_MS);
-    facts.client_slots = Some(Load::for_plan(plan).slots());
+    facts.client_slots = Some(Load::from_plan(plan).slots());
     facts.deletes_reveal_conflicts = plan.subject.as_ref().is_some_and(reveals_conflicts);
     if plan.workload.kind().is_fully_replicated() {
         return facts;

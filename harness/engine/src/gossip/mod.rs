@@ -20,7 +20,8 @@ use hearsay_checkers::{Case, Semantics, Verdict};
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::internal::Plan;
-use hearsay_workloads::{MEMBERSHIP, WorkloadSpec};
+use hearsay_workloads::MEMBERSHIP;
+use hearsay_workloads::internal::WorkloadSpec;
 
 pub use self::curves::Curve;
 pub(crate) use self::facts::facts_of;
@@ -50,7 +51,8 @@ pub enum Topic {
 impl Topic {
     /// Returns the topic of a plan, or `None` if its nodes are not polled. Hearsay's own node
     /// reports its deliveries and replicas through its status and the final state instead.
-    pub fn for_plan(plan: &Plan) -> Option<Topic> {
+    #[doc(hidden)]
+    pub fn from_plan(plan: &Plan) -> Option<Topic> {
         match &plan.workload {
             WorkloadSpec::Membership(_) => Some(Topic::Views),
             _ if plan.subject.is_none() => None,
@@ -85,7 +87,7 @@ pub(crate) fn setup(plan: &Plan) -> Setup {
     let mut setup = Setup::default();
     setup.all = checked_nodes(&all_nodes(plan));
     setup.polled = checked_nodes(&polled_nodes(plan));
-    setup.outside = checked_nodes(NonMembers::for_plan(plan).nodes());
+    setup.outside = checked_nodes(NonMembers::from_plan(plan).nodes());
     setup.replaced = checked_nodes(&replaced.collect());
     setup.converge_within = plan.phases.converge_within_ms * NS_PER_MS;
     setup.upgrade_at = upgrade.map_or(0, |upgrade| upgrade.at_ms * NS_PER_MS);
@@ -111,7 +113,7 @@ pub(crate) fn run_verdicts(
     delays: &Delays,
     semantics: &Semantics,
 ) -> Vec<Verdict> {
-    let Some(topic) = Topic::for_plan(plan) else { return Vec::new() };
+    let Some(topic) = Topic::from_plan(plan) else { return Vec::new() };
     let mut setup = setup(plan);
     setup.delays = Some(Box::new(delays.clone()));
     let updates = observations.iter().map(Observation::for_checkers);

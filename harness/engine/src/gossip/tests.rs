@@ -5,6 +5,7 @@ use hearsay_plan::campaign;
 use hearsay_plan::internal::make_plan;
 
 use super::*;
+use crate::reply_error::ReplyError;
 
 fn plan() -> Plan {
     let text = "campaign: c\ncluster: {nodes: 2}\nworkload: {membership: {detect_within: 2s}}\nphases: {warmup: 1s}";
@@ -49,7 +50,7 @@ fn an_unnoticed_failure_is_a_violation_unless_the_machine_stalled() {
 
 #[test]
 fn only_a_corrupt_answer_is_the_fault_of_the_node() {
-    for (mark, expected) in [(crate::client::CORRUPT_MARK, Judgement::Violated), ("", Judgement::Unknown)] {
+    for (mark, expected) in [(crate::client::ReplyError::CorruptReply, Judgement::Violated), ("", Judgement::Unknown)] {
         let answer = Observation::Invalid { time: 0, node: NodeId(1), reason: format!("{mark}garbage") };
         assert_eq!(verdicts(&plan().try_into().unwrap(), &Case::default(), &[answer])[0].judgement, expected);
     }

@@ -1,13 +1,18 @@
 //! The released forms of items that have changed. Current code does not use them.
 
+pub(crate) mod marks;
 pub(crate) mod modules;
 pub(crate) mod names;
 pub(crate) mod plans;
+pub(crate) mod queries;
+pub(crate) mod report;
+pub mod unavailable;
 pub mod v2;
 mod without_records;
 
 pub use modules::{end_state, final_reads, judge, load, non_members, pending, timeline};
 pub use plans::{require_evidence, run, tombstones_collected};
+pub use queries::stalled_writes;
 
 /// The former name of `UnstartedOperations`.
 pub use crate::outcome::UnstartedOperations as Undone;

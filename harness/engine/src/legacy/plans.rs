@@ -15,7 +15,7 @@ use crate::gossip::{Curve, Observation, Topic, run_verdicts};
 use crate::overload::Overload;
 use crate::proof::Neighbourhood;
 use crate::report::{JudgedVerdict, Problem, RunReport, outcome_of};
-use crate::semantics::semantics_of;
+use crate::semantics::derive_semantics;
 use crate::v2::end_state::Pruning;
 use crate::v2::load::Load;
 use crate::v2::non_members::NonMembers;
@@ -54,7 +54,7 @@ pub fn verdicts_with(plan: &Plan, case: &Case, observations: &[Observation], del
         case,
         observations,
         delays,
-        &semantics_of(plan, case, &Records::default()),
+        &derive_semantics(plan, case, &Records::default()),
     ))
 }
 

@@ -8,7 +8,8 @@ use hearsay_workloads::Expectation;
 
 use crate::evidence::add_note;
 use crate::report::{JudgedVerdict, RunReport, outcome_of, required_outcome};
-use crate::verdicts::judge::{build_report, judge_without_plan, options_of};
+use crate::v2::judge::{build_report, options_of};
+use crate::verdicts::judge::judge_without_plan;
 use crate::verdicts::missing_evidence::MissingEvidence;
 use crate::{Records, RunOutcome};
 

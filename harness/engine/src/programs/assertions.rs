@@ -61,7 +61,8 @@ impl Assertions {
 }
 
 /// Returns the expectations of a run. Reported assertions must hold even if the plan does not say so.
-pub fn expectations_of(plan: &Plan, records: &Records) -> BTreeMap<String, Expectation> {
+#[doc(hidden)]
+pub fn expected_verdicts(plan: &Plan, records: &Records) -> BTreeMap<String, Expectation> {
     let mut expect = plan.expect.clone();
     if records.facts.as_ref().is_some_and(|facts| !facts.assertions.is_empty()) {
         expect.entry(ASSERTIONS.to_owned()).or_insert(Expectation::Holds);

@@ -16,11 +16,14 @@ mod tests;
 use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
 use hearsay_support::internal::OrderBy;
 
-pub use assertions::{GOAL_PREFIX, expectations_of, goals};
+pub use assertions::{GOAL_PREFIX, expected_verdicts, goals};
 pub(crate) use exits::judge_exits;
 pub use history::store_history;
 
 use crate::forbidden_logs::MATCH_TIMES;
+
+#[cfg(not(without_legacy))]
+pub use crate::legacy::queries::expectations_of;
 
 /// A failure that a program reported.
 struct Failure {

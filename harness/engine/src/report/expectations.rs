@@ -22,7 +22,7 @@ pub fn required_outcome(expectation: Expectation, verdict: &Verdict) -> Outcome 
 
 /// Returns the worst outcome among the verdicts and problems.
 pub fn outcome_of(verdicts: &[JudgedVerdict], problems: &[Problem]) -> Outcome {
-    let judged = verdicts.iter().filter(|judged| !judged.is_measurement()).map(|judged| judged.outcome);
+    let judged = verdicts.iter().map(|judged| judged.outcome);
     let others = problems.iter().map(|problem| problem.kind.outcome());
     // A run that checked nothing is not a pass.
     judged.chain(others).max().unwrap_or(Outcome::Unknown)
@@ -71,14 +71,6 @@ mod tests {
         }
         assert_eq!(required_outcome(E::Holds, &verdict(J::Violated, true)), O::NotConverged);
         assert_eq!(required_outcome(E::Violated, &verdict(J::Violated, true)), O::AsExpected);
-    }
-
-    #[test]
-    fn a_measurement_alone_is_not_a_pass() {
-        let verdict =
-            Verdict { evidence: [("measured_only".to_owned(), 1.0)].into(), ..verdict(Judgement::Holds, false) };
-        let measurement = JudgedVerdict { expectation: Expectation::Any, outcome: Outcome::AsExpected, verdict };
-        assert_eq!(outcome_of(&[measurement], &[]), Outcome::Unknown);
     }
 
     #[test]

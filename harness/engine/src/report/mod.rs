@@ -1,12 +1,19 @@
 //! The report of a run: [`RunReport`], which is stored as `verdict.json`.
 
-mod expectations;
+pub(crate) mod expectations;
 pub mod marks;
 mod operations;
-mod types;
+pub(crate) mod results;
+pub(crate) mod staleness;
+pub(crate) mod stored;
+pub(crate) mod types;
+pub(crate) mod unavailable;
 mod versions;
 
-pub use expectations::{outcome_of, required_outcome};
+pub use expectations::required_outcome;
 pub use operations::{PhaseOperations, operations_by_phase, operations_of_case};
-pub use types::{FaultReport, JudgedVerdict, Problem, ProblemKind, RunReport, Simulation};
+pub use types::{FaultReport, JudgedVerdict, Problem, ProblemKind, Simulation};
 pub use versions::VersionSpan;
+
+#[cfg(not(without_legacy))]
+pub use crate::legacy::report::{RunReport, outcome_of};

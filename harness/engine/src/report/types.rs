@@ -8,12 +8,15 @@ use hearsay_checkers::{Phase, Verdict};
 use hearsay_workloads::Expectation;
 use serde::{Deserialize, Serialize};
 
+use super::staleness::StalenessMeasurement;
+use super::unavailable::UnavailableFaults;
 use crate::exit::Outcome;
 
 use super::{PhaseOperations, VersionSpan};
 
 /// The complete result of a run or a check, which is stored as `verdict.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct RunReport {
     /// The overall outcome.
     pub outcome: Outcome,
@@ -57,6 +60,12 @@ pub struct RunReport {
     pub operations_remaining: u64,
     /// The checkers' verdicts.
     pub verdicts: Vec<JudgedVerdict>,
+    /// The kinds of faults that the machine could not inject.
+    #[serde(skip)]
+    pub unavailable: UnavailableFaults,
+    /// The staleness of the reads, if the campaign does not check the `staleness` model.
+    #[serde(skip)]
+    pub staleness: Option<StalenessMeasurement>,
     /// The remaining differences and their likely causes, if the cluster did not converge.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending: Vec<String>,
@@ -65,13 +74,6 @@ pub struct RunReport {
     pub marks: BTreeMap<String, u64>,
     /// The problems other than verdicts.
     pub problems: Vec<Problem>,
-}
-
-impl RunReport {
-    /// Returns the verdicts without the [measurements](JudgedVerdict::is_measurement).
-    pub fn checks(&self) -> impl Iterator<Item = &JudgedVerdict> {
-        self.verdicts.iter().filter(|judged| !judged.is_measurement())
-    }
 }
 
 /// The details of a simulated run.

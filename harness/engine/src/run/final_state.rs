@@ -11,7 +11,7 @@ use hearsay_plan::internal::topology_at_end;
 use hearsay_workloads::{DataKind, Expectation};
 
 use super::{NS_PER_MS, Run};
-use crate::convergence::{Scans, add_siblings, differing, final_entries, stores_hints, undelivered_hints, watch_time};
+use crate::convergence::{Scans, add_siblings, differing, final_entries, undelivered_hints, watch_time};
 use crate::ending::end_state::{self, Pruning};
 use crate::ending::final_reads;
 use crate::ending::pending::{LastPoll, pending};
@@ -58,7 +58,7 @@ impl Run<'_> {
             let collected = tombstones_collected(self.plan, now);
             let equal = differing(&scans, copies, collected).is_empty() && is_placed(&scans, collected);
             // Data that nodes store for other nodes, such as hints, must also have been delivered.
-            if equal && (!stores_hints(cluster) || undelivered_hints(&statuses().await).is_empty()) {
+            if equal && (!cluster.stores_hints() || undelivered_hints(&statuses().await).is_empty()) {
                 break (scans, Some(waited));
             }
 
@@ -100,7 +100,7 @@ impl Run<'_> {
         let plan = self.plan;
         let is_watched = plan.expect.get(CONVERGENCE).is_some_and(|expected| *expected != Expectation::Any)
             && !(plan.faults.is_empty() || plan.workload.kind().is_fully_replicated())
-            && Topic::for_plan(plan).is_none()
+            && Topic::from_plan(plan).is_none()
             && plan.cluster.members.len() <= WATCHED_NODES_MAX;
         let began = match &outcome.phases[..] {
             [.., load, reads] if is_watched && reads.name == final_reads::PHASE => load.to,
@@ -180,7 +180,7 @@ impl Run<'_> {
             }
         }
         // Wait for the nodes to prune their logs before reading their final statuses.
-        let mut pruning = Pruning::for_plan(self.plan);
+        let mut pruning = Pruning::from_plan(self.plan);
         let statuses = loop {
             let statuses = self.probe.statuses(members.iter().copied()).await;
             let Some(round) = pruning.wait(&statuses) else { break statuses };

@@ -31,7 +31,8 @@ const READERS_MAX: usize = 250;
 
 impl Load {
     /// Extracts the configuration from a plan.
-    pub fn for_plan(plan: &Plan) -> Load {
+    #[doc(hidden)]
+    pub fn from_plan(plan: &Plan) -> Load {
         let workload = plan.workload.load();
         let settings = ClientSettings {
             kind: plan.workload.kind(),
@@ -145,6 +146,9 @@ fn node_level(level: Level) -> hearsay_core::Level {
         Level::Three => hearsay_core::Level::Three,
         Level::Quorum => hearsay_core::Level::Quorum,
         Level::All => hearsay_core::Level::All,
+        Level::LOCAL_ONE => hearsay_core::Level::LOCAL_ONE,
+        Level::LOCAL_QUORUM => hearsay_core::Level::LOCAL_QUORUM,
+        Level::EACH_QUORUM => hearsay_core::Level::EACH_QUORUM,
         Level::Count(count) => hearsay_core::Level::Count(count),
         Level::Any => hearsay_core::Level::Any,
     }

@@ -25,7 +25,8 @@ pub struct NonMembers {
 
 impl NonMembers {
     /// Returns the non-members at the start of a plan.
-    pub fn for_plan(plan: &Plan) -> NonMembers {
+    #[doc(hidden)]
+    pub fn from_plan(plan: &Plan) -> NonMembers {
         let members: BTreeSet<NodeId> = plan.cluster.members.iter().copied().collect();
         let changes = plan.faults.iter().any(|planned| planned.fault.changes_ring());
         NonMembers { nodes: all_nodes(plan).difference(&members).copied().collect(), changes }

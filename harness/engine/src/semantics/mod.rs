@@ -13,12 +13,16 @@ pub(crate) use self::write_order::{clocks_by_node, orders_writes_by_time};
 use crate::evidence::add_note;
 use crate::records::Records;
 
+#[cfg(not(without_legacy))]
+pub use crate::legacy::queries::semantics_of;
+
 /// The models that compare the versions of a key in the system's own order of writes.
 pub(crate) const USE_WRITE_ORDER: [&str; 5] =
     ["monotonic-reads", "monotonic-quorum-reads", "read-your-writes", "monotonic-writes", "writes-follow-reads"];
 
 /// Returns the sessions of a run and the knowledge about its order of writes.
-pub fn semantics_of(plan: &Plan, case: &Case, records: &Records) -> Semantics {
+#[doc(hidden)]
+pub fn derive_semantics(plan: &Plan, case: &Case, records: &Records) -> Semantics {
     let mut semantics = Semantics::default();
     semantics.sessions = sessions::sessions(plan, case, records.facts.is_none());
     semantics.real_time_writes = orders_writes_by_time(plan);

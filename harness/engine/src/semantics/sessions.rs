@@ -11,8 +11,8 @@ use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Client, SessionScope};
 use hearsay_support::internal::{SortedMap, SortedSet};
 
-use crate::client::{MALFORMED_MARK, NO_RESPONSE_MARK, PROGRAM_ENDED_MARK};
 use crate::facts::legacy;
+use crate::reply_error::ReplyError;
 use crate::schedule::load::Load;
 
 /// An operation, from either form of the history.
@@ -51,13 +51,14 @@ pub(super) fn clients(plan: &Plan, case: &Case) -> BTreeMap<OpIndex, ProcessId> 
 }
 
 fn lost_state(client: &Client, step: &Step<'_>, is_old_run: bool) -> Ends {
-    let error = step.error.trim_start_matches(MALFORMED_MARK);
-    let has = |mark, old_words| error.starts_with(mark) || (is_old_run && error.starts_with(old_words));
-    let has_ended = has(PROGRAM_ENDED_MARK, legacy::PROGRAM_ENDED);
+    let error = ReplyError::MalformedResult.decode(step.error).unwrap_or(step.error);
+    let has =
+        |kind: ReplyError, old_words| kind.decode(error).is_some() || (is_old_run && error.starts_with(old_words));
+    let has_ended = has(ReplyError::ClientEnded, legacy::PROGRAM_ENDED);
     match client {
         _ if step.outcome != Outcome::Info => Ends::Nothing,
         Client::Program { shared: true, .. } if has_ended => Ends::AllSessions,
-        Client::Program { shared: false, .. } if has_ended || has(NO_RESPONSE_MARK, legacy::NO_RESPONSE) => {
+        Client::Program { shared: false, .. } if has_ended || has(ReplyError::NoResponse, legacy::NO_RESPONSE) => {
             Ends::OwnSession
         }
         // Maelstrom defines a session as a process, and the ZooKeeper client opens a new session.
@@ -69,7 +70,7 @@ fn lost_state(client: &Client, step: &Step<'_>, is_old_run: bool) -> Ends {
 
 /// Numbers each session like its first process, unless an earlier session has that number.
 fn group(plan: &Plan, case: &Case, per_node: bool, ends: impl Fn(&Step<'_>) -> Ends) -> BTreeMap<OpIndex, ProcessId> {
-    let (steps, slots) = (steps(case), Load::for_plan(plan).slots());
+    let (steps, slots) = (steps(case), Load::from_plan(plan).slots());
     let mut highest = steps.iter().map(|step| step.process).max().unwrap_or(0);
     let mut open = SortedMap::new();
     let mut used = SortedSet::new();

@@ -11,9 +11,13 @@ use hearsay_checkers::{
     UnknownChecker, Verdict, check_staleness, judge, judge_with_semantics,
 };
 use hearsay_core::Conflict;
-use hearsay_workloads::{ASSERTIONS, COMMAND, Expectation, MEMBERSHIP, MODEL_PROGRAM, RESTARTS, WorkloadSpec};
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{ASSERTIONS, COMMAND, Expectation, MEMBERSHIP, MODEL_PROGRAM, RESTARTS};
 
-use crate::report::{JudgedVerdict, Problem, ProblemKind, RunReport, operations_of_case, outcome_of, required_outcome};
+use crate::report::expectations::outcome_of;
+use crate::report::types::RunReport;
+use crate::report::unavailable::UnavailableFaults;
+use crate::report::{JudgedVerdict, Problem, ProblemKind, operations_of_case, required_outcome};
 use crate::store::{RunDirectory, load_case, open_lines, plain_or_compressed};
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::FORBIDDEN_LOGS;
@@ -29,10 +33,10 @@ use crate::gossip::{self, Topic};
 use crate::metrics::{sampled_counters, sampled_marks};
 use crate::outcome::tombstones_collected;
 use crate::programs::history::WrittenHistory;
-use crate::programs::{expectations_of, judge_exits};
+use crate::programs::{expected_verdicts, judge_exits};
 use crate::records::Records;
 use crate::schedule::load::availability;
-use crate::semantics::{orders_writes_by_time, qualify_pass, semantics_of};
+use crate::semantics::{derive_semantics, orders_writes_by_time, qualify_pass};
 use crate::verdicts::limits::judge_limits;
 use crate::verdicts::missing_evidence::MissingEvidence;
 use crate::verdicts::restarts::judge_restarts;
@@ -110,7 +114,7 @@ fn judge_planned_operations(
     options: &dyn Fn(&str) -> CheckOptions,
     given: &[Verdict],
 ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
-    let semantics = semantics_of(plan, case, records);
+    let semantics = derive_semantics(plan, case, records);
     let check_polls =
         |semantics: &Semantics| gossip::run_verdicts(plan, case, &records.observations, &records.delays, semantics);
     let mut polled = check_polls(&semantics);
@@ -171,7 +175,7 @@ fn not_checked(checker: &str) -> Verdict {
 pub fn needs_more_than_case(plan: &Plan, checker: &str) -> bool {
     [MODEL_PROGRAM, ASSERTIONS].contains(&checker)
         || plan.workload.command().is_some()
-        || Topic::for_plan(plan).is_some_and(|topic| topic.checkers().contains(&checker))
+        || Topic::from_plan(plan).is_some_and(|topic| topic.checkers().contains(&checker))
 }
 
 /// Returns a checker's options for a run of `plan` that ended at `ended` nanoseconds.
@@ -225,16 +229,13 @@ pub fn report_with(
         run_outcome.problem(ProblemKind::Harness, error.to_string());
         Records::default()
     });
-    let unavailable = crate::unavailable::load_verdict(plan, directory).unwrap_or_else(|error| {
+    let unavailable = UnavailableFaults::load(plan, directory).unwrap_or_else(|error| {
         run_outcome.problem(ProblemKind::Harness, error.to_string());
-        None
+        UnavailableFaults::default()
     });
 
     let location = (directory.path().display().to_string(), replay);
-    let mut report = build_report(plan, case, location, run_outcome, &given, &records);
-    report.verdicts.extend(unavailable);
-    report.verdicts.sort_by_key(JudgedVerdict::is_measurement);
-    report
+    RunReport { unavailable, ..build_report(plan, case, location, run_outcome, &given, &records) }
 }
 
 /// Builds the report of a run from its case, or from the error of loading it. `directory` is the
@@ -273,7 +274,7 @@ pub fn build_report(
             let ended = run_outcome.phases.last().map_or(0, |phase| phase.to);
             match judge_run(
                 (plan, case, records),
-                &expectations_of(plan, records),
+                &expected_verdicts(plan, records),
                 &|checker| options_of(plan, ended, checker),
                 given,
             ) {
@@ -327,7 +328,6 @@ pub fn build_report(
         problems.extend(unfinished_phases(&run_outcome.phases, &verdicts));
     }
 
-    verdicts.extend(measurement);
     let outcome = outcome_of(&verdicts, &problems);
     RunReport {
         outcome,
@@ -349,6 +349,8 @@ pub fn build_report(
         operations_skipped: run_outcome.undone.skipped,
         operations_remaining: run_outcome.undone.remaining,
         verdicts,
+        unavailable: UnavailableFaults::default(),
+        staleness: measurement,
         pending: run_outcome.pending,
         marks: run_outcome.marks,
         problems,
@@ -395,7 +397,7 @@ pub fn about(plan: &Plan) -> String {
     };
 
     let faults = counted(plan.faults.len(), "fault");
-    match (Topic::for_plan(plan), &plan.workload) {
+    match (Topic::from_plan(plan), &plan.workload) {
         (_, WorkloadSpec::Membership(membership)) => {
             return format!("{system}; views polled every {} ms; {faults}{planted}{drawn}", membership.interval_ms);
         }

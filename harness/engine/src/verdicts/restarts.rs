@@ -33,7 +33,7 @@ pub(super) fn judge_restarts(expectation: Expectation, problems: &mut Vec<Proble
 #[cfg(test)]
 mod tests {
     use crate::exit::Outcome;
-    use crate::report::outcome_of;
+    use crate::report::expectations::outcome_of;
     use crate::verdicts::restarts::*;
 
     #[test]

@@ -10,9 +10,9 @@ use hearsay_checkers::Phase;
 use hearsay_checkers::{Case, Outcome};
 use hearsay_faults::internal::Fault;
 use hearsay_plan::internal::Plan;
+use hearsay_workloads::DataType;
 use hearsay_workloads::Expectation;
-use hearsay_workloads::internal::Setting;
-use hearsay_workloads::{DataType, WorkloadSpec};
+use hearsay_workloads::internal::{Setting, WorkloadSpec};
 
 use crate::ending::final_reads;
 use crate::report::{JudgedVerdict, Problem, ProblemKind};
@@ -57,7 +57,7 @@ pub(crate) fn unexercised_operations(plan: &Plan, case: &Case) -> Vec<Problem> {
     // A lock refuses most acquires. The plans of earlier releases have no settings, and keep their outcomes.
     let needs_many_successes = plan.subject.is_some()
         && !plan.workload.load().settings.is_empty()
-        && !matches!(plan.workload, WorkloadSpec::Custom(_))
+        && !matches!(plan.workload, WorkloadSpec::Custom(_) | WorkloadSpec::Command(_))
         && plan.workload.data_type() != Some(DataType::Lock);
 
     let mut tally = Tally::of(case, needs_many_successes.then_some(plan.operations.len() as u64));
@@ -199,7 +199,7 @@ fn find_stuck_node<'a>(writes: &[Span<'a>], faults: Range<u64>) -> Option<(&'a s
 
 fn is_write(plan: &Plan, span: &Span<'_>) -> bool {
     match &plan.workload {
-        workload if workload.command().is_some() => span.f != "get" && !READ_ONLY.contains(&span.f),
+        WorkloadSpec::Command(_) => span.f != "get" && !READ_ONLY.contains(&span.f),
         WorkloadSpec::Custom(custom) => custom.operation(span.f).is_some_and(|operation| !operation.read_only),
         _ => !READ_ONLY.contains(&span.f),
     }

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use hearsay_checkers::{Budget, Case, CheckOptions, Verdict};
 use hearsay_engine::store::{RunDirectory, open_lines, recording_of};
-use hearsay_workloads::{CustomSpec, WorkloadSpec};
+use hearsay_workloads::CustomSpec;
+use hearsay_workloads::internal::WorkloadSpec;
 use serde_json::json;
 
 use super::answers::ProgramModel;
@@ -29,7 +30,7 @@ fn start(custom: &CustomSpec) -> Result<(String, ModelProcess), String> {
 /// # Errors
 /// Returns the first failure, with a `help:` line.
 pub fn verify_model(workload: &WorkloadSpec) -> Result<(), String> {
-    let (WorkloadSpec::Custom(custom), None) = (workload, workload.command()) else { return Ok(()) };
+    let WorkloadSpec::Custom(custom) = workload else { return Ok(()) };
     let mut history = String::new();
     let is_used = |operation: &&hearsay_workloads::CustomOperation| operation.weight > 0 || operation.read_only;
     for (process, operation) in custom.operations.iter().filter(is_used).enumerate() {
@@ -58,7 +59,7 @@ pub fn verify_model(workload: &WorkloadSpec) -> Result<(), String> {
 /// Checks the history of a run against the model program of its workload. Returns `None` if the
 /// workload has no model program.
 pub fn check_run(workload: &WorkloadSpec, directory: &RunDirectory, options: &CheckOptions) -> Option<Verdict> {
-    let (WorkloadSpec::Custom(custom), None) = (workload, workload.command()) else { return None };
+    let WorkloadSpec::Custom(custom) = workload else { return None };
     let check = || -> Result<Verdict, String> {
         let history = open_lines(&directory.history()).map_err(|error| format!("cannot read the history: {error}"))?;
         let case = Case { recording: Some(recording_of(history)?), ..Case::default() };

@@ -80,9 +80,9 @@ pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, options: &Options) ->
     let directory = RunDirectory::create(scratch.path(), "bench", "now", 1)?;
 
     let begin = Instant::now();
-    let (cluster, _died) = Cluster::launch(&plan, &directory, sandbox, DiskKind::Auto)?;
+    let (cluster, _died) = Cluster::spawn(&plan, &directory, sandbox, DiskKind::Auto)?;
     let started = begin.elapsed().as_secs_f64();
-    cluster.await_health(&plan).await.map_err(|missing| anyhow!("the cluster did not become ready: {missing}"))?;
+    cluster.wait_for_health(&plan).await.map_err(|missing| anyhow!("the cluster did not become ready: {missing}"))?;
     let ready = begin.elapsed().as_secs_f64();
 
     let startup = Usage::read(&cluster).await?;

@@ -13,7 +13,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::ValueEnum;
 use hearsay_core::dissemination::{DisseminationConfig, MembershipKind, MessageId};
-use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId, OverlayReport, StatusReport, Value};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_core::{ClientRequest, ClientResponse, NodeId, OverlayReport, StatusReport, Value};
 use hearsay_engine::store::RunDirectory;
 use hearsay_node::client::ClientConnection;
 use hearsay_overlay::components_of;
@@ -385,7 +386,7 @@ pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, protocol_name: &str, 
     let directory = RunDirectory::create(scratch.path(), "gossip", "now", 1)?;
 
     let begun = Instant::now();
-    let (cluster, _died) = Cluster::launch(&plan, &directory, sandbox, DiskKind::Auto)?;
+    let (cluster, _died) = Cluster::spawn(&plan, &directory, sandbox, DiskKind::Auto)?;
     let members = plan.cluster.members.clone();
     let mut gossip = GossipCluster { cluster, members, connections: BTreeMap::new() };
     ensure!(

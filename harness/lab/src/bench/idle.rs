@@ -8,8 +8,8 @@ use std::{fmt, fs};
 
 use anyhow::{Context, Result, anyhow};
 use hearsay_core::dissemination::{DisseminationConfig, MembershipKind};
-use hearsay_core::internal::Planted;
-use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId};
+use hearsay_core::internal::{ClusterConfig, Planted};
+use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_sim::SimulatedCluster;
 use serde::{Deserialize, Serialize};
 
@@ -113,7 +113,7 @@ fn simulated(nodes: u16, membership: MembershipKind) -> Result<Sent, String> {
         dissemination: Some(DisseminationConfig { membership, ..DisseminationConfig::default() }),
         ..ClusterConfig::default()
     };
-    let mut cluster = SimulatedCluster::with_bug(&config, 1, Planted::NONE)?;
+    let mut cluster = SimulatedCluster::from_config(&config, 1, Planted::NONE)?;
     cluster.pass(SETTLE_MS);
     let before = total_traffic(&mut cluster, &config.members)?;
     cluster.pass(MEASURED_MS);

@@ -10,10 +10,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_node::certificates::{Authority, Identity};
 use hearsay_node::client::{ClientConnection, ClientEndpoint};
-use hearsay_node::config::{CertificatePaths, Member, NodeConfig};
+use hearsay_node::config::internal::NodeConfig;
+use hearsay_node::config::{CertificatePaths, Member};
 
 /// How long the processes may take to serve.
 const READY_WITHIN: Duration = Duration::from_secs(30);
@@ -91,6 +93,9 @@ impl LocalCluster {
             let name = member.0.to_string();
             authority.node(member.0)?.write(directory.path(), &name)?;
             let config = NodeConfig {
+                zones: Vec::new(),
+                zone: None,
+                near_neighbors: None,
                 join: None,
                 clock_correction: None,
                 cluster: CLUSTER.to_string(),

@@ -94,7 +94,7 @@ pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
         let planned = cpu_s()?;
         let simulated = simulate(&plan, Settings::default());
         let simulated_s = cpu_s()? - planned;
-        let report = simulated.to_report(&plan, String::new(), String::new());
+        let report = simulated.build_report(&plan, String::new(), String::new());
         let total_s = cpu_s()? - begun;
 
         ensure!(
@@ -228,7 +228,7 @@ pub fn measure_size(args: &BenchSimulatedArgs) -> Result<()> {
     let begun = cpu_s()?;
     let simulated = simulate(&plan, Settings::default());
     let cpu_s = cpu_s()? - begun;
-    let report = simulated.to_report(&plan, String::new(), String::new());
+    let report = simulated.build_report(&plan, String::new(), String::new());
     let simulation = report.simulation.context("the simulated run reported no event count")?;
     let result = SizeResult {
         events: simulation.events,

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use hearsay_core::NodeId;
 use hearsay_node::certificates::Identity;
 use hearsay_node::client::ClientEndpoint;
-use hearsay_node::config::NodeFile;
+use hearsay_node::config::internal::NodeConfig;
 use hearsay_sandbox::observer::Observer;
 
 use super::snapshots::Round;
@@ -18,7 +18,7 @@ use super::snapshots::Round;
 /// configuration file of one member. Returns the snapshots and all members.
 pub fn watch(config: &Path, count: u64, interval_s: f64) -> anyhow::Result<(Vec<Round>, Vec<NodeId>)> {
     use anyhow::{Context, anyhow, ensure};
-    let config = NodeFile::read(config).map_err(|error| anyhow!("{error}"))?.config;
+    let config = NodeConfig::read(config).map_err(|error| anyhow!("{error}"))?;
     let certificate_dir = config.certificates.authority.parent().map(PathBuf::from).unwrap_or_default();
     let identity = Identity::read(&certificate_dir.join("client.pem"), &certificate_dir.join("client.key"))?;
     let authority = std::fs::read_to_string(&config.certificates.authority)

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use hearsay_core::internal::Bug;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_plan::campaign::{self, CampaignError};
 use hearsay_plan::internal::make_plan;
 use hearsay_sim::Settings;
@@ -63,5 +63,5 @@ fn run(campaign: &str, bug: Option<Bug>, seed: u64) -> Result<RunReport, Campaig
     let planted = bug.map(|bug| bug.name().to_owned());
     let mut plan = make_plan(&campaign::internal::load(campaign)?, seed);
     plan.planted = planted;
-    Ok(simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new()))
+    Ok(simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new()))
 }

@@ -83,18 +83,18 @@ impl Trial for OnlyWithBug {
 pub fn shrink_planted(case: &Case, seed: u64, jobs: usize, budget: Budget) -> Result<ShrunkBug, ShrinkBugError> {
     let plan = planted_plan(case, seed)?;
     let trial = OnlyWithBug::default();
-    let report = simulate(&plan, trial.0.settings).to_report(&plan, String::new(), String::new());
+    let report = simulate(&plan, trial.0.settings).build_report(&plan, String::new(), String::new());
     let choice = Choice { checker: Some(case.checker.to_owned()), kind: None };
     let name = format!("{} with seed {seed}", case.campaign);
-    let anomaly = choose(&name, &report, &Facts::from_old_report(&report), &choice)?;
+    let anomaly = choose(&name, &report, &Facts::infer_from(&report), &choice)?;
     let mut search = Search::begin(&trial, &anomaly, &plan, (jobs, 1), budget, &|_, _| {})
         .ok_or(ShrinkBugError::AlsoWithout(name))?;
     search.run();
     let tried = search.tried();
     let (small, ended) = search.into_plan(&anomaly);
     Ok(ShrunkBug {
-        before: PlanSize::for_plan(&plan),
-        after: PlanSize::for_plan(&small),
+        before: PlanSize::from_plan(&plan),
+        after: PlanSize::from_plan(&small),
         ended,
         tried,
         replays: replays(&small, case.bug, &anomaly),

@@ -10,7 +10,8 @@ use hearsay_analysis::shrink::internal::Search;
 use hearsay_analysis::shrink::{Anomaly, Budget, Simulator};
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::{Problem, RunReport};
+use hearsay_engine::internal::RunReport;
+use hearsay_engine::report::Problem;
 use hearsay_plan::internal::{Plan, make_plan};
 use hearsay_plan::internal::{PromiseTrial, scenario_trials};
 use hearsay_plan::promises::{Promise, Scenario, Standing};
@@ -162,7 +163,7 @@ pub fn measure_scenario(
 
     let reports = on_all_cores(&runs, |&(trial, seed)| {
         let plan = make_plan(&trial.campaign, seed);
-        let report = simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new());
+        let report = simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new());
         on_run();
         (plan, report)
     });
@@ -203,7 +204,8 @@ pub fn shrink(example: &Example, jobs: usize, budget: Budget) -> Plan {
 
 #[cfg(test)]
 mod tests {
-    use hearsay_core::{ClusterConfig, NodeId};
+    use hearsay_core::NodeId;
+    use hearsay_core::internal::ClusterConfig;
     use hearsay_workloads::Level;
 
     use hearsay_plan::promises::Configuration;
@@ -213,7 +215,7 @@ mod tests {
     #[test]
     fn only_violated_guarantees_fail_a_measurement() {
         let cluster = ClusterConfig { members: (1..=4).map(NodeId).collect(), ..ClusterConfig::default() };
-        let configuration = Configuration::new(&cluster, Level::One, Level::One);
+        let configuration = Configuration::from_levels(&cluster, Level::One, Level::One);
         let mut measured =
             measure_scenario(&configuration.into(), Some("register"), (1, 1), &|| {}).expect("the scenario runs");
         assert_eq!(measured.outcome(), Outcome::AsExpected, "{measured:?}");

@@ -3,7 +3,8 @@
 
 use std::fmt::Write;
 
-use hearsay_core::{ClusterConfig, NodeId, ReadRepair};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_core::{NodeId, ReadRepair};
 use hearsay_plan::promises::{Configuration, Standing, promises};
 use hearsay_support::internal::SortedMap;
 use hearsay_workloads::Level;
@@ -36,7 +37,7 @@ fn cells(replication: u8, read_repair: ReadRepair) -> Vec<Configuration> {
     let levels = || (1..=replication).map(Level::Count);
     levels()
         .flat_map(|write| levels().map(move |read| (read, write)))
-        .map(|(read, write)| Configuration::new(&cluster, read, write))
+        .map(|(read, write)| Configuration::from_levels(&cluster, read, write))
         .collect()
 }
 

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::ClusterConfig;
 use hearsay_core::dissemination::log::HELD_MAX;
+use hearsay_core::internal::ClusterConfig;
 use hearsay_faults::RingChange;
 use hearsay_faults::internal::{Fault, Variant};
-use hearsay_workloads::{Expectation, WorkloadSpec, stream};
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{Expectation, stream};
 
 use super::types::{Campaign, FaultSchedule, Phases};
 use crate::Zones;
@@ -93,9 +94,9 @@ fn promised(
     faults: Option<&FaultSchedule>,
     phases: &Phases,
 ) -> Vec<Promise> {
-    let configuration = Configuration::of_load(cluster, workload.load());
+    let configuration = Configuration::from_load(cluster, workload.load());
     let mut scenario = match faults {
-        Some(schedule) => with_faults(Scenario::new(cluster, configuration), schedule, phases),
+        Some(schedule) => with_faults(Scenario::in_cluster(cluster, configuration), schedule, phases),
         None => configuration.into(),
     };
     scenario.zones = zones.factors();

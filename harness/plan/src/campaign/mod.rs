@@ -35,6 +35,7 @@ pub use hearsay_faults::{SIZES_ALLOWED, Size};
 #[doc(hidden)]
 pub mod internal {
     pub use super::expectations::{expected, expects_less};
+    pub use super::keys::cluster::when_omitted;
     pub use super::load::load;
     pub use super::overrides::editor::load_with;
     pub use super::parse::parse;

@@ -1,7 +1,8 @@
 //! Tests of campaign parsing. The golden tests compare the error messages for small edits of a
 //! valid campaign.
 
-use hearsay_workloads::{Expectation, Level, WorkloadSpec};
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{Expectation, Level};
 
 use super::internal::{Variant, load, parse};
 use super::*;
@@ -233,8 +234,11 @@ faults: {between: 1s, kinds: [{crash: {nodes: one, for: 2s}}]}
 fn omitted_keys_have_defaults() {
     let campaign = parse("my.yaml", BASE).expect("the base campaign is valid");
     assert_eq!((campaign.name.as_str(), campaign.nodes()), ("base", 5));
-    let default = hearsay_core::ClusterConfig::default();
-    assert_eq!(campaign.cluster, hearsay_core::ClusterConfig { members: campaign.cluster.members.clone(), ..default });
+    let default = hearsay_core::internal::ClusterConfig::default();
+    assert_eq!(
+        campaign.cluster,
+        hearsay_core::internal::ClusterConfig { members: campaign.cluster.members.clone(), ..default }
+    );
     let WorkloadSpec::Register(register) = &campaign.workload else { panic!("{:?}", campaign.workload) };
     assert_eq!((register.read_level, register.sticky_clients, register.mix.delete), (Level::Quorum, 0, 0));
     assert_eq!((register.client_timeout_ms, register.overdue_skip_ms), (2_000, 1_000));
@@ -282,7 +286,7 @@ fn every_cluster_setting_can_be_set() {
     let text = BASE.replace("  replication: 3\n", &format!("  replication: 3\n{settings}"));
     let campaign = parse("my.yaml", &text).expect("the campaign is valid");
 
-    let expected = hearsay_core::ClusterConfig {
+    let expected = hearsay_core::internal::ClusterConfig {
         members: campaign.cluster.members.clone(),
         replication: 3,
         vnodes: 4,
@@ -307,7 +311,7 @@ fn every_cluster_setting_can_be_set() {
         hint_replay_per_s: 50,
         speculative_delay_ms: Some(20),
         speculative_percentile: Some(95),
-        detection: hearsay_core::Detection::Phi,
+        detection: hearsay_core::internal::Detection::Phi,
         phi_threshold: 4,
         digest_reads: false,
         reconciliation: hearsay_core::Reconciliation::Rateless,

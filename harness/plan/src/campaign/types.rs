@@ -4,8 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::{ClusterConfig, Hints, ReadRepair, Reconciliation};
-use hearsay_workloads::{Expectation, Level, WorkloadSpec};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_core::{Hints, ReadRepair, Reconciliation};
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{Expectation, Level};
 use serde::{Deserialize, Serialize};
 
 use crate::subject::Subject;

@@ -1,5 +1,18 @@
 //! Defines the conversions between a frozen struct and its successor.
 
+use hearsay_core::{ClusterConfig, internal};
+
+use crate::Zones;
+
+/// Converts the settings of a cluster. The released types hold `near_neighbors` in their zones.
+#[inline]
+pub(super) fn freeze_cluster(mut cluster: internal::ClusterConfig, zones: &mut Zones) -> Result<ClusterConfig, String> {
+    if !zones.is_empty() {
+        zones.near_neighbors = std::mem::take(&mut cluster.near_neighbors);
+    }
+    ClusterConfig::try_from(cluster).map_err(|error| error.0)
+}
+
 /// Implements `From` and `TryFrom` for the frozen struct `$Name` and `v2::$Name`. The field `$nested`
 /// contains a frozen type, which `$up` and `$down` convert. The other fields are copied. A new field
 /// of the successor does not compile until the conversion handles it. A field `$added` after the

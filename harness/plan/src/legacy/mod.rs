@@ -2,5 +2,6 @@
 
 pub(crate) mod campaign;
 mod conversions;
+mod methods;
 pub(crate) mod plan;
 pub mod promise_trials;

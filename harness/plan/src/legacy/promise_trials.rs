@@ -34,5 +34,31 @@ pub fn scenario_trials(scenario: &Scenario) -> Vec<PromiseTrial> {
 
 /// The items of the parent module, for every kind of fault.
 pub mod v2 {
-    pub use crate::internal::{PromiseTrial, scenario_trials};
+    use crate::campaign::v2::Campaign;
+    use crate::promises::Scenario;
+
+    /// A campaign that tests some of a configuration's guarantees.
+    #[derive(Clone, Debug)]
+    #[non_exhaustive]
+    pub struct PromiseTrial {
+        /// The campaign. It expects the guaranteed models to hold, and checks the other models without
+        /// an expectation.
+        pub campaign: Campaign,
+        /// Whether the campaign skews wall clocks.
+        pub clocks_off: bool,
+    }
+
+    /// Returns campaigns that together check every model under the faults of a scenario. With
+    /// last-write-wins, an additional campaign skews the wall clocks.
+    ///
+    /// # Panics
+    /// Panics if the configuration is invalid (`Scenario::problem`).
+    #[inline]
+    pub fn scenario_trials(scenario: &Scenario) -> Vec<PromiseTrial> {
+        let freeze = |crate::internal::PromiseTrial { campaign, clocks_off }| PromiseTrial {
+            campaign: campaign.try_into().expect("a scenario has no new setting"),
+            clocks_off,
+        };
+        crate::internal::scenario_trials(scenario).into_iter().map(freeze).collect()
+    }
 }

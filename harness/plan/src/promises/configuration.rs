@@ -5,7 +5,8 @@
 //! A *hint* is a write that a node stores for an unreachable replica. Conflicts are resolved by
 //! last-write-wins (`Lww`) or with dotted causal containers (`Dcc`), which keep concurrent values.
 
-use hearsay_core::{ClusterConfig, Conflict, Hints, ReadRepair};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_core::{Conflict, Hints, ReadRepair};
 use hearsay_workloads::{Level, RegisterSpec};
 
 /// The replication, level and repair settings of a cluster, and the faults that it may suffer.
@@ -49,7 +50,8 @@ pub struct Configuration {
 impl Configuration {
     /// Returns the configuration for these levels in this cluster. It assumes that no disk is lost
     /// and that no outage exceeds the tombstone grace period.
-    pub fn new(cluster: &ClusterConfig, read: Level, write: Level) -> Configuration {
+    #[doc(hidden)]
+    pub fn from_levels(cluster: &ClusterConfig, read: Level, write: Level) -> Configuration {
         let anti_entropy_interval_ms = match cluster.conflict {
             Conflict::Lww => cluster.merkle_interval_ms,
             Conflict::Dcc => cluster.merkle_interval_ms.max(cluster.exchange_interval_ms),
@@ -75,12 +77,13 @@ impl Configuration {
 
     /// Returns the configuration like [`Configuration::new`], with the levels and stickiness of a
     /// workload's clients.
-    pub fn of_load(cluster: &ClusterConfig, load: &RegisterSpec) -> Configuration {
+    #[doc(hidden)]
+    pub fn from_load(cluster: &ClusterConfig, load: &RegisterSpec) -> Configuration {
         Configuration {
             read_primaries: load.read_primaries,
             write_primaries: load.write_primaries,
             sticky: load.sticky_clients == load.clients,
-            ..Configuration::new(cluster, load.read_level, load.write_level)
+            ..Configuration::from_levels(cluster, load.read_level, load.write_level)
         }
     }
 

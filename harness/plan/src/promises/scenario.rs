@@ -1,7 +1,8 @@
 //! A configuration with all the faults that it may suffer, and the quorum properties that follow.
 //! [`super::configuration`] defines the terms.
 
-use hearsay_core::{ClusterConfig, Conflict, Hints, ReadRepair};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_core::{Conflict, Hints, ReadRepair};
 use hearsay_faults::reading::show_ms;
 use hearsay_workloads::Level;
 
@@ -55,7 +56,8 @@ impl From<Configuration> for Scenario {
 
 impl Scenario {
     /// Returns the scenario for a configuration of `cluster`, with deletes and no further faults.
-    pub fn new(cluster: &ClusterConfig, configuration: Configuration) -> Scenario {
+    #[doc(hidden)]
+    pub fn in_cluster(cluster: &ClusterConfig, configuration: Configuration) -> Scenario {
         // A replica must be noticed again, and then run anti-entropy with every other node.
         let round_ms = cluster.merkle_interval_ms.saturating_mul(u64::from(configuration.nodes));
         Scenario { catch_up_ms: round_ms.saturating_add(cluster.heartbeat_timeout_ms), ..configuration.into() }

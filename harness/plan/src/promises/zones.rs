@@ -4,7 +4,8 @@
 //! in each zone. It depends on the zone of the client, so a property must hold for every pair of zones in which
 //! two requests can run.
 
-use hearsay_core::{ClusterConfig, ReadRepair};
+use hearsay_core::ReadRepair;
+use hearsay_core::internal::ClusterConfig;
 use hearsay_workloads::Level;
 
 use super::Configuration;

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_faults::reading::join;
-use hearsay_workloads::WorkloadSpec;
+use hearsay_workloads::internal::WorkloadSpec;
 use serde::{Deserialize, Serialize};
 
 use super::behavior::Behavior;

@@ -4,7 +4,8 @@
 //! has a program as its setup therefore fills it in by the same rules.
 
 use hearsay_core::NodeId;
-use hearsay_workloads::{CommandSpec, WorkloadSpec};
+use hearsay_workloads::CommandSpec;
+use hearsay_workloads::internal::WorkloadSpec;
 
 use super::{Command, IN_IMAGE, PasswordError, Place, Subject};
 

@@ -1,7 +1,8 @@
 //! Derives the standard campaign of a subject from its promises.
 
 use hearsay_checkers::depends_on_sessions;
-use hearsay_workloads::{COMMAND, WorkloadSpec};
+use hearsay_workloads::COMMAND;
+use hearsay_workloads::internal::WorkloadSpec;
 
 use super::Subject;
 use super::behavior::Survived;

@@ -7,7 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use hearsay_engine::unavailable::FAULT_INJECTION;
+use hearsay_engine::internal::FAULT_INJECTION;
 use hearsay_support::internal::OrderBy;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

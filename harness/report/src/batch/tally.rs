@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::internal::{FAULT_INJECTION, RunReport};
 use hearsay_engine::programs::{GOAL_PREFIX, goals};
-use hearsay_engine::report::{ProblemKind, RunReport};
-use hearsay_engine::unavailable::{FAULT_INJECTION, unavailable_faults};
+use hearsay_engine::report::ProblemKind;
 use hearsay_support::internal::OrderBy;
 use serde::{Deserialize, Serialize};
 
@@ -215,7 +215,8 @@ impl CampaignTally {
     }
 
     /// Counts a run. `replay` is a command that repeats it on any machine.
-    pub fn add_run(&mut self, report: &RunReport, replay: &str) {
+    #[doc(hidden)]
+    pub fn record_run(&mut self, report: &RunReport, replay: &str) {
         self.count_run(report.outcome);
         let example = |said: &str| Example {
             faults: report.faults.len(),
@@ -225,16 +226,10 @@ impl CampaignTally {
             directory: report.directory.clone(),
         };
 
-        for judged in report.checks() {
+        for judged in &report.verdicts {
             let verdict = &judged.verdict;
             let check = self.checkers.entry(verdict.checker.clone()).or_default();
             check.runs += 1;
-            if verdict.checker == FAULT_INJECTION {
-                for (kind, explanation) in unavailable_faults(&report.verdicts) {
-                    check.record_finding(kind, judged.outcome, example(explanation));
-                }
-                continue;
-            }
             if judged.outcome == Outcome::AsExpected {
                 continue;
             }
@@ -248,6 +243,14 @@ impl CampaignTally {
             };
             for kind in kinds {
                 check.record_finding(kind, judged.outcome, example(&said));
+            }
+        }
+
+        if !report.unavailable.kinds.is_empty() {
+            let check = self.checkers.entry(FAULT_INJECTION.to_owned()).or_default();
+            check.runs += 1;
+            for fault in &report.unavailable.kinds {
+                check.record_finding(&fault.kind, report.unavailable.outcome(), example(&fault.explanation));
             }
         }
 
@@ -271,10 +274,11 @@ impl CampaignTally {
 
     /// Records, for each finding of the already counted run `first`, whether its replay `retry` has
     /// it too.
-    pub fn add_retry(&mut self, first: &RunReport, retry: &RunReport) {
+    #[doc(hidden)]
+    pub fn record_retry(&mut self, first: &RunReport, retry: &RunReport) {
         let [first, retry] = [first, retry].map(|report| {
             let mut single_run = CampaignTally::new("", "");
-            single_run.add_run(report, "");
+            single_run.record_run(report, "");
             single_run
         });
         for (name, check) in self.checkers.iter_mut().chain(&mut self.problems) {

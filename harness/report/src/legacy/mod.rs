@@ -1,5 +1,10 @@
 //! Module paths and method names that earlier releases published.
 
+pub(crate) mod page;
+pub(crate) mod reports;
+
+pub use reports::{render, render_brief, render_judgement, verdict_line};
+
 use hearsay_engine::exit::Outcome;
 
 use crate::batch::CampaignTally;

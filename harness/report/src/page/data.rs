@@ -8,12 +8,14 @@ use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::Expectation;
 use serde::Serialize;
 
+use super::PageOperation;
 use super::arrows::{Arrow, arrows};
 use super::series::{Chart, Samples, Series};
-use super::{Page, PageOperation};
+use super::types::Page;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::gossip::Curve;
-use hearsay_engine::report::{FaultReport, JudgedVerdict, RunReport};
+use hearsay_engine::internal::RunReport;
+use hearsay_engine::report::{FaultReport, JudgedVerdict};
 
 /// The maximum number of operations on a page. For a longer history, the page keeps the operations
 /// around violations, then unsuccessful operations, then an even sample of the rest.
@@ -228,8 +230,8 @@ impl LengthLimit {
 
 /// Returns the violated verdicts: unexpected ones first, then expected ones, then those whose
 /// expectation is `any`.
-pub fn violations(report: &RunReport) -> impl Iterator<Item = &Verdict> {
-    let mut judged: Vec<&JudgedVerdict> = report.verdicts.iter().collect();
+pub fn violations(verdicts: &[JudgedVerdict]) -> impl Iterator<Item = &Verdict> {
+    let mut judged: Vec<&JudgedVerdict> = verdicts.iter().collect();
     judged.retain(|judged| judged.verdict.judgement == Judgement::Violated);
     judged.order_by_key(|judged| (judged.outcome == Outcome::AsExpected, judged.expectation == Expectation::Any));
     judged.into_iter().map(|judged| &judged.verdict)
@@ -246,7 +248,7 @@ pub fn is_allowed(report: &RunReport, verdict: &Verdict) -> bool {
 /// Returns the violations that name operations, each with its ordering arrows.
 fn findings<'a>(page: &Page<'a>) -> Vec<Finding<'a>> {
     let mut findings = Vec::new();
-    for verdict in violations(page.report) {
+    for verdict in violations(&page.report.verdicts) {
         let indexes: SortedSet<u64> = verdict.operations.iter().map(|index| index.0).collect();
         let is_named = |position: &usize| indexes.contains(&page.operations[*position].index);
         let named: Vec<usize> = (0..page.operations.len()).filter(is_named).collect();

@@ -17,30 +17,22 @@ use super::document::{command, document, tone};
 use super::logs::render_logs;
 use super::plots::{self, Plots, short};
 use super::series::{Chart, longest_outage};
-use super::{Drawing, OPERATIONS_MAX, Page, SmallerPlan};
+use super::types::Page;
+use super::{Drawing, OPERATIONS_MAX, SmallerPlan};
 use crate::figures::{self, gossip_figures};
 use crate::logs::LogExcerpt;
 use crate::unavailable::unavailable_in_run;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::gossip::Curve;
-use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations, RunReport};
+use hearsay_engine::internal::RunReport;
+use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations};
 
 const SCRIPT: &str = concat!(include_str!("page.js"), include_str!("input.js"), include_str!("logs.js"));
 /// The size limit of an embedded diagram. A larger one has thousands of rows.
 const DIAGRAM_BYTES_MAX: usize = 512 << 10;
 
-/// Renders the complete HTML page.
-pub fn render_page(page: &Page<'_>) -> String {
-    render_page_with(page, &[])
-}
-
-/// Renders the page like [`render_page`], with an additional plot for each curve.
-pub fn render_page_with(page: &Page<'_>, curves: &[Curve]) -> String {
-    render_page_with_logs(page, curves, &[])
-}
-
-/// Renders the page like [`render_page_with`], with log lines next to the violations.
-pub fn render_page_with_logs(page: &Page<'_>, curves: &[Curve], logs: &[LogExcerpt]) -> String {
+/// Renders the complete HTML page, with a plot for each curve and log lines next to the violations.
+pub fn render_page(page: &Page<'_>, curves: &[Curve], logs: &[LogExcerpt]) -> String {
     let report = page.report;
     let mut data = Data::of(page);
     data.add_curves(curves);
@@ -62,6 +54,12 @@ pub fn render_page_with_logs(page: &Page<'_>, curves: &[Curve], logs: &[LogExcer
         }
         main {
             (render_verdict_table(report))
+            @if !report.unavailable.kinds.is_empty() {
+                section {
+                    h2 { (crate::unavailable::HEADING) }
+                    ul { @for fault in &report.unavailable.kinds { li { (fault.explanation) } } }
+                }
+            }
             (render_gossip_figures(report))
             (render_violations(report, &data, logs))
             (render_problems_and_notes(report, logs))
@@ -103,8 +101,11 @@ fn headline(report: &RunReport) -> String {
         if let Some(first) = problem.and_then(|problem| problem.message.lines().next()) {
             return first.to_owned();
         }
+        if let Some(explanation) = report.unavailable.failure() {
+            return explanation;
+        }
         // An imported history has no expectations.
-        let violated = violations(report).next();
+        let violated = violations(&report.verdicts).next();
         return violated.map_or("There is not enough evidence for a verdict.".to_owned(), |verdict| {
             format!("{} is violated.", verdict.checker)
         });
@@ -115,7 +116,7 @@ fn headline(report: &RunReport) -> String {
         judged(Expectation::Violated).map(|judged| judged.verdict.checker.as_str()).collect();
     let holding_count = judged(Expectation::Holds).count();
     let headline = match (expected_violations.as_slice(), holding_count) {
-        ([], 0) => match violations(report).next() {
+        ([], 0) => match violations(&report.verdicts).next() {
             Some(verdict) => format!("{} is violated, which this campaign allows.", verdict.checker),
             None => "This run has no expectations to check.".to_owned(),
         },
@@ -123,7 +124,7 @@ fn headline(report: &RunReport) -> String {
         ([], holding_count) => format!("All {holding_count} required checks hold."),
         (expected_violations, _) => format!("Found the expected violation of {}.", expected_violations.join(" and ")),
     };
-    format!("{}{}.", headline.trim_end_matches('.'), unavailable_in_run(&report.verdicts))
+    format!("{}{}.", headline.trim_end_matches('.'), unavailable_in_run(&report.unavailable))
 }
 
 /// Returns a sentence that contrasts a checker's verdict with the expected verdict.
@@ -140,13 +141,13 @@ fn describe_unmet_expectation(judged: &JudgedVerdict) -> String {
 /// Renders a table with each checker's expected verdict, actual verdict and evidence.
 fn render_verdict_table(report: &RunReport) -> Markup {
     html! {
-        @if report.checks().next().is_some() {
+        @if !report.verdicts.is_empty() {
             section {
                 h2 { "Verdicts" }
                 table.checkers {
                     thead { tr { th { "model" } th { "expected" } th { "found" } th { "evidence" } } }
                     tbody {
-                        @for judged in report.checks() {
+                        @for judged in &report.verdicts {
                             @let found = judged.verdict.judgement;
                             tr.unexpected[judged.outcome != Outcome::AsExpected] {
                                 th scope="row" { (judged.verdict.checker) }
@@ -157,7 +158,7 @@ fn render_verdict_table(report: &RunReport) -> Markup {
                         }
                     }
                 }
-                @if report.checks().any(|judged| judged.expectation == Expectation::Any) {
+                @if report.verdicts.iter().any(|judged| judged.expectation == Expectation::Any) {
                     p.soft { "A model whose expectation is “any” is informational: its verdict does not affect the result." }
                 }
             }
@@ -210,7 +211,7 @@ fn summarize_evidence(verdict: &Verdict) -> String {
 /// Renders the violations. Models with the same counterexample share one entry.
 fn render_violations(report: &RunReport, data: &Data<'_>, logs: &[LogExcerpt]) -> Markup {
     let mut groups: Vec<(Vec<&str>, &Verdict)> = Vec::new();
-    for verdict in violations(report) {
+    for verdict in violations(&report.verdicts) {
         match groups.iter_mut().find(|(_, other)| other.explanation == verdict.explanation) {
             Some((names, _)) => names.push(&verdict.checker),
             None => groups.push((vec![&verdict.checker], verdict)),

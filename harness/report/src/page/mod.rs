@@ -26,9 +26,20 @@ mod staleness;
 mod types;
 mod versions;
 
-pub use data::{OPERATIONS_MAX, is_allowed, violations};
-pub use html::{render_page, render_page_with, render_page_with_logs};
-pub use types::{Drawing, Page, PageOperation, Sample, SmallerPlan};
+pub use data::OPERATIONS_MAX;
+pub use types::{Drawing, PageOperation, Sample, SmallerPlan};
+
+#[cfg(not(without_legacy))]
+pub use crate::legacy::page::{Page, is_allowed, render_page, render_page_with, render_page_with_logs, violations};
 
 #[cfg(test)]
 mod tests;
+
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
+    pub use super::data::is_allowed;
+    pub use super::data::violations;
+    pub use super::html::render_page;
+    pub use super::types::Page;
+}

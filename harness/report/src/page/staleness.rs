@@ -3,11 +3,11 @@
 use std::ops::Range;
 
 use hearsay_checkers::{ReadCounts, Staleness, Visibility};
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use maud::{Markup, html};
 
 use super::plots::{RIGHT, WIDTH};
-use crate::staleness::{HEADING, curve_table, curves, find, interval_label, intervals, summary};
+use crate::staleness::{HEADING, curve_table, curves, interval_label, intervals, summary};
 
 /// The margin for the legend, which also names the rows of sample sizes.
 const LEFT: u32 = 170;
@@ -19,12 +19,12 @@ const ROW_HEIGHT: u32 = 19;
 const READS_MIN: u64 = 30;
 
 pub(super) fn render_staleness(report: &RunReport) -> Markup {
-    let Some(verdict) = find(report.verdicts.iter().map(|judged| &judged.verdict)) else { return html! {} };
+    let Some(measurement) = report.results().any_staleness() else { return html! {} };
     html! {
         section #staleness {
             h2 { (HEADING) }
-            table.narrow { tbody { @for (name, value) in summary(verdict) { tr { th scope="row" { (name) } td { (value) } } } } }
-            @if let Some(figures) = Staleness::of(verdict) {
+            table.narrow { tbody { @for (name, value) in summary(&measurement) { tr { th scope="row" { (name) } td { (value) } } } } }
+            @if let Ok(figures) = measurement.figures {
                 div.scroll { (render_plot(&figures)) }
                 p.soft {
                     "A read is stale if its value had been overwritten when the read began. Hollow points have fewer than "

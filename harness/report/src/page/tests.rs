@@ -6,9 +6,11 @@ use hearsay_checkers::{Case, CheckOptions, Judgement, OpIndex, Outcome as Operat
 use hearsay_workloads::Expectation;
 use serde_json::Value;
 
-use super::{OPERATIONS_MAX, Page, PageOperation, Sample, SmallerPlan, render_page};
+use super::types::Page;
+use super::{OPERATIONS_MAX, PageOperation, Sample, SmallerPlan, render_page};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind, RunReport};
+use hearsay_engine::internal::RunReport;
+use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind};
 
 /// Text that would end a script, a comment or an attribute if it were not escaped.
 const HOSTILE: &str = "</script><script>alert(1)</script><!-- ]]> \" ' & \u{2028} 🦀 \\u003c";
@@ -34,6 +36,8 @@ fn report() -> RunReport {
         operations_skipped: 0,
         operations_remaining: 0,
         verdicts: Vec::new(),
+        unavailable: Default::default(),
+        staleness: None,
         pending: Vec::new(),
         marks: BTreeMap::new(),
         problems: Vec::new(),

@@ -93,6 +93,8 @@ fn example() -> RunReport {
                 verdict: verdict("monotonic-reads", Judgement::Violated, &["process 3 read 7", "then 5"], &[]),
             },
         ],
+        unavailable: Default::default(),
+        staleness: None,
         pending: Vec::new(),
         problems: vec![Problem {
             kind: ProblemKind::NodeDied,
@@ -203,7 +205,7 @@ Faults
   f2  wipe              n3                never
       effect: NOT VERIFIED: n4 was still catching up
 ";
-    let text = Layout::with_width(80).run_details(&example(), false);
+    let text = Layout::with_width(80).details(&example(), false);
     assert!(text.starts_with(expected), "{text}");
 }
 

@@ -1,6 +1,8 @@
 //! The released functions and methods that take a frozen plan. They convert it and call their
 //! successors.
 
+pub mod v2;
+
 use std::path::Path;
 
 use hearsay_engine::report::RunReport;
@@ -25,7 +27,11 @@ pub fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) ->
     v2::write_reports(run, &plan.into(), report)
 }
 
-/// The successors of the items that take a plan. They accept every kind of fault.
-pub mod v2 {
-    pub use crate::internal::{make_directory, write_reports};
+/// Returns the report of a stored run. If the run did not finish, its history is checked now.
+///
+/// # Errors
+/// Returns an error if the run's files are unreadable or damaged.
+#[inline]
+pub fn stored_report(run: &RunDirectory) -> Result<RunReport, RunsError> {
+    crate::internal::stored_report(run).map(Into::into)
 }

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::{fs, iter};
 
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::internal::non_members::all_nodes;
-use hearsay_engine::report::{FaultReport, RunReport};
+use hearsay_engine::report::FaultReport;
 use hearsay_engine::store::log_times::{LogClock, times_path};
 use hearsay_engine::store::{RunDirectory, StoreError, load_json, plain_or_compressed};
 use hearsay_plan::internal::Plan;

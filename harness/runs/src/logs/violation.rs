@@ -6,13 +6,14 @@ use std::ops::RangeInclusive;
 use hearsay_checkers::Verdict;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::forbidden_logs::{first_match_line, first_match_time};
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::programs::failure_time;
-use hearsay_engine::report::{Problem, ProblemKind, RunReport};
+use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::log_times::{OMISSION_NOTICE, ProcessEvent};
 use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_report::logs::{EntryKind, LogEntry};
-use hearsay_report::page::violations;
+use hearsay_report::page::internal::violations;
 use hearsay_workloads::RESTARTS;
 
 use super::events::OperationEvent;
@@ -30,10 +31,10 @@ impl<'a> Finding<'a> {
     /// Lists the findings of a report, with the unexpected ones first.
     pub(super) fn all(run: &RunDirectory, report: &'a RunReport) -> impl Iterator<Item = Finding<'a>> {
         let has = |kind| report.problems.iter().any(|problem| problem.kind == kind);
-        let is_judged = violations(report).any(|verdict| verdict.checker == RESTARTS);
+        let is_judged = violations(&report.verdicts).any(|verdict| verdict.checker == RESTARTS);
         let has_exit = has(ProblemKind::NodeDied)
             || (has(ProblemKind::DidNotEnd) && !is_judged && exited_node(run, report).is_some());
-        has_exit.then_some(Finding::Exit).into_iter().chain(violations(report).map(Finding::Model))
+        has_exit.then_some(Finding::Exit).into_iter().chain(violations(&report.verdicts).map(Finding::Model))
     }
 
     pub(super) fn model(self) -> &'a str {
@@ -64,7 +65,8 @@ impl Violation {
     ///
     /// # Errors
     /// Returns an error if the run has no such violation, or if its files are damaged.
-    pub fn find(run: &RunDirectory, report: &RunReport, model: Option<&str>) -> Result<Violation, RunsError> {
+    #[doc(hidden)]
+    pub fn select(run: &RunDirectory, report: &RunReport, model: Option<&str>) -> Result<Violation, RunsError> {
         let Some(finding) = Finding::all(run, report).find(|it| model.is_none_or(|model| model == it.model())) else {
             let violated: Vec<&str> = Finding::all(run, report).map(Finding::model).collect();
             return Err(match model {
@@ -135,7 +137,7 @@ pub(crate) fn unjudged_exits(run: &RunDirectory) -> Vec<Problem> {
 
 /// Returns the name of the first node that exited unexpectedly.
 fn exited_node(run: &RunDirectory, report: &RunReport) -> Option<String> {
-    Some(Facts::load(run, report).ok()?.exits.first()?.node?.to_string())
+    Some(Facts::read_or_infer(run, report).ok()?.exits.first()?.node?.to_string())
 }
 
 fn find_operations(run: &RunDirectory, indexes: &BTreeSet<u64>) -> Result<Vec<LogEntry>, StoreError> {

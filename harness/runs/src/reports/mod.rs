@@ -14,14 +14,15 @@ use hearsay_checkers::{Judgement, Phase, Verdict};
 use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::gossip::load_observations;
-use hearsay_engine::internal::curves;
 use hearsay_engine::internal::judge::{report_of, shell_word};
 use hearsay_engine::internal::load::Load;
-use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport};
+use hearsay_engine::internal::{RunReport, curves};
+use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind};
 use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_case, load_json, write_atomically, write_json};
 use hearsay_plan::internal::Plan;
-use hearsay_report::page::{Page, render_page, render_page_with_logs};
-use hearsay_report::{escape, render};
+use hearsay_report::escape;
+use hearsay_report::internal::render;
+use hearsay_report::page::internal::{Page, render_page};
 use hearsay_workloads::Expectation;
 
 use crate::RunsError;
@@ -126,12 +127,12 @@ fn render_stored_run(run: &RunDirectory, report: &RunReport, plan: Option<&Plan>
     let smaller = evidence::smaller_plan(run)?;
     let observations = load_observations(run)?;
     // Drivers number their processes as they like.
-    let slots = plan.filter(|plan| plan.workload.command().is_none()).map(|plan| Load::for_plan(plan).slots());
+    let slots = plan.filter(|plan| plan.workload.command().is_none()).map(|plan| Load::from_plan(plan).slots());
     let page =
         Page { report, operations: &operations, slots, samples: &samples, smaller, drawing: evidence::drawing(run) };
     let curves: Vec<_> =
         members.into_iter().chain(plan.into_iter().flat_map(|plan| curves(plan, &observations))).collect();
-    Ok(render_page_with_logs(&page, &curves, &excerpts(run, report)))
+    Ok(render_page(&page, &curves, &excerpts(run, report)))
 }
 
 /// Builds the report of an unfinished run by checking the files that it left.
@@ -172,6 +173,8 @@ fn empty_report(name: String, about: String, outcome: Outcome) -> RunReport {
         operations_skipped: 0,
         operations_remaining: 0,
         verdicts: Vec::new(),
+        unavailable: Default::default(),
+        staleness: None,
         pending: Vec::new(),
         marks: BTreeMap::new(),
         problems: Vec::new(),
@@ -208,13 +211,8 @@ pub fn write_history_page(
     let verdicts = verdicts.iter().map(judged).collect();
     let report = RunReport { replay, verdicts, ..empty_report(file.display().to_string(), about, outcome) };
 
-    let html = render_page(&Page {
-        report: &report,
-        operations: &operations,
-        slots: None,
-        samples: &[],
-        smaller: None,
-        drawing: None,
-    });
+    let content =
+        Page { report: &report, operations: &operations, slots: None, samples: &[], smaller: None, drawing: None };
+    let html = render_page(&content, &[], &[]);
     write_atomically(page, html.as_bytes()).map_err(RunsError::Store)
 }

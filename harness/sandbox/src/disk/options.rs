@@ -23,7 +23,8 @@ pub struct DiskOptions {
 
 impl DiskOptions {
     /// Returns the options for the nodes of a plan.
-    pub fn of_plan(plan: &Plan) -> DiskOptions {
+    #[doc(hidden)]
+    pub fn from_plan(plan: &Plan) -> DiskOptions {
         let default_mode = if plan.subject.is_some() { FailureMode::TransientReboot } else { FailureMode::Permanent };
         DiskOptions::new(&plan.disk, plan.disk_failure.unwrap_or(default_mode))
     }

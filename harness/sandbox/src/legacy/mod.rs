@@ -4,6 +4,7 @@
 pub(crate) mod cluster;
 pub(crate) mod disk;
 pub(crate) mod plans;
+pub mod v2;
 
 pub use plans::{execute, execute_on, read_final_state};
 
@@ -132,9 +133,4 @@ impl crate::Sandbox {
     pub fn forgets(&self, path: &std::path::Path) -> bool {
         self.is_ephemeral(path)
     }
-}
-
-/// The successors of the items that take a plan. They accept every kind of fault.
-pub mod v2 {
-    pub use crate::internal::{execute, execute_on, read_final_state, serve};
 }

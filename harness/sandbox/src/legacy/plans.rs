@@ -102,3 +102,10 @@ impl DiskOptions {
         Self::of_plan(&plan.into())
     }
 }
+
+/// Checks every feature that a plan uses. A feature is required if all of the plan's faults need
+/// it, or if one fault has no effect without it.
+#[inline]
+pub fn examine_plan(plan: &hearsay_plan::v2::Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<Check> {
+    crate::doctor::examine_requirements(&plan.into(), firewall, disks)
+}

@@ -51,7 +51,7 @@ pub async fn serve(
     let (nodes, network) = (system.nodes(), system.network());
     let firewall = firewall.open(pairs_max(nodes.all().len())).context("cannot use the firewall")?;
     let machine = machine_for(plan, &system, firewall).with_links(BadLinks::for_plan(Arc::clone(network), plan)?);
-    let probe = ClusterProbe::for_plan(plan, &machine, poll_interval(nodes));
+    let probe = ClusterProbe::from_plan(plan, &machine, poll_interval(nodes));
 
     tokio::select! {
         ready = await_ready(&system, &probe, wait) => {

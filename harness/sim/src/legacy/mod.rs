@@ -1,5 +1,7 @@
 //! The names and signatures that keep programs written for earlier releases compiling.
 
+pub mod v2;
+
 use hearsay_core::{ClusterConfig, Planted};
 use hearsay_engine::report::RunReport;
 use hearsay_plan::Plan;
@@ -44,32 +46,6 @@ impl Simulated {
     pub fn report(&self, plan: &Plan, directory: String, replay: String) -> RunReport {
         self.to_report(&plan.into(), directory, replay)
     }
-}
-
-/// The successors of the functions of the same names in the crate's root. They accept every kind of fault.
-///
-/// # Example
-///
-/// ```
-/// use hearsay_engine::exit::Outcome;
-/// use hearsay_plan::campaign;
-/// use hearsay_plan::v2::make_plan;
-/// use hearsay_sim::Settings;
-/// use hearsay_sim::v2::simulate;
-///
-/// let campaign = campaign::v2::load("stale-reads").expect("a shipped campaign");
-/// let plan = make_plan(&campaign, 1);
-/// let run = simulate(&plan, Settings::default());
-///
-/// // Check the history against the campaign's expectations.
-/// let report = run.to_report(&plan, String::new(), String::new());
-/// assert_eq!(report.outcome, Outcome::AsExpected);
-///
-/// // The same plan always produces the same run.
-/// assert_eq!(run.run_hash(), simulate(&plan, Settings::default()).run_hash());
-/// ```
-pub mod v2 {
-    pub use crate::internal::{simulate, simulate_with};
 }
 
 /// The former name of `benchmark_queue`.

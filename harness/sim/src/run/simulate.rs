@@ -18,10 +18,11 @@ use crate::settings::{SECOND, Settings};
 use crate::world::{LogLine, World};
 use hearsay_engine::facts::{Exit, Facts};
 use hearsay_engine::gossip::Observation;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::internal::judge::build_report;
 use hearsay_engine::metrics::sampled_counters;
 use hearsay_engine::report::marks::by_name;
-use hearsay_engine::report::{ProblemKind, RunReport, Simulation as Summary};
+use hearsay_engine::report::{ProblemKind, Simulation as Summary};
 use hearsay_engine::store::log_times::LogClock;
 use hearsay_engine::store::{
     Observed, RunDirectory, StoreError, needs_recording, recording_of, write_atomically, write_json,
@@ -91,7 +92,8 @@ impl Simulated {
 
     /// Checks the history and returns the report. `directory` is the location of the run's files,
     /// and `replay` is the command that reproduces the run.
-    pub fn to_report(&self, plan: &Plan, directory: String, replay: String) -> RunReport {
+    #[doc(hidden)]
+    pub fn build_report(&self, plan: &Plan, directory: String, replay: String) -> RunReport {
         let case = self.case.as_ref().map(Result::as_ref);
         build_report(plan, case, (directory, replay), self.ran.clone(), &[], &self.records())
     }

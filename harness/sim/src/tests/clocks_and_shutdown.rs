@@ -12,12 +12,12 @@ use hearsay_engine::exit::Outcome;
 use hearsay_plan::campaign;
 use hearsay_plan::internal::{Fault, make_plan};
 use hearsay_plan::{ClockSkew, Disk};
-use hearsay_report::render;
+use hearsay_report::internal::render;
 
 fn as_expected(campaign: &str, seeds: impl IntoIterator<Item = u64>) {
     for seed in seeds {
         let plan = make_plan(&campaign::internal::load(campaign).unwrap(), seed);
-        let report = simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new());
+        let report = simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new());
         assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
         assert!(report.faults.iter().all(|fault| fault.bit && fault.healed), "{}", render(&report));
     }

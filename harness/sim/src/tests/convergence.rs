@@ -24,7 +24,7 @@ fn plan(cluster: &str, workload: &str, faults: &str) -> Plan {
 fn verdicts(plan: &Plan, edit: impl Fn(&mut Case)) -> [Verdict; 2] {
     let mut simulated = simulate(plan, Settings::default());
     edit(simulated.case.as_mut().unwrap().as_mut().unwrap());
-    let report = simulated.to_report(plan, String::new(), String::new());
+    let report = simulated.build_report(plan, String::new(), String::new());
     MODELS.map(|model| report.verdicts.iter().find(|judged| judged.verdict.checker == model).unwrap().verdict.clone())
 }
 

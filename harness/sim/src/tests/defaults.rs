@@ -1,10 +1,10 @@
 //! Campaigns with default settings, at the sizes and with the churn that users choose.
 
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_plan::campaign;
 use hearsay_plan::internal::{Fault, Plan, make_plan};
-use hearsay_report::render;
+use hearsay_report::internal::render;
 
 use crate::Settings;
 use crate::internal::simulate;
@@ -21,7 +21,7 @@ pub(super) fn plan(cluster: &str, workload: &str, (seconds, faults): (u32, &str)
 }
 
 fn run(plan: &Plan) -> RunReport {
-    simulate(plan, Settings::default()).to_report(plan, String::new(), String::new())
+    simulate(plan, Settings::default()).build_report(plan, String::new(), String::new())
 }
 
 #[track_caller]
@@ -134,7 +134,7 @@ fn a_replaced_node_must_be_detected_in_time() {
 #[test]
 fn a_passing_report_fits_on_one_screen() {
     let mut report = passes(&plan("nodes: 3", REGISTER, (6, "kinds: [crash: {nodes: one, for: 500ms}]"), 1));
-    let overview = |report: &RunReport| hearsay_report::Layout::default().run_overview(report);
+    let overview = |report: &RunReport| hearsay_report::Layout::default().overview(report);
     assert!(overview(&report).lines().count() <= 30, "{}", overview(&report));
 
     report.faults[0].healed = false;
@@ -216,5 +216,5 @@ fn siblings_are_not_lost_writes_but_a_missing_sibling_is() {
     for entry in &mut simulated.case.as_mut().unwrap().as_mut().unwrap().final_state.as_mut().unwrap().entries {
         entry.content = Some(format!("1 siblings: [{}]", entry.value.unwrap()));
     }
-    assert_eq!(simulated.to_report(&plan, String::new(), String::new()).outcome, Outcome::Violation);
+    assert_eq!(simulated.build_report(&plan, String::new(), String::new()).outcome, Outcome::Violation);
 }

@@ -8,7 +8,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::final_reads::PHASE;
 use hearsay_engine::internal::load::Load;
 use hearsay_plan::internal::{Plan, topology_at_end};
-use hearsay_report::render;
+use hearsay_report::internal::render;
 
 use super::defaults::plan;
 use crate::Settings;
@@ -20,7 +20,7 @@ const CHURN: (u32, &str) = (6, "spares: 1, kinds: [join: {for: 2s}, retire: {for
 /// Simulates a plan that must pass. Returns its history and the number of skipped operations.
 fn run(plan: &Plan) -> (Case, u64) {
     let simulated = simulate(plan, Settings::default());
-    let report = simulated.to_report(plan, String::new(), String::new());
+    let report = simulated.build_report(plan, String::new(), String::new());
     assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
     (simulated.case.unwrap().unwrap(), simulated.ran.undone.skipped)
 }
@@ -57,7 +57,7 @@ fn a_few_dead_nodes_do_not_stop_the_load_and_each_session_stays_sequential() {
     let (case, skipped) = run(&plan);
     assert_eq!(skipped, 0);
 
-    let load = Load::for_plan(&plan);
+    let load = Load::from_plan(&plan);
     let mut latest = BTreeMap::new();
     for operation in &case.history.operations {
         let earlier: Option<&Operation> = latest.insert(operation.process.0 % load.slots(), operation);
@@ -111,7 +111,7 @@ fn final_reads_visit_every_replica_of_the_changed_keys_and_little_else() {
 fn the_plan_of_an_earlier_release_keeps_its_process_numbers() {
     let mut plan = plan("nodes: 60", "register: {clients: 8}", CRASH, 1);
     plan.workload.load_mut().settings = Default::default();
-    assert_eq!(Load::for_plan(&plan).slots(), 8 + 12);
+    assert_eq!(Load::from_plan(&plan).slots(), 8 + 12);
 }
 
 #[test]

@@ -17,7 +17,8 @@ mod zones;
 
 use hearsay_soak as soak;
 
-use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, CoverageProbe, Joining, NodeId, StatusReport};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_core::{ClientRequest, ClientResponse, CoverageProbe, Joining, NodeId, StatusReport};
 
 use hearsay_engine::settled::unsettled;
 use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Injector, Requirements, phases_after};

@@ -10,7 +10,7 @@ use hearsay_engine::report::ProblemKind;
 use hearsay_faults::RingChange;
 use hearsay_plan::campaign;
 use hearsay_plan::internal::{Fault, make_plan};
-use hearsay_report::render;
+use hearsay_report::internal::render;
 
 /// Returns a world with four members that have run for two seconds, and one spare node.
 fn with_spare() -> World {
@@ -42,7 +42,7 @@ fn ring_changes_is_as_expected() {
     let seeds = soak::seeds(6);
     for seed in 1..=seeds {
         let plan = make_plan(&campaign::internal::load("ring-changes").unwrap(), seed);
-        let report = simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new());
+        let report = simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new());
         assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
         let is_valid = |fault: &hearsay_engine::report::FaultReport| fault.left_out || (fault.bit && fault.healed);
         assert!(report.faults.iter().all(is_valid), "{}", render(&report));

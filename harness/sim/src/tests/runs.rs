@@ -6,10 +6,11 @@ use crate::internal::{simulate, simulate_with};
 use crate::settings::MILLISECOND;
 use crate::{MessageRef, Simulated, Trace, What};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::{FaultReport, RunReport};
+use hearsay_engine::internal::RunReport;
+use hearsay_engine::report::FaultReport;
 use hearsay_plan::campaign;
 use hearsay_plan::internal::{Fault, Plan, make_plan};
-use hearsay_report::render;
+use hearsay_report::internal::render;
 
 fn plan(campaign: &str, seed: u64) -> Plan {
     make_plan(&campaign::internal::load(campaign).unwrap(), seed)
@@ -17,7 +18,7 @@ fn plan(campaign: &str, seed: u64) -> Plan {
 
 fn report(plan: &Plan, settings: Settings) -> RunReport {
     let replay = format!("hearsay run {} --sim --seed {}", plan.campaign, plan.seed);
-    simulate(plan, settings).to_report(plan, String::new(), replay)
+    simulate(plan, settings).build_report(plan, String::new(), replay)
 }
 
 fn as_expected(campaign: &str, seeds: impl IntoIterator<Item = u64>) {

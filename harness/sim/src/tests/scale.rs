@@ -10,7 +10,7 @@ use crate::world::ClientEvent;
 use hearsay_engine::exit::Outcome;
 use hearsay_plan::campaign;
 use hearsay_plan::internal::make_plan;
-use hearsay_report::render;
+use hearsay_report::internal::render;
 
 /// Returns a world of `nodes` nodes that have run for five seconds.
 fn large(nodes: u16) -> World {
@@ -113,7 +113,7 @@ fn the_large_campaign_is_as_expected_at_a_size_for_tests() {
     // The final reads query every node, so use fewer keys.
     plan.operations.retain(|operation| operation.action.key().ends_with('7'));
     let simulated = simulate(&plan, Settings::default());
-    let report = simulated.to_report(&plan, String::new(), String::new());
+    let report = simulated.build_report(&plan, String::new(), String::new());
     assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
     assert!(report.faults.len() >= 4 && report.faults.iter().all(|fault| fault.bit && fault.healed));
 }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_plan::campaign;
 use hearsay_plan::internal::{Plan, make_plan};
-use hearsay_report::render;
+use hearsay_report::internal::render;
 
 use crate::Settings;
 use crate::internal::simulate;
@@ -30,7 +30,7 @@ fn plan(nodes: u16, zones: &str, load: &str, faults: &str) -> Plan {
 
 #[track_caller]
 fn passes(plan: &Plan) -> RunReport {
-    let report = simulate(plan, Settings::default()).to_report(plan, String::new(), String::new());
+    let report = simulate(plan, Settings::default()).build_report(plan, String::new(), String::new());
     assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
     report
 }
@@ -55,7 +55,7 @@ fn local_reads_go_back_in_time_only_after_a_failover() {
     assert!(passes(&plan).notes.concat().contains("operations from east to west"));
 
     plan.zones.failover_ms = None;
-    let report = simulate(&plan, Settings::default()).to_report(&plan, String::new(), String::new());
+    let report = simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new());
     let reads = report.verdicts.iter().find(|judged| judged.verdict.checker == "monotonic-reads").unwrap();
     assert_eq!(reads.verdict.judgement, Judgement::Holds);
 }

@@ -24,10 +24,9 @@ pub(crate) mod wire;
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use hearsay_core::internal::{Input, Output, Planted, Send};
+use hearsay_core::internal::{Cluster, ClusterConfig, Input, Output, Planted, Send};
 use hearsay_core::{
-    ClientRequest, ClientResponse, Cluster, ClusterConfig, ConfigError, CoverageCounts, Joining, NodeId, Replica,
-    RequestId, planted,
+    ClientRequest, ClientResponse, ConfigError, CoverageCounts, Joining, NodeId, Replica, RequestId, planted,
 };
 use hearsay_plan::Zones;
 
@@ -66,8 +65,8 @@ pub(crate) struct World {
     /// The configuration and ring that all nodes share.
     pub(crate) cluster: Cluster,
     request_timeout_ms: u64,
-    link_idle_timeout_ms: u64,
-    link_keep_alive_ms: u64,
+    idle_timeout_ms: u64,
+    keep_alive_ms: u64,
     pub(crate) planted: Planted,
     /// The join configuration of each node that is not an initial member.
     pub(crate) joining: BTreeMap<NodeId, Joining>,
@@ -143,8 +142,8 @@ impl World {
             seed,
             settings,
             request_timeout_ms: config.request_timeout_ms,
-            link_idle_timeout_ms: hearsay_core::links::limits::link_idle_timeout_ms(config),
-            link_keep_alive_ms: hearsay_core::links::limits::link_keep_alive_ms(config),
+            idle_timeout_ms: hearsay_core::links::limits::idle_timeout_ms(config),
+            keep_alive_ms: hearsay_core::links::limits::keep_alive_ms(config),
             cluster,
             planted: Planted::default(),
             joining: BTreeMap::new(),
@@ -172,7 +171,7 @@ impl World {
     /// Places the nodes in zones.
     pub(crate) fn in_zones(mut self, zones: &Zones) -> Result<World, ConfigError> {
         if !zones.is_empty() {
-            self.cluster = zones.cluster(self.cluster.config())?;
+            self.cluster = zones.build_cluster(self.cluster.config())?;
             self.wire.zones = zones.clone();
         }
         Ok(self)

@@ -12,8 +12,8 @@ use hearsay_analysis::shrink::internal::{Search, Trial, choose, render};
 use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, PlanSize, Shrunk, Simulator};
 use hearsay_batch::watch_signals;
 use hearsay_engine::facts::Facts;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::internal::judge::shell_word;
-use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, load_json, write_atomically, write_json};
 use hearsay_node::cli::parse_time;
 use hearsay_plan::internal::Plan;
@@ -203,8 +203,8 @@ pub(crate) fn report_result(
         run: target.name.clone(),
         anomaly: target.anomaly.clone(),
         world: world.to_owned(),
-        before: PlanSize::for_plan(&target.plan),
-        after: PlanSize::for_plan(&plan),
+        before: PlanSize::from_plan(&target.plan),
+        after: PlanSize::from_plan(&plan),
         ended,
         tried,
         kept,
@@ -283,7 +283,7 @@ fn load_target(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget,
     let real = report.as_ref().is_some_and(|report| report.simulation.is_none());
     let (facts, report) = match report {
         Some(report) => {
-            (Facts::load(&RunDirectory::open(&plan_dir), &report).map_err(|error| error.to_string())?, report)
+            (Facts::read_or_infer(&RunDirectory::open(&plan_dir), &report).map_err(|error| error.to_string())?, report)
         }
         None if plan.can_be_simulated().is_err() => {
             return Err(format!(
@@ -294,7 +294,7 @@ fn load_target(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget,
         // The plan has no verdict yet.
         None => {
             let simulated = simulate(&plan, simulator.settings);
-            (simulated.records().facts.unwrap_or_default(), simulated.to_report(&plan, String::new(), String::new()))
+            (simulated.records().facts.unwrap_or_default(), simulated.build_report(&plan, String::new(), String::new()))
         }
     };
 
@@ -321,7 +321,7 @@ fn store_shrunk_run(
     plan.save(&directory.plan()).map_err(|error| error.to_string())?;
     let simulated = simulate(plan, simulator.settings);
     let replay = format!("hearsay run --sim --plan {}", shell_word(&directory.plan()));
-    let mut report = simulated.to_report(plan, path.display().to_string(), replay);
+    let mut report = simulated.build_report(plan, path.display().to_string(), replay);
     let written = simulated.write(&directory).and_then(|()| write_reports(&directory, plan, &mut report));
     written.map_err(|error| error.to_string())?;
     // Verify that the saved plan replays exactly and still reproduces the anomaly.
@@ -389,7 +389,7 @@ impl Progress {
 
     /// Shows the size of the plan that was just accepted.
     pub(crate) fn kept(&self, plan: &Plan, tried: u64) {
-        let PlanSize { faults, operations, nodes, seconds, .. } = PlanSize::for_plan(plan);
+        let PlanSize { faults, operations, nodes, seconds, .. } = PlanSize::from_plan(plan);
         let size = format!("{faults} faults, {operations} operations, {nodes} nodes, {seconds:.1} s");
         let elapsed_s = self.began.elapsed().as_secs_f64();
         self.bar.set_message(format!("{size}; tried {tried} plans in {elapsed_s:.0} s"));

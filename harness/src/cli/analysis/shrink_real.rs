@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use hearsay_analysis::shrink::internal::{Search, Trial, with_more_time};
 use hearsay_analysis::shrink::{Budget, RealProcesses, Simulator};
 use hearsay_engine::facts::Facts;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::internal::Plan;
 
@@ -129,7 +129,7 @@ fn shrink_on_processes(
     let at_once = u32::try_from(args.jobs()).unwrap_or(u32::MAX);
     let mut real = RealProcesses::new(program.clone(), counts, until, plan_dir.path().to_owned()).with_at_once(at_once);
     if target.plan.can_be_simulated().is_err() {
-        real = real.with_stored_run(target.plan.clone(), target.plan_dir.clone());
+        real = real.with_original_run(target.plan.clone(), target.plan_dir.clone());
     }
     let (anomaly, budget) = (&target.anomaly, Budget { until, processor: None, trials_max: u64::MAX });
     let mut tried = 0;
@@ -207,13 +207,14 @@ fn store_final_runs(
     let work = |&worker: &u32| {
         let store = if worker == 0 { runs.clone() } else { output_dir.join(format!("runs-{}", worker + 1)) };
         let turns = (worker..real.repeats).step_by(real.at_once as usize);
-        turns.filter_map(|_| real.run(&file, &store)).collect::<Vec<_>>()
+        turns.filter_map(|_| real.run_plan_file(&file, &store)).collect::<Vec<_>>()
     };
     let workers: Vec<u32> = (0..real.at_once.min(real.repeats)).collect();
     for (directory, report) in
         hearsay_support::parallel::map(&workers, workers.len() as u64, work).into_iter().flatten()
     {
-        let reproduces = Facts::load(&directory, &report).is_ok_and(|facts| target.anomaly.occurs_in(&report, &facts));
+        let reproduces =
+            Facts::read_or_infer(&directory, &report).is_ok_and(|facts| target.anomaly.is_found_in(&report, &facts));
         count += u32::from(reproduces);
         if reproduces || last.is_none() {
             last = Some((directory, report));

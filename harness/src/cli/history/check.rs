@@ -11,16 +11,15 @@ use hearsay_engine::Records;
 use hearsay_engine::blame::reports_data_loss;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::forbidden_logs::judge_logs;
-use hearsay_engine::internal::Circumstances;
 use hearsay_engine::internal::judge::{judge_run, judge_without_plan, options_of};
-use hearsay_engine::programs::expectations_of;
-use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
+use hearsay_engine::internal::{Circumstances, FAULT_INJECTION, Results, RunReport, outcome_of};
+use hearsay_engine::programs::expected_verdicts;
+use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
-use hearsay_engine::unavailable::FAULT_INJECTION;
 use hearsay_inputs::model_program;
 use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_plan::internal::Plan;
-use hearsay_report::render_judgement;
+use hearsay_report::internal::render_judgement;
 use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 use serde::Serialize;
 
@@ -67,7 +66,8 @@ struct CheckResult {
     outcome: Outcome,
     exit_code: u8,
     notes: Vec<String>,
-    verdicts: Vec<JudgedVerdict>,
+    #[serde(rename = "verdicts")]
+    results: Results,
     problems: Vec<Problem>,
 }
 
@@ -127,7 +127,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
         print_json(&result);
     } else {
         let title = format!("hearsay check {}, commit {}", result.path, hearsay_engine::commit());
-        print_result(&render_judgement(&title, &result.notes, &result.verdicts, &result.problems, result.outcome));
+        print_result(&render_judgement(&title, &result.notes, &result.results, &result.problems, result.outcome));
     }
     ExitCode::from(result.exit_code)
 }
@@ -151,7 +151,7 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
         Some(plan) => {
             let mut given = Vec::new();
             if expect.contains_key(model_program::NAME) {
-                given.extend(model_program::check_run(&plan.workload, &run, &options(model_program::NAME)));
+                given.extend(model_program::internal::check_run(&plan.workload, &run, &options(model_program::NAME)));
             }
             judge_run((plan, &case, &records), &expect, &options, &given)
         }
@@ -168,10 +168,11 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
     }
     // Keep the run's own problems. Checking again cannot make an ineffective fault take effect.
     let mut problems = Vec::new();
+    let mut reused = Results::default();
     if plan.is_some() && args.model.is_empty() {
-        let (stored_problems, judged) = stored_results(path)?;
-        problems = stored_problems;
-        verdicts.extend(judged.into_iter().filter(|it| !(it.is_measurement() && expect.contains_key(STALENESS))));
+        (problems, reused) = stored_results(path)?;
+        verdicts.append(&mut reused.verdicts);
+        reused.staleness.take_if(|_| expect.contains_key(STALENESS));
     } else if plan.is_some() && records.facts.is_none() {
         // Data that the harness lost must not count against any model.
         let stored = stored_results(path).map(|(problems, _)| problems).unwrap_or_default();
@@ -179,9 +180,9 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
     }
     let mut notes = case.history.notes.clone();
     if args.model.iter().any(|model| model == RESTARTS) {
-        let (stored, judged) = stored_results(path)?;
+        let (stored, results) = stored_results(path)?;
         problems.extend(stored.into_iter().filter(|problem| problem.kind == ProblemKind::NodeDied));
-        verdicts.extend(judged.into_iter().filter(|judged| judged.verdict.checker == RESTARTS));
+        verdicts.extend(results.verdicts.into_iter().filter(|judged| judged.verdict.checker == RESTARTS));
     } else if !args.model.is_empty() && records.facts.as_ref().is_some_and(|facts| !facts.exits.is_empty()) {
         notes.push("A node exited unexpectedly in this run. Omit --model to include that in the verdict.".to_owned());
     }
@@ -196,14 +197,14 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
     circumstances.facts = records.facts.as_ref();
     let overload = circumstances.assign_blame(&mut verdicts, &mut problems);
 
-    verdicts.sort_by_key(JudgedVerdict::is_measurement);
-    let outcome = outcome_of(&verdicts, &problems);
+    let results = Results { verdicts, ..reused };
+    let outcome = results.outcome(&problems);
     Ok(CheckResult {
         path: path.display().to_string(),
         outcome,
         exit_code: outcome.exit_code(),
         notes: notes.into_iter().chain(overload).collect(),
-        verdicts,
+        results,
         problems,
     })
 }
@@ -232,7 +233,7 @@ fn expectations(
         return args.model.iter().map(with_expectation).collect();
     }
     if let Some(plan) = plan {
-        return expectations_of(plan, records);
+        return expected_verdicts(plan, records);
     }
     let all = hearsay_checkers::models_of(case).into_iter().map(str::to_owned);
     let expected = |name: String| {
@@ -254,22 +255,20 @@ fn stored_log_verdict(path: &Path) -> Result<Option<Verdict>, String> {
     Ok(verdicts.find(|verdict| verdict.checker == FORBIDDEN_LOGS))
 }
 
-/// Returns the run's stored problems and its verdicts on restarts, limits and fault injection, which
+/// Returns the run's stored problems and its results on restarts, limits and unavailable faults, which
 /// cannot be derived from the history. Its measurements are also reused.
-fn stored_results(path: &Path) -> Result<(Vec<Problem>, Vec<JudgedVerdict>), String> {
+fn stored_results(path: &Path) -> Result<(Vec<Problem>, Results), String> {
     let report: Option<RunReport> =
         load_json(&RunDirectory::open(path).verdict()).map_err(|error| error.to_string())?;
     Ok(match report {
         Some(report) => {
-            let is_reused = |judged: &JudgedVerdict| {
-                judged.is_measurement()
-                    || [RESTARTS, LIMITS, FAULT_INJECTION].contains(&judged.verdict.checker.as_str())
-            };
-            (report.problems, report.verdicts.into_iter().filter(is_reused).collect())
+            let mut results = report.results();
+            results.verdicts.retain(|judged| [RESTARTS, LIMITS].contains(&judged.verdict.checker.as_str()));
+            (report.problems, results)
         }
         None => {
             let message = "the run did not finish: it has no verdict.json".to_owned();
-            (vec![Problem { kind: ProblemKind::DidNotEnd, message }], Vec::new())
+            (vec![Problem { kind: ProblemKind::DidNotEnd, message }], Results::default())
         }
     })
 }

@@ -11,7 +11,8 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use hearsay_analysis::shrink::Budget;
 use hearsay_analysis::trace;
 use hearsay_checkers::Judgement;
-use hearsay_core::{ClusterConfig, Conflict, Hints, NodeId, ReadRepair};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_core::{Conflict, Hints, NodeId, ReadRepair};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::judge::shell_word;
 use hearsay_lab::promises::internal::{Measured, Measurement, measure_scenario, page, shrink};
@@ -164,10 +165,10 @@ impl PromisesArgs {
             sticky: self.sticky,
             lost_disks: self.lost_disks || self.returning_nodes || !self.backup_age.is_zero(),
             outage_ms: ms(self.outage),
-            ..Configuration::new(&cluster, self.read, self.write)
+            ..Configuration::from_levels(&cluster, self.read, self.write)
         };
 
-        let mut scenario = Scenario::new(&cluster, configuration);
+        let mut scenario = Scenario::in_cluster(&cluster, configuration);
         scenario.zones.clone_from(&self.zones);
         scenario.clients = match self.clients.as_str() {
             "one-zone" => ClientZones::One(0),
@@ -321,7 +322,7 @@ fn store(store: &Path, plan: &Plan) -> Result<(PathBuf, Vec<String>), String> {
     plan.save(&directory.plan()).map_err(|error| error.to_string())?;
     let simulated = simulate(plan, Settings::default());
     let replay = format!("hearsay run --sim --plan {}", shell_word(&directory.plan()));
-    let mut report = simulated.to_report(plan, directory.path().display().to_string(), replay);
+    let mut report = simulated.build_report(plan, directory.path().display().to_string(), replay);
     let written = simulated.write(&directory).and_then(|()| write_reports(&directory, plan, &mut report));
     written.and_then(|()| directory.remove_data()).map_err(|error| error.to_string())?;
     let broken = report.verdicts.into_iter().map(|judged| judged.verdict);

@@ -8,7 +8,7 @@ use hearsay_faults::KindDoc;
 use hearsay_faults::internal::KINDS;
 use hearsay_plan::campaign::internal::parse;
 use hearsay_plan::{LinkScope, PartitionShape, subject};
-use hearsay_workloads::WorkloadSpec;
+use hearsay_workloads::internal::WorkloadSpec;
 use serde::Serialize;
 
 use crate::cli::output::{print, print_json};

@@ -11,7 +11,8 @@ use clap::{Args, ValueEnum};
 use hearsay_faults::reading::{KeySpec, Omitted, Shape};
 use hearsay_plan::campaign::CAMPAIGN_KEYS;
 use hearsay_plan::subject::SUBJECT_KEYS;
-use hearsay_workloads::{ASSERTIONS, COMMAND, MEMBERSHIP, MODEL_PROGRAM, RESTARTS, WorkloadSpec};
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{ASSERTIONS, COMMAND, MEMBERSHIP, MODEL_PROGRAM, RESTARTS};
 use serde_json::{Map, Value, json};
 
 use crate::cli::output::{failed, print_verbatim};

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, ValueEnum};
-use hearsay_batch::campaigns::Chosen;
+use hearsay_batch::internal::Chosen;
 use hearsay_batch::reports::OutputPaths;
 use hearsay_batch::seeds::SeedLoop;
 use hearsay_batch::{Recorder, Seeds, Shard};

@@ -9,9 +9,10 @@ use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 
 use hearsay_batch::BatchError;
-use hearsay_batch::campaigns::{self, Chosen, Variation};
+use hearsay_batch::internal::{
+    Chosen, Finished, Frontend, Variation, check_process_count, choose_all, is_directory, of_plan, run_in_sequence,
+};
 use hearsay_batch::reports::{Notice, OutputPaths, Outputs, ResultsFile};
-use hearsay_batch::runner::{self, Finished, Frontend};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::batch::{Night, Row, unavailable_clause};
@@ -51,7 +52,7 @@ pub(super) fn is_needed(args: &RunArgs) -> bool {
 /// Whether the command names several campaigns or configurations. A directory and a matrix always
 /// count as several, so that the shape of the JSON does not depend on their content.
 pub(super) fn is_several(args: &RunArgs) -> bool {
-    !args.more.is_empty() || !args.matrix.is_empty() || args.campaign.as_deref().is_some_and(campaigns::is_directory)
+    !args.more.is_empty() || !args.matrix.is_empty() || args.campaign.as_deref().is_some_and(is_directory)
 }
 
 /// Whether the runs of all campaigns share one pool. The simulated seeds of one campaign already
@@ -87,7 +88,7 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
 
     let finished = match is_pooled(args) {
         true => pooled::run(args, &chosen, &mut outputs),
-        false => runner::run(&chosen, &args.store, args.time, &mut outputs, &CommandLine { args, several }),
+        false => run_in_sequence(&chosen, &args.store, args.time, &mut outputs, &CommandLine { args, several }),
     };
     let Finished { batch, matrix, interrupted, bad_usage, printed, .. } = match finished {
         Ok(finished) => finished,
@@ -118,12 +119,12 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
 fn choose(args: &RunArgs) -> Result<Vec<Chosen>, String> {
     let variation = Variation::new(&args.set, &args.matrix, args.swarm);
     let chosen = match &args.plan {
-        Some(path) => campaigns::of_plan(path).map(|chosen| vec![chosen]),
-        None => campaigns::choose_all(args.campaign.iter().chain(&args.more), variation),
+        Some(path) => of_plan(path).map(|chosen| vec![chosen]),
+        None => choose_all(args.campaign.iter().chain(&args.more), variation),
     };
     let chosen = chosen.map_err(|error| error.to_string())?;
     let mut warnings = BTreeSet::new();
-    for (name, campaign) in chosen.iter().filter_map(|chosen| Some((&chosen.name, chosen.loaded()?))) {
+    for (name, campaign) in chosen.iter().filter_map(|chosen| Some((&chosen.name, chosen.campaign.as_ref()?))) {
         campaign
             .warnings
             .iter()
@@ -135,7 +136,7 @@ fn choose(args: &RunArgs) -> Result<Vec<Chosen>, String> {
             (true, true) => super::check_simulated(&plan()),
             (true, false) => super::real::check_plan(&plan()),
             (false, true) => Ok(()),
-            (false, false) => campaigns::check_process_count(&plan()).map_err(|error| error.to_string()),
+            (false, false) => check_process_count(&plan()).map_err(|error| error.to_string()),
         };
         checked.map_err(|error| if is_pooled(args) { format!("{name}: {error}") } else { error })?;
     }
@@ -147,7 +148,7 @@ fn open_outputs(args: &RunArgs, paths: &OutputPaths, chosen: &[Chosen]) -> Resul
     let shard = args.batch.shard;
     let outputs = Outputs::open(paths, args.json, shard.is_some())?;
     let seeds = args.seed.filter(|_| args.runs_max().is_some()).map(|first| args.describe_all_seeds(first));
-    let create = |directory| ResultsFile::create(directory, shard, seeds, chosen, args.plan.as_deref());
+    let create = |directory| ResultsFile::begin(directory, shard, seeds, chosen, args.plan.as_deref());
     Ok(outputs.with_results(args.batch.results.as_deref().map(create).transpose()?))
 }
 

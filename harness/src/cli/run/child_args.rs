@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use hearsay_batch::seeds::executors::Job;
+use hearsay_batch::internal::Job;
 
 use super::args::RunArgs;
 use crate::cli::output::verbosity_flag;

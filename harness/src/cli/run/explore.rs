@@ -5,10 +5,9 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use hearsay_batch::campaigns::{self, Chosen, Variation};
 use hearsay_batch::explore::{Coverage, Explorer, Options, Progress, ReportedFinding, Search, Summary};
+use hearsay_batch::internal::{Chosen, Job, Processes, Variation, choose_all, is_directory};
 use hearsay_batch::reports::{Outputs, ResultsFile};
-use hearsay_batch::seeds::executors::{Job, Processes};
 use hearsay_batch::{BatchError, Shard};
 use hearsay_engine::internal::judge::shell_word;
 use hearsay_node::cli::parse_time;
@@ -119,7 +118,7 @@ pub(crate) fn run(args: &ExploreArgs) -> ExitCode {
         bar.set_position(summary.runs);
         bar.set_message(status);
     };
-    let summary = Explorer::run(search, &processes, &mut outputs, &show);
+    let summary = Explorer::explore(search, &processes, &mut outputs, &show);
     bar.finish_and_clear();
 
     let [page, state] = [&args.page(&options), &options.state].map(|path| path.display().to_string());
@@ -136,16 +135,15 @@ impl ExploreArgs {
     /// Loads the campaign and the state and opens the reports, so that no error appears mid-search.
     fn prepare(&self) -> Result<(Options, Search, Outputs), String> {
         let describe = |error: BatchError| error.to_string();
-        if campaigns::is_directory(&self.campaign) {
+        if is_directory(&self.campaign) {
             return Err(format!("{} is a directory\nhelp: name one campaign", self.campaign));
         }
-        let chosen =
-            campaigns::choose_all([&self.campaign], Variation::new(&self.set, &[], false)).map_err(describe)?;
-        let campaign = chosen[0].loaded().expect("the argument is a campaign");
+        let chosen = choose_all([&self.campaign], Variation::new(&self.set, &[], false)).map_err(describe)?;
+        let campaign = chosen[0].campaign.clone().expect("the argument is a campaign");
         campaign.warnings.iter().for_each(|warning| warn(warning));
         super::real::check_plan(&make_plan(&campaign, 0))?;
 
-        let mut options = Options::for_campaign(&campaign, &self.set, self.shard, &self.store, self.time);
+        let mut options = Options::from_campaign(&campaign, &self.set, self.shard, &self.store, self.time);
         options.seed = self.seed.unwrap_or_else(super::random_seed);
         (options.jobs, options.stop_after) = (self.jobs.into(), self.stop_after.map(usize::from));
         (options.disk_problem, options.require_faults) = (platform::disk_problem(), self.require_faults);
@@ -159,7 +157,7 @@ impl ExploreArgs {
         {
             return Err(describe(BatchError::SameFile("--state", "a report")));
         }
-        let search = Search::for_campaign(campaign, options.clone()).map_err(describe)?;
+        let search = Search::from_campaign(campaign, options.clone()).map_err(describe)?;
         let outputs = self.open_outputs(&options, &chosen).map_err(describe)?;
         Ok((options, search, outputs))
     }
@@ -174,7 +172,7 @@ impl ExploreArgs {
         let outputs = Outputs::open(&paths, self.json, self.shard.is_some())?;
 
         let create =
-            |directory| ResultsFile::create(directory, self.shard, Some("an exploration".to_owned()), chosen, None);
+            |directory| ResultsFile::begin(directory, self.shard, Some("an exploration".to_owned()), chosen, None);
         Ok(outputs.with_results(self.results.as_deref().map(create).transpose()?))
     }
 

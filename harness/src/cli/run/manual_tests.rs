@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Parser;
-use hearsay_batch::campaigns::{self, Variation};
+use hearsay_batch::internal::{Variation, choose_all};
 use pulldown_cmark::{Event, Options, Tag, TagEnd};
 use walkdir::WalkDir;
 
@@ -50,10 +50,13 @@ fn validate(arguments: &str) -> Result<(), String> {
         _ => (!name.contains(['.', '/']) && name != "latest").then(|| name.clone()),
     };
     let names: Vec<String> = args.campaign.iter().chain(&args.more).filter_map(locate).collect();
-    let chosen = campaigns::choose_all(&names, Variation::new(&args.set, &args.matrix, args.swarm));
+    let chosen = choose_all(&names, Variation::new(&args.set, &args.matrix, args.swarm));
 
-    let mut simulated =
-        chosen.map_err(|error| error.to_string())?.into_iter().filter_map(|it| it.loaded()).filter(|_| args.sim);
+    let mut simulated = chosen
+        .map_err(|error| error.to_string())?
+        .into_iter()
+        .filter_map(|it| it.campaign.as_ref())
+        .filter(|_| args.sim);
     simulated.try_for_each(|campaign| super::check_simulated(&args.plan_of(&campaign, 1)))
 }
 

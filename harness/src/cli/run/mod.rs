@@ -16,7 +16,7 @@ mod simulated;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::process::ExitCode;
 
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_plan::campaign::internal::{Campaign, expects_less};
 use hearsay_plan::internal::Plan;
 
@@ -91,7 +91,7 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
 /// Records and prints a single run, and returns its exit code.
 fn finish_run(args: &RunArgs, plan: &Plan, report: &RunReport) -> ExitCode {
     let mut recorder = args.recorder();
-    recorder.add(report);
+    recorder.record(report);
 
     if args.json {
         print_json(report);

@@ -4,12 +4,12 @@
 use std::path::PathBuf;
 
 use hearsay_batch::BatchError;
-use hearsay_batch::campaigns::Chosen;
+use hearsay_batch::internal::Chosen;
+use hearsay_batch::internal::{Entry, Finished, run_pooled};
+use hearsay_batch::internal::{Executor, Job, Processes, SimulatedJobs};
 use hearsay_batch::reports::Outputs;
-use hearsay_batch::runner::{Entry, Finished, run_pooled};
-use hearsay_batch::seeds::executors::{Executor, Job, Processes, SimulatedJobs};
 use hearsay_batch::seeds::pool::Pool;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_plan::internal::Plan;
 use hearsay_report::counted;
 use hearsay_sim::Simulated;
@@ -27,7 +27,7 @@ pub(super) fn run(args: &RunArgs, chosen: &[Chosen], outputs: &mut Outputs) -> R
         return run_with(args, chosen, &each, &Processes::new(child, !args.matrix.is_empty())?, outputs);
     }
     let campaigns =
-        Vec::from_iter(chosen.iter().map(|chosen| chosen.loaded().expect("a pool does not run plan files")));
+        Vec::from_iter(chosen.iter().map(|chosen| chosen.campaign.as_ref().expect("a pool does not run plan files")));
     let plan_of = |job: &Job| args.plan_of(&campaigns[job.series], job.seed);
     let store = |job: &Job, plan: &Plan, simulated: &Simulated, report: &mut RunReport| {
         store_run(&each[job.series], plan, simulated, report)
@@ -48,7 +48,7 @@ fn run_with(
     let first = args.seed.unwrap_or_else(super::random_seed);
     let entry = |(chosen, args): (&Chosen, &RunArgs)| {
         let (command, seed_loop) = (args.command(&chosen.typed), args.seed_loop(&chosen.typed, first));
-        Entry::new(chosen, &command, seed_loop, args.batch.at_least, args.runs_max().is_some())
+        Entry::for_campaign(chosen, &command, seed_loop, args.batch.at_least, args.runs_max().is_some())
     };
     let entries = chosen.iter().zip(each).map(entry).collect();
 

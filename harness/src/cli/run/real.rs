@@ -2,22 +2,21 @@
 
 use std::process::ExitCode;
 
-use hearsay_batch::campaigns::check_process_count;
-use hearsay_batch::seeds::executors::{Job, Processes, record_store_failure};
+use hearsay_batch::internal::check_process_count;
+use hearsay_batch::internal::{Job, Processes, record_store_failure};
 use hearsay_batch::seeds::pool::Pool;
 use hearsay_batch::seeds::series::Series;
 use hearsay_checkers::CheckOptions;
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::internal::judge::{about, report_with};
-use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
-use hearsay_engine::unavailable::require_faults;
 use hearsay_inputs::model_program;
 use hearsay_plan::internal::Plan;
 use hearsay_report::header;
 use hearsay_runs::internal::make_directory;
 use hearsay_sandbox::Sandbox;
-use hearsay_sandbox::doctor::{Check, examine_plan};
+use hearsay_sandbox::doctor::{Check, examine_requirements};
 use hearsay_sandbox::internal::execute;
 use hearsay_sandbox::progress::Progress;
 
@@ -41,7 +40,7 @@ pub(super) fn check_plan(plan: &Plan) -> Result<(), String> {
             .to_owned());
     }
     check_process_count(plan).map_err(|error| error.to_string())?;
-    model_program::verify_model(&plan.workload).map_err(|error| error.to_string())?;
+    model_program::internal::verify_model(&plan.workload).map_err(|error| error.to_string())?;
     hearsay_subjects::internal::prepare(plan, |message| announce_wrapped(&format!("{message}\n")))
         .map_err(|error| error.to_string())
 }
@@ -60,7 +59,7 @@ pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitC
     match inside {
         Some(sandbox) => run_inside(args, plan, &sandbox),
         None => {
-            let missing = examine_plan(plan, args.firewall, args.disks).into_iter().filter(Check::is_blocking);
+            let missing = examine_requirements(plan, args.firewall, args.disks).into_iter().filter(Check::is_blocking);
             let (names, missing): (Vec<_>, Vec<_>) =
                 missing.map(|check| (check.name.clone(), check.to_string())).unzip();
             if !missing.is_empty() {
@@ -119,11 +118,11 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     }
 
     progress.phase("checking", None);
-    let model = model_program::check_run(&plan.workload, &directory, &CheckOptions::default());
+    let model = model_program::internal::check_run(&plan.workload, &directory, &CheckOptions::default());
     let mut report = report_with(plan, &directory, &args.replay_options(), outcome, Vec::from_iter(model));
     report.about = about;
     if args.require_faults {
-        require_faults(&mut report);
+        report.require_faults();
     }
     progress.clear();
 
@@ -173,7 +172,7 @@ fn run_seeds(args: &RunArgs, first: u64) -> ExitCode {
     if !is_parallel {
         display.hide_status();
     }
-    let ran = pool.run(std::slice::from_mut(&mut series), &processes, &mut |progress| display.update(&progress));
+    let ran = pool.run_series(std::slice::from_mut(&mut series), &processes, &mut |progress| display.update(&progress));
     drop(display);
     if let Err(error) = ran {
         return failed(&error);

@@ -8,13 +8,14 @@ use std::thread;
 
 use hearsay_analysis::trace::EventsHeader;
 use hearsay_analysis::trace::internal::{record_events, run_both};
-use hearsay_batch::seeds::executors::record_store_failure;
+use hearsay_batch::internal::record_store_failure;
 use hearsay_batch::seeds::simulated::{Progress, Workers};
 use hearsay_batch::{BatchError, block_signals};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::judge::{about, shell_word};
+use hearsay_engine::internal::{RunReport, outcome_of};
 use hearsay_engine::report::marks::never_hit;
-use hearsay_engine::report::{Problem, ProblemKind, RunReport, outcome_of};
+use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::campaign::internal::Campaign;
 use hearsay_plan::internal::Plan;
@@ -63,7 +64,7 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
         Ok(simulated) => simulated,
         Err(error) => return failed(&error),
     };
-    let mut report = simulated.to_report(plan, String::new(), String::new());
+    let mut report = simulated.build_report(plan, String::new(), String::new());
     if args.require_marks {
         require_marks(&mut report);
     }
@@ -221,7 +222,7 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
         }
         Ok::<(), Infallible>(())
     };
-    let Ok(summary) = workers.run_seeds(&seed_loop, &mut recorder, |seed| args.plan_of(campaign, seed), store, on_run);
+    let Ok(summary) = workers.simulate(&seed_loop, &mut recorder, |seed| args.plan_of(campaign, seed), store, on_run);
     bar.finish_and_clear();
 
     if args.json {

@@ -11,7 +11,7 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use clap::Args;
-use hearsay_batch::campaigns::check_process_count;
+use hearsay_batch::internal::check_process_count;
 use hearsay_engine::store::RunDirectory;
 use hearsay_node::cli::parse_time;
 use hearsay_plan::campaign::internal::Campaign;
@@ -19,7 +19,7 @@ use hearsay_plan::campaign::internal::load_with;
 use hearsay_plan::campaign::overrides::Override;
 use hearsay_plan::internal::{Fault, Plan, PlannedFault, make_plan};
 use hearsay_sandbox::disk::DiskKind;
-use hearsay_sandbox::doctor::examine_plan;
+use hearsay_sandbox::doctor::examine_requirements;
 use hearsay_sandbox::{FirewallKind, Sandbox, shell};
 
 use crate::cli::output::{Verbosity, failed, print_error, print_stderr, report_usage_error, verbosity, warn};
@@ -74,7 +74,7 @@ pub(crate) fn run(args: &ShellArgs, inside: Option<Sandbox>) -> ExitCode {
     if let Err(error) = prepare(&plan) {
         return report_usage_error(&error);
     }
-    let checks = examine_plan(&plan, args.firewall, args.disks);
+    let checks = examine_requirements(&plan, args.firewall, args.disks);
     let missing = Vec::from_iter(checks.iter().filter(|check| check.is_blocking()).map(ToString::to_string));
     if !missing.is_empty() {
         return failed(&format!("this machine cannot run the cluster:\n{}", missing.join("\n")));
@@ -154,11 +154,11 @@ fn serve(args: &ShellArgs, plan: &Plan, sandbox: &Sandbox) -> Result<Infallible,
     let (on_ready, on_exit) = (|| greet(args, plan), |message: &str| warn(&message));
     let served = tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
         if plan.subject.is_some() {
-            let started = hearsay_subjects::Cluster::launch(plan, &directory, sandbox, args.disks)?;
+            let started = hearsay_subjects::Cluster::spawn(plan, &directory, sandbox, args.disks)?;
             hearsay_sandbox::internal::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit)
                 .await
         } else {
-            let started = hearsay_sandbox::cluster::Cluster::launch(plan, &directory, sandbox, args.disks)?;
+            let started = hearsay_sandbox::cluster::Cluster::spawn(plan, &directory, sandbox, args.disks)?;
             hearsay_sandbox::internal::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit)
                 .await
         }

@@ -13,7 +13,7 @@ use hearsay_plan::campaign::internal::load_with;
 use hearsay_plan::campaign::overrides::Override;
 use hearsay_plan::internal::{Plan, make_plan};
 use hearsay_sandbox::Sandbox;
-use hearsay_workloads::WorkloadSpec;
+use hearsay_workloads::internal::WorkloadSpec;
 
 use crate::cli::output::{announce_wrapped, failed, print_error, print_result, report_usage_error};
 
@@ -99,7 +99,7 @@ fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCod
                 WorkloadSpec::Membership(_) => ", and each listed all members",
                 WorkloadSpec::Broadcast(_) => ", and each delivered a broadcast",
                 WorkloadSpec::Custom(custom) if custom.read().is_some() => ", and each served a read",
-                WorkloadSpec::Custom(_) => "",
+                WorkloadSpec::Custom(_) | WorkloadSpec::Command(_) => "",
                 _ => ", and each served a write and a read",
             };
             print_result(&format!(

@@ -8,7 +8,8 @@ use hearsay_engine::store::RunDirectory;
 use hearsay_node::cli::parse_time;
 use hearsay_report::escape;
 use hearsay_report::logs::EntryKind;
-use hearsay_runs::{LogFilter, MergedLog, RunsError, Violation, stored_report};
+use hearsay_runs::internal::stored_report;
+use hearsay_runs::{LogFilter, MergedLog, RunsError, Violation};
 use regex::Regex;
 
 use crate::cli::output::{Verbosity, check_printed, report_usage_error, verbosity, warn};
@@ -76,7 +77,7 @@ fn print_entries(args: &LogsArgs, run: &RunDirectory) -> Result<(), RunsError> {
     (filter.since, filter.until) = (args.since, args.until.map(|until| until.saturating_add(999_999)));
     (filter.operations, filter.no_faults) = (args.operations, args.no_faults);
     filter.violation =
-        args.violation.then(|| Violation::find(run, &stored_report(run)?, args.model.as_deref())).transpose()?;
+        args.violation.then(|| Violation::select(run, &stored_report(run)?, args.model.as_deref())).transpose()?;
     filter.window = args.window.map(|window| u64::try_from(window.as_nanos()).unwrap_or(u64::MAX));
 
     let log = MergedLog::open(run, &filter)?;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::{RunDirectory, StoreError, write_atomically};
 use hearsay_plan::internal::Plan;
 use hearsay_runs::{RunsError, page_of};

@@ -8,9 +8,9 @@ use std::time::Duration;
 use hearsay_checkers::{Case, Phase};
 use hearsay_engine::RunOutcome;
 use hearsay_engine::client::Next;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::internal::judge::build_report;
 use hearsay_engine::internal::load::{Load, operations_by_client};
-use hearsay_engine::report::RunReport;
 use hearsay_plan::campaign;
 use hearsay_plan::campaign::internal::Campaign;
 use hearsay_plan::internal::{Plan, make_plan};
@@ -88,7 +88,7 @@ pub(super) fn run_through(campaign: &Campaign, flaw: Option<Flaw>, seed: u64, pr
 async fn execute(plan: &Plan, flaw: Option<Flaw>, directory: &Path, proxy: Proxy<'_>) -> Case {
     let (store, history) =
         (Arc::new(Store::new(flaw, plan.seed, plan.phases.load_ms())), Arc::new(History::new(directory)));
-    let (load, factory) = (Load::for_plan(plan), ClientFactory::new(plan));
+    let (load, factory) = (Load::from_plan(plan), ClientFactory::new(plan));
     let connect = |slot: (u64, u64), settings, operations| {
         let is_final_reader = slot.0 >= u64::from(plan.workload.clients());
         factory.client(slot, settings, operations, proxy(Connection::new(store.clone()), is_final_reader))

@@ -2,7 +2,7 @@
 
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 
 use super::entries::SUITES;
 use super::run::{LONG_MS, campaign, run, run_seeds};

@@ -10,7 +10,8 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::Deletes;
-use hearsay_workloads::{Action, WorkloadSpec};
+use hearsay_workloads::Action;
+use hearsay_workloads::internal::WorkloadSpec;
 use serde_json::Value;
 
 use crate::replies::excerpt;
@@ -60,7 +61,7 @@ pub(super) async fn probe(
     let key = || "hearsay-delete".to_owned();
     let actions =
         [Action::Write { key: key(), value: VALUE }, Action::Read { key: key() }, Action::Delete { key: key() }];
-    let [write, read, delete] = actions.map(|action| Request::of(action, workload));
+    let [write, read, delete] = actions.map(|action| Request::for_action(action, workload));
     let is_absent = |result: &Value| result.is_null() || result.as_array().is_some_and(Vec::is_empty);
     let is_written = |result: &Value| *result == VALUE || result[0] == VALUE;
 

@@ -12,7 +12,8 @@ use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Client, TransactionShapes};
 use hearsay_sandbox::recorder::Line;
 use hearsay_support::internal::SortedMap;
-use hearsay_workloads::{Action, DataType, WorkloadSpec, single_append_steps};
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{Action, DataType, single_append_steps};
 
 use super::deletes;
 use super::log::{FinalPoller, LogSession, Logs};
@@ -141,7 +142,7 @@ impl ClientFactory {
         if self.workload.data_type() == Some(DataType::Log) {
             let log = LogSession::new(session, self.logs.clone(), self.workload.name() == "maelstrom");
             if let Some(first) = operations.front().filter(|_| is_final_reader) {
-                let poll = Request::of(first.action.clone(), &self.workload);
+                let poll = Request::for_action(first.action.clone(), &self.workload);
                 return SubjectClient::FinalPolls(Box::new(FinalPoller::new(log, poll, first.node, slot.0)));
             }
             session = Box::new(log);

@@ -7,11 +7,12 @@ use std::time::Duration;
 use hearsay_checkers::record::{Datum, Process, Record};
 use hearsay_checkers::{EventType, ProcessId, ReportedVersions};
 use hearsay_core::NodeId;
-use hearsay_engine::client::{Due, NO_RESPONSE_MARK, Next, Schedule};
+use hearsay_engine::client::{Due, Next, Schedule};
+use hearsay_engine::internal::ReplyError;
 use hearsay_plan::PlannedOperation;
 use hearsay_sandbox::recorder::Line;
-use hearsay_workloads::internal::Setting;
-use hearsay_workloads::{Action, WorkloadSpec};
+use hearsay_workloads::Action;
+use hearsay_workloads::internal::{Setting, WorkloadSpec};
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -89,7 +90,7 @@ impl PlannedClient {
                 let value = elements.swap_remove((operation.at_ms % elements.len() as u64) as usize);
                 Request { f: "remove", data: "set", key, value, level: self.workload.write_level() }
             }
-            (action, _) => Request::of(action, &self.workload),
+            (action, _) => Request::for_action(action, &self.workload),
         }
     }
 
@@ -202,7 +203,7 @@ impl hearsay_sandbox::Client for PlannedClient {
             Ok(answer) => answer,
             Err(_) => {
                 self.session.forget(node);
-                Answer::Unknown(format!("{NO_RESPONSE_MARK}no response within {} ms", limit.as_millis()))
+                Answer::Unknown(ReplyError::NoResponse.encode(format!("no response within {} ms", limit.as_millis())))
             }
         };
         if request.data == "lock" && request.f == "acquire" && matches!(answer, Answer::Ok(_)) {

@@ -7,7 +7,8 @@ use hearsay_checkers::EventType;
 use hearsay_checkers::record::{Datum, Record};
 use hearsay_core::NodeId;
 use hearsay_plan::internal::Plan;
-use hearsay_workloads::{DataSpec, DataType, MaelstromWorkload, WorkloadSpec};
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{DataSpec, DataType, MaelstromWorkload};
 use serde_json::{Value, json};
 
 use crate::replies::{corrupt, excerpt, is_quoted_integer, malformed};

@@ -21,7 +21,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt;
 use hearsay_core::NodeId;
-use hearsay_engine::client::MALFORMED_MARK;
+use hearsay_engine::internal::ReplyError;
 use serde_json::{Map, Value, json};
 use tokio::sync::watch;
 
@@ -261,7 +261,7 @@ impl Nats {
         })?;
         serde_json::from_slice(&response.payload).map_err(|error| match response.status {
             Some(status) => format!("status {status}"),
-            None => format!("{MALFORMED_MARK}the response to {endpoint} is not JSON: {error}"),
+            None => ReplyError::MalformedResult.encode(format!("the response to {endpoint} is not JSON: {error}")),
         })
     }
 }

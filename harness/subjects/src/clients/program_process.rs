@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::process::Child;
 
-use hearsay_engine::client::{MALFORMED_MARK, PROGRAM_ENDED_MARK};
+use hearsay_engine::internal::ReplyError;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{ChildStdin, ChildStdout};
@@ -37,7 +37,7 @@ fn indeterminate(reason: String) -> Response {
 }
 
 fn exited() -> String {
-    format!("{PROGRAM_ENDED_MARK}the client program exited; see logs/clients.log for its output")
+    ReplyError::ClientEnded.encode("the client program exited; see logs/clients.log for its output")
 }
 
 /// A running client program. Dropping this value kills it.
@@ -94,7 +94,7 @@ async fn exchange(
             biased;
             length = output.read_until(b'\n', &mut line) => {
                 if output.limit() == 0 {
-                    return Err(format!("{PROGRAM_ENDED_MARK}the client program wrote a line of more than {LINE_BYTES_MAX} bytes"));
+                    return Err(ReplyError::ClientEnded.encode(format!("the client program wrote a line of more than {LINE_BYTES_MAX} bytes")));
                 }
                 length.ok().filter(|length| *length > 0).ok_or_else(exited)?;
                 if !line.trim_ascii().is_empty() {
@@ -118,14 +118,14 @@ async fn exchange(
             }
         }
     }
-    Err(format!("{PROGRAM_ENDED_MARK}the client program is not reading its standard input"))
+    Err(ReplyError::ClientEnded.encode("the client program is not reading its standard input"))
 }
 
 /// Parses a response and passes it to its client, if that is still waiting.
 fn deliver(line: &[u8], waiting: &mut Waiting, latest: u64, shared: bool) -> Result<(), String> {
     let protocol_error = |help: &str| {
         let excerpt: String = String::from_utf8_lossy(line).trim().chars().take(100).collect();
-        format!("{PROGRAM_ENDED_MARK}the client program printed `{excerpt}`; {help}")
+        ReplyError::ClientEnded.encode(format!("the client program printed `{excerpt}`; {help}"))
     };
     let malformed = || {
         protocol_error(
@@ -137,7 +137,7 @@ fn deliver(line: &[u8], waiting: &mut Waiting, latest: u64, shared: bool) -> Res
         // A program that copies a reply into its response prints invalid JSON if the reply is corrupt.
         let claims_success =
             line.starts_with(b"{") && line.ends_with(b"\n") && String::from_utf8_lossy(line).contains("\"ok\"");
-        return Err(format!("{}{}", if claims_success { MALFORMED_MARK } else { "" }, malformed()));
+        return Err(if claims_success { ReplyError::MalformedResult.encode(malformed()) } else { malformed() });
     };
 
     let to_text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -194,7 +194,7 @@ mod tests {
         assert_eq!(scripted_process(1, r#"{"ok": [1]}"#, false).ask(json!({})).await.answer, Answer::Ok(json!([1])));
         for (line, shared, expected) in [
             ("ok", false, "exactly one of"),
-            (r#"{"ok": 12#x}"#, false, MALFORMED_MARK),
+            (r#"{"ok": 12#x}"#, false, "[malformed-result] "),
             (r#"{"corrupt": "12#x"}"#, false, "[corrupt-reply] 12#x"),
             ("{}", false, "exactly one of"),
             (r#"{"ok": 1, "fail": "both"}"#, false, "exactly one of"),

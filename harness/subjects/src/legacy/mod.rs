@@ -1,6 +1,8 @@
 //! The released functions and methods that take a frozen plan. They convert it and call their
 //! successors.
 
+pub mod v2;
+
 use std::time::Duration;
 
 use hearsay_engine::RunOutcome;
@@ -59,9 +61,4 @@ impl Cluster {
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
         Self::launch(&plan.into(), directory, sandbox, disks)
     }
-}
-
-/// The successors of the items that take a plan. They accept every kind of fault.
-pub mod v2 {
-    pub use crate::internal::{check, execute, prepare};
 }

@@ -7,7 +7,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_checkers::record::Refusal;
 use hearsay_core::NodeId;
-use hearsay_workloads::{Action, DataSpec, DataType, MaelstromWorkload, WorkloadSpec};
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{Action, DataSpec, DataType, MaelstromWorkload};
 use serde_json::{Value, json};
 
 use super::kafka;
@@ -161,7 +162,7 @@ pub(super) async fn read_state(
 ) -> Result<Option<Value>, String> {
     let (body, expected) = match kind_of(workload) {
         MaelstromWorkload::Kafka => (json!({ "type": "list_committed_offsets", "keys": ["0"] }), Expected::Offsets),
-        kind => request_body(kind, &Request::of(Action::Read { key: "k0".to_owned() }, workload)),
+        kind => request_body(kind, &Request::for_action(Action::Read { key: "k0".to_owned() }, workload)),
     };
     let timeout = PROBE_TIMEOUT_MIN.max(Duration::from_millis(workload.client_timeout_ms()));
     let reply = tokio::time::timeout(timeout, router.request(HARNESS, node, body.clone())).await;

@@ -22,7 +22,7 @@ use hearsay_sandbox::firewall::{Firewall, FirewallKind};
 use hearsay_sandbox::internal::execute_on;
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::{DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Place, Sandbox, System};
-use hearsay_workloads::WorkloadSpec;
+use hearsay_workloads::internal::WorkloadSpec;
 use serde_json::Value;
 use tokio::sync::mpsc;
 

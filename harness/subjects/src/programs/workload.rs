@@ -13,7 +13,8 @@ use hearsay_engine::store::RunDirectory;
 use hearsay_plan::Subject;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Command, IN_IMAGE, RestartPolicy};
-use hearsay_workloads::{CommandSpec, DriverStop, WorkloadSpec};
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{CommandSpec, DriverStop};
 use nix::sys::prctl::set_child_subreaper;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -29,8 +30,8 @@ const PYTEST_OPTIONS: &str = "PYTEST_ADDOPTS";
 
 /// Returns the settings and the working directory of a plan's programs, if it has any.
 fn programs_of(plan: &Plan) -> Option<(&CommandSpec, &Path)> {
-    let WorkloadSpec::Custom(custom) = &plan.workload else { return None };
-    Some((plan.workload.command()?, &custom.directory))
+    let WorkloadSpec::Command(command) = &plan.workload else { return None };
+    Some((&command.spec, &command.directory))
 }
 
 /// Checks that the programs of a plan exist. The error is a message for the user.

@@ -19,6 +19,7 @@ use core::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use super::consistency::{Consistency, ZoneLevel};
 use super::error::{ClientError, ClientErrorKind};
 use super::overlay::OverlayReport;
 use super::peer::dissemination::MessageId;
@@ -53,53 +54,16 @@ pub enum Level {
 
 impl Level {
     /// One replica in the coordinator's zone.
-    pub const LOCAL_ONE: Level = Level::Count(241);
+    pub const LOCAL_ONE: Level = Level::Count(ZoneLevel::LocalOne.to_byte());
     /// More than half of the replicas in the coordinator's zone.
-    pub const LOCAL_QUORUM: Level = Level::Count(242);
+    pub const LOCAL_QUORUM: Level = Level::Count(ZoneLevel::LocalQuorum.to_byte());
     /// More than half of the replicas in every zone.
-    pub const EACH_QUORUM: Level = Level::Count(243);
-
-    /// Returns whether the level counts replicas by zone. This enum cannot gain a variant, so these levels
-    /// are counts that no cluster can meet. Code that knows no zones therefore refuses them.
-    pub fn counts_zones(self) -> bool {
-        matches!(self, Level::LOCAL_ONE | Level::LOCAL_QUORUM | Level::EACH_QUORUM)
-    }
-
-    /// Returns the number of replicas required for a key with `replication` replicas. If the result
-    /// exceeds `replication`, the request is rejected.
-    pub fn needed(self, replication: usize) -> usize {
-        match self {
-            Level::One => 1,
-            Level::Two => 2,
-            Level::Three => 3,
-            Level::Quorum => replication / 2 + 1,
-            Level::All => replication,
-            Level::Count(n) => usize::from(n),
-            // The write coordinator may count a hint instead of this replica.
-            Level::Any => 1,
-        }
-    }
-
-    /// Returns the level that requires `count` replicas.
-    pub(crate) fn of(count: usize) -> Level {
-        Level::Count(u8::try_from(count).unwrap_or(u8::MAX))
-    }
+    pub const EACH_QUORUM: Level = Level::Count(ZoneLevel::EachQuorum.to_byte());
 }
 
 impl fmt::Display for Level {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match *self {
-            Level::One => f.write_str("one"),
-            Level::Two => f.write_str("two"),
-            Level::Three => f.write_str("three"),
-            Level::Quorum => f.write_str("quorum"),
-            Level::All => f.write_str("all"),
-            Level::LOCAL_ONE => f.write_str("local-one"),
-            Level::LOCAL_QUORUM => f.write_str("local-quorum"),
-            Level::EACH_QUORUM => f.write_str("each-quorum"),
-            Level::Count(n) => write!(f, "{n}"),
-            Level::Any => f.write_str("any"),
-        }
+        Consistency::from(*self).fmt(f)
     }
 }
 
@@ -120,7 +84,7 @@ impl FromStr for Level {
             "local-quorum" => Ok(Level::LOCAL_QUORUM),
             "each-quorum" => Ok(Level::EACH_QUORUM),
             number => match number.parse::<u8>() {
-                Ok(n) if n > 0 && !Level::Count(n).counts_zones() => Ok(Level::Count(n)),
+                Ok(n) if n > 0 && !Consistency::from_byte(n).counts_zones() => Ok(Level::Count(n)),
                 _ => Err(ALLOWED),
             },
         }
@@ -270,7 +234,7 @@ pub enum ClientRequest {
         /// At most this many (the node may give fewer per answer).
         limit: u32,
     },
-    /// Change a cluster-wide option: one of [`crate::config::ClusterConfig::OPTIONS`], or a name
+    /// Change a cluster-wide option: a setting that can change while the cluster runs, or a name
     /// that begins with `schema.` or `keyspace.`.
     SetOption {
         /// The name of the option.

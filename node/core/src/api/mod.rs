@@ -2,6 +2,7 @@
 //! and the inputs and outputs of the state machine ([`io`]).
 
 pub(crate) mod client;
+pub(crate) mod consistency;
 pub(crate) mod error;
 pub(crate) mod io;
 pub(crate) mod overlay;

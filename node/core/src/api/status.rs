@@ -45,6 +45,21 @@ pub struct StatusReport {
     pub overlay: Option<Box<OverlayReport>>,
 }
 
+/// The message has no field for the zone, so it carries the name in a counter with this prefix.
+const ZONE_PREFIX: &str = "in_zone_";
+
+impl StatusReport {
+    /// Returns the name of the node's zone, or `None` if the cluster does not place replicas by zone.
+    pub fn zone(&self) -> Option<&str> {
+        self.counters.keys().find_map(|name| name.strip_prefix(ZONE_PREFIX))
+    }
+
+    pub(crate) fn with_zone(mut self, zone: Option<&str>) -> StatusReport {
+        self.counters.extend(zone.map(|name| ([ZONE_PREFIX, name].concat(), 1)));
+        self
+    }
+}
+
 /// The state of a peer, according to the responding node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerStatus {

@@ -1,5 +1,4 @@
-//! The cluster configuration that the protocols use. It must be equal on every node, except for
-//! `reconciliation`.
+//! The cluster configuration that the protocols use. `table.rs` declares every setting.
 //!
 //! The *coordinator* is the node that executes a client's request. A *hint* is a write that a node
 //! stores for an unreachable replica. A *Merkle exchange* finds and repairs differences between two
@@ -7,209 +6,20 @@
 //! *dot* is the unique ID of a write. `hyparview` is the protocol that limits each node to a few
 //! gossip neighbors, its *active view*.
 
+mod choices;
 pub(crate) mod dissemination;
-mod options;
+pub(crate) mod options;
+pub(crate) mod settings;
+mod table;
 pub(crate) mod zones;
 
 use alloc::collections::BTreeSet;
 use alloc::format;
-use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
-
-use self::dissemination::{DisseminationConfig, MembershipKind};
+pub use self::choices::{Conflict, Detection, Hints, ReadRepair, Reconciliation};
+use self::dissemination::{MembershipKind, validate_near_neighbors};
+pub use self::table::{ClusterConfig, SETTINGS};
 use crate::common::types::NodeId;
-
-/// The action that a coordinator takes when the replicas of a read disagree.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum ReadRepair {
-    /// Repair and wait for the acknowledgments before answering. This makes quorum reads monotonic
-    /// but reduces availability.
-    #[default]
-    Blocking,
-    /// Answer, then repair.
-    Async,
-    /// Return the newest version to the client, but repair no replica.
-    None,
-}
-
-/// The policy for concurrent writes to a key.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Conflict {
-    /// Last write wins, by the coordinator's wall clock.
-    #[default]
-    Lww,
-    /// Dotted causal containers: concurrent values remain as siblings until a write that has seen
-    /// them replaces them.
-    Dcc,
-}
-
-/// Selects the node that stores a hint for an unreachable replica.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Hints {
-    /// No hints are stored. Read repair and anti-entropy bring the replica up to date.
-    #[default]
-    None,
-    /// The coordinator of the write stores the hint. The hint counts only toward the level `any`.
-    Coordinator,
-}
-
-/// The method by which a node decides that a peer is down.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Detection {
-    /// A fixed timeout.
-    #[default]
-    Timeout,
-    /// Phi accrual: the timeout adapts to the peer's earlier heartbeats.
-    Phi,
-}
-
-/// The method by which anti-entropy finds the keys on which two replicas differ.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-#[non_exhaustive]
-pub enum Reconciliation {
-    /// Compare Merkle trees, level by level.
-    #[default]
-    Merkle,
-    /// Subtract the coded symbols of a rateless invertible Bloom lookup table. The cost depends on
-    /// the size of the difference and not on the number of keys. Merkle trees remain the fallback.
-    Rateless,
-}
-
-/// The configuration of a cluster. Durations are in milliseconds on the monotonic clock, unless a
-/// field specifies the wall clock.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct ClusterConfig {
-    /// Every member, this node included.
-    pub members: Vec<NodeId>,
-    /// Replicas of each key (N).
-    pub replication: u8,
-    /// Tokens of each node on the ring.
-    pub vnodes: u16,
-    /// Read repair.
-    pub read_repair: ReadRepair,
-    /// The timeout for a client request at its coordinator.
-    pub request_timeout_ms: u64,
-    /// How long blocking read repair waits before it turns to replicas that were not contacted yet.
-    #[serde(alias = "repair_timeout_ms")]
-    pub repair_patience_ms: u64,
-    /// The maximum number of client requests in flight at one coordinator. Further requests are
-    /// refused as overloaded.
-    pub requests_max: u32,
-    /// The interval between heartbeats to each linked peer. In a large cluster, a node keeps links
-    /// only to peers that share a range with it or were used recently, so the load depends on
-    /// `vnodes` and `replication` rather than on the cluster size. With `hyparview`, the interval
-    /// grows with the number of peers: see [`ClusterConfig::heartbeats_ms`].
-    pub heartbeat_interval_ms: u64,
-    /// The silence after which a peer is marked down.
-    pub heartbeat_timeout_ms: u64,
-    /// The interval between Merkle exchanges that this node starts. 0 disables scheduled exchanges,
-    /// but not catching up.
-    pub merkle_interval_ms: u64,
-    /// Each owned range has a Merkle tree of 2^depth leaves.
-    pub merkle_depth: u8,
-    /// The number of descendants of a differing tree node that one Merkle request covers: 2, 4, 8
-    /// or 16. Higher values need fewer round trips but send more hashes.
-    pub merkle_fan_out: u8,
-    /// The maximum bytes of keys and values per second that a node's Merkle exchanges transfer. 0
-    /// means unlimited.
-    pub merkle_bytes_per_s: u64,
-    /// Age in milliseconds of the wall clock at which a tombstone is removed.
-    pub tombstone_grace_ms: u64,
-    /// The settings for broadcasts. `None` disables dissemination.
-    pub dissemination: Option<DisseminationConfig>,
-    /// Hinted handoff.
-    pub hints: Hints,
-    /// Whether quorums are sloppy. The next nodes on the ring then act as fallbacks for replicas
-    /// that are marked down, count toward consistency levels, and hand over their copies when the
-    /// replicas return.
-    pub sloppy: bool,
-    /// The time, in wall clock milliseconds, after which no new hints are stored for an unreachable
-    /// node.
-    pub hint_window_ms: u64,
-    /// The maximum bytes of hints and fallback copies that a node stores for one peer.
-    pub hints_bytes_max: u64,
-    /// The maximum number of hints per second that a node delivers to one peer.
-    pub hint_replay_per_s: u32,
-    /// The time that a read waits for a replica before it asks another one. If it is `None`,
-    /// `repair_patience_ms` applies.
-    pub speculative_delay_ms: Option<u64>,
-    /// Sets the speculative delay to this percentile (50 to 99) of the node's recent read
-    /// latencies, capped at the fixed delay. `None` uses the fixed delay.
-    pub speculative_percentile: Option<u8>,
-    /// Failure detection.
-    pub detection: Detection,
-    /// The suspicion level at which `detection: phi` marks a peer down. The probability of a false
-    /// positive is 10^-phi.
-    pub phi_threshold: u8,
-    /// The policy for concurrent writes.
-    pub conflict: Conflict,
-    /// Under `dcc`, the interval between exchanges of bitmap version vectors that this node starts.
-    /// 0 disables them.
-    pub exchange_interval_ms: u64,
-    /// Under `dcc`, the maximum number of dots that a node logs for neighbors that may lack them.
-    /// Merkle exchanges repair the dots that are dropped.
-    pub dot_log_max: u32,
-    /// Whether a read requests only digests from all replicas but one. Disable it to compare with
-    /// reads that fetch the full version from every replica.
-    #[serde(skip_serializing_if = "is_true")]
-    pub digest_reads: bool,
-    /// The method by which anti-entropy finds differing keys. Nodes may differ in this setting, and
-    /// two nodes use `rateless` only if both select it. `merkle_interval_ms` and
-    /// `merkle_bytes_per_s` apply to both methods.
-    #[serde(skip_serializing_if = "is_merkle")]
-    pub reconciliation: Reconciliation,
-}
-
-fn is_merkle(value: &Reconciliation) -> bool {
-    *value == Reconciliation::Merkle
-}
-
-fn is_true(value: &bool) -> bool {
-    *value
-}
-
-impl Default for ClusterConfig {
-    fn default() -> ClusterConfig {
-        ClusterConfig {
-            members: Vec::new(),
-            replication: 3,
-            vnodes: 8,
-            read_repair: ReadRepair::Blocking,
-            request_timeout_ms: 1_000,
-            repair_patience_ms: 200,
-            requests_max: 4_096,
-            heartbeat_interval_ms: 250,
-            heartbeat_timeout_ms: 1_500,
-            merkle_interval_ms: 2_000,
-            merkle_depth: 13,
-            merkle_fan_out: 16,
-            merkle_bytes_per_s: 0,
-            tombstone_grace_ms: 10 * 24 * 3600 * 1000,
-            dissemination: None,
-            hints: Hints::None,
-            sloppy: false,
-            hint_window_ms: 3 * 3600 * 1000,
-            hints_bytes_max: 32 << 20,
-            hint_replay_per_s: 40_000,
-            speculative_delay_ms: None,
-            speculative_percentile: None,
-            detection: Detection::Timeout,
-            phi_threshold: 8,
-            conflict: Conflict::Lww,
-            exchange_interval_ms: 500,
-            dot_log_max: 1_000_000,
-            digest_reads: true,
-            reconciliation: Reconciliation::Merkle,
-        }
-    }
-}
 
 impl ClusterConfig {
     /// The maximum number of members.
@@ -256,7 +66,28 @@ impl ClusterConfig {
     /// Returns whether a node probes its quiet peers in turn, instead of all of them in every interval.
     pub(crate) fn rotates_probes(&self) -> bool {
         let members = self.members.len();
-        members > Self::REGULAR_HEARTBEATS_MAX && !self.is_full_mesh(members) && self.detection == Detection::Timeout
+        match self.detection {
+            Detection::Timeout => members > Self::REGULAR_HEARTBEATS_MAX && !self.is_full_mesh(members),
+            Detection::Probes => true,
+            Detection::Heartbeats | Detection::Phi => false,
+        }
+    }
+
+    /// Returns whether the nodes store hints or fallback writes for other nodes.
+    pub fn stores_hints(&self) -> bool {
+        self.sloppy || self.hints != Hints::None
+    }
+
+    /// Returns the configuration that all nodes must share. The settings in which they may differ
+    /// have their default values.
+    #[must_use]
+    pub fn shared(&self) -> ClusterConfig {
+        let mut shared = self.clone();
+        shared.members.sort_unstable();
+        for setting in SETTINGS.iter().filter(|setting| setting.may_differ) {
+            setting.set(&mut shared, setting.default.text()).expect("the default is valid");
+        }
+        shared
     }
 
     /// Returns the effective heartbeat interval and timeout in milliseconds, which are equal on
@@ -300,39 +131,16 @@ impl ClusterConfig {
             check(seen.insert(*member), &|| format!("members lists {member} twice\nhelp: remove the duplicate"))?;
         }
 
+        SETTINGS.iter().try_for_each(|setting| setting.validate(self))?;
+        validate_near_neighbors(self.dissemination.as_ref(), self.near_neighbors)?;
+
         let replication = self.replication;
-        let within = |name: &str, number: u16, min: u16, max: u16| {
-            let message =
-                || format!("{name} is {number}, which is out of range\nhelp: choose a number from {min} to {max}");
-            check((min..=max).contains(&number), &message)
-        };
-        within("replication", replication.into(), 1, Self::REPLICATION_MAX.into())?;
         check(usize::from(replication) <= members, &|| {
             format!(
                 "replication is {replication}, but the cluster has {members} initial members\n\
                  help: lower replication; nodes that joined later do not count"
             )
         })?;
-        within("vnodes", self.vnodes, 1, Self::VNODES_MAX)?;
-
-        within("merkle_depth", self.merkle_depth.into(), 0, Self::MERKLE_DEPTH_MAX.into())?;
-        check(matches!(self.merkle_fan_out, 2 | 4 | 8 | 16), &|| {
-            format!("merkle_fan_out is {}, which is not supported\nhelp: choose 2, 4, 8 or 16", self.merkle_fan_out)
-        })?;
-
-        check(self.requests_max > 0, &|| {
-            "requests_max is 0, so no client would ever be served\nhelp: choose at least 1".into()
-        })?;
-        check(self.dot_log_max > 0, &|| {
-            "dot_log_max is 0, so every exchange would compare all keys\nhelp: choose at least 1".into()
-        })?;
-        for (name, milliseconds) in [
-            ("request_timeout_ms", self.request_timeout_ms),
-            ("repair_timeout_ms", self.repair_patience_ms),
-            ("heartbeat_interval_ms", self.heartbeat_interval_ms),
-        ] {
-            check(milliseconds > 0, &|| format!("{name} is 0\nhelp: choose at least 1"))?;
-        }
 
         check(self.heartbeat_timeout_ms >= self.heartbeat_interval_ms.saturating_mul(2), &|| {
             format!(
@@ -345,30 +153,6 @@ impl ClusterConfig {
             )
         })?;
 
-        check(self.hints_bytes_max > 0 && self.hints_bytes_max <= Self::HINTS_BYTES_MAX, &|| {
-            format!(
-                "hints_bytes_max is {}, which is out of range\n\
-                 help: choose a number from 1 to {}, or turn off hints and sloppy",
-                self.hints_bytes_max,
-                Self::HINTS_BYTES_MAX
-            )
-        })?;
-        check(self.hint_replay_per_s > 0, &|| {
-            "hint_replay_per_s is 0, so hints would never be delivered\nhelp: choose at least 1".into()
-        })?;
-
-        check(self.speculative_delay_ms != Some(0), &|| {
-            "speculative_delay_ms is 0, so every read would query every replica\nhelp: choose at least 1".into()
-        })?;
-        check(self.speculative_percentile.is_none_or(|percentile| (50..=99).contains(&percentile)), &|| {
-            let percentile = self.speculative_percentile.unwrap_or_default();
-            format!(
-                "speculative_percentile is {percentile}, which is out of range\n\
-                 help: choose a number from 50 to 99, or omit the setting"
-            )
-        })?;
-
-        within("phi_threshold", self.phi_threshold.into(), 1, Self::PHI_THRESHOLD_MAX.into())?;
         // If a tombstone expired while its delete was in flight, the last replicas would discard
         // it.
         check(self.tombstone_grace_ms >= self.request_timeout_ms, &|| {
@@ -405,6 +189,7 @@ pub struct ConfigError(pub alloc::string::String);
 
 #[cfg(test)]
 mod tests {
+    use super::dissemination::DisseminationConfig;
     use super::*;
 
     fn valid() -> ClusterConfig {
@@ -447,7 +232,9 @@ mod tests {
             (|c| c.vnodes = 0, "from 1 to 256"),
             (|c| c.merkle_depth = 17, "from 0 to 16"),
             (|c| c.merkle_fan_out = 3, "choose 2, 4, 8 or 16"),
-            (|c| c.requests_max = 0, "at least 1"),
+            (|c| c.near_neighbors = 1, "does not use HyParView"),
+            (|c| c.broadcast_retention_kib = 0, "from 1 to 65536"),
+            (|c| c.requests_max = 0, "from 1 to"),
             (|c| c.dot_log_max = 0, "dot_log_max is 0"),
             (|c| c.request_timeout_ms = 0, "request_timeout_ms is 0"),
             (|c| c.repair_patience_ms = 0, "repair_timeout_ms is 0"),
@@ -455,8 +242,8 @@ mod tests {
             (|c| c.heartbeat_timeout_ms = 300, "raise it to at least 500"),
             (|c| c.tombstone_grace_ms = 10, "raise tombstone_grace_ms"),
             (|c| c.hints_bytes_max = 0, "hints_bytes_max is 0"),
-            (|c| c.hint_replay_per_s = 0, "never be delivered"),
-            (|c| c.speculative_delay_ms = Some(0), "query every replica"),
+            (|c| c.hint_replay_per_s = 0, "hint_replay_per_s is 0"),
+            (|c| c.speculative_delay_ms = Some(0), "speculative_delay_ms is 0"),
             (|c| c.speculative_percentile = Some(100), "from 50 to 99"),
             (|c| c.phi_threshold = 0, "from 1 to 32"),
             (|c| c.members.retain(|id| id.0 != 1), "n1 is not in the list of members"),

@@ -6,26 +6,28 @@
 //! trees) cannot change.
 
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::{ClusterConfig, ConfigError, ReadRepair};
+use super::settings::Setting;
+use super::{ClusterConfig, ConfigError, SETTINGS};
+
+fn options() -> impl Iterator<Item = &'static Setting> {
+    SETTINGS.iter().filter(|setting| setting.is_option)
+}
+
+pub(crate) fn unknown_option(name: &str, allowed: &[&str]) -> ConfigError {
+    ConfigError(format!(
+        "unknown option `{name}`\n\
+         help: the allowed options are {}, and names that begin with `schema.` or `keyspace.`",
+        allowed.join(", ")
+    ))
+}
 
 impl ClusterConfig {
-    /// The name of each option, with a description of its allowed values.
-    pub const OPTIONS: [(&'static str, &'static str); 7] = [
-        ("hint_replay_per_s", "a number above 0"),
-        ("hint_window_ms", "a number"),
-        ("merkle_interval_ms", "a number; 0 disables scheduled exchanges"),
-        ("read_repair", "blocking, async or none"),
-        ("repair_patience_ms", "a number above 0"),
-        ("request_timeout_ms", "a number above 0"),
-        ("speculative_delay_ms", "a number above 0, or an empty value"),
-    ];
-
-    /// Returns whether `name` is one of [`ClusterConfig::OPTIONS`].
+    /// Returns whether `name` is a setting that can change while the cluster runs.
     pub fn is_option(name: &str) -> bool {
-        ClusterConfig::OPTIONS.iter().any(|(option, _)| *option == name)
+        options().any(|setting| setting.name == name)
     }
 
     /// Returns a copy of the configuration with one option changed.
@@ -33,40 +35,11 @@ impl ClusterConfig {
     /// # Errors
     /// Returns an error if the option is unknown or the value is invalid.
     pub fn with_option(&self, name: &str, value: &str) -> Result<ClusterConfig, ConfigError> {
-        let Some((_, allowed)) = ClusterConfig::OPTIONS.iter().find(|(option, _)| *option == name) else {
-            let names: Vec<&str> = ClusterConfig::OPTIONS.iter().map(|(option, _)| *option).collect();
-            return Err(ConfigError(format!(
-                "unknown option `{name}`\n\
-                 help: the allowed options are broadcast_retention_kib, {}, and \
-                 names that begin with `schema.` or `keyspace.`",
-                names.join(", ")
-            )));
+        let Some(setting) = options().find(|setting| setting.name == name) else {
+            return Err(unknown_option(name, &Vec::from_iter(options().map(|setting| setting.name))));
         };
-
-        let invalid_value =
-            || ConfigError(format!("invalid value `{value}` for {name}\nhelp: allowed values: {allowed}"));
-        let number =
-            || value.parse::<u64>().ok().filter(|number| number.to_string() == value).ok_or_else(invalid_value);
         let mut config = self.clone();
-        match name {
-            "read_repair" => {
-                config.read_repair = match value {
-                    "blocking" => ReadRepair::Blocking,
-                    "async" => ReadRepair::Async,
-                    "none" => ReadRepair::None,
-                    _ => return Err(invalid_value()),
-                }
-            }
-            "hint_replay_per_s" => config.hint_replay_per_s = u32::try_from(number()?).map_err(|_| invalid_value())?,
-            "hint_window_ms" => config.hint_window_ms = number()?,
-            "merkle_interval_ms" => config.merkle_interval_ms = number()?,
-            "repair_patience_ms" => config.repair_patience_ms = number()?,
-            "request_timeout_ms" => config.request_timeout_ms = number()?,
-            "speculative_delay_ms" if value.is_empty() => config.speculative_delay_ms = None,
-            "speculative_delay_ms" => config.speculative_delay_ms = Some(number()?),
-            _ => unreachable!("the list names it"),
-        }
-
+        setting.set(&mut config, value)?;
         config.validate()?;
         Ok(config)
     }
@@ -74,7 +47,8 @@ impl ClusterConfig {
     /// Applies the options in order. Returns the new configuration and an error message for each
     /// option that was rejected.
     pub fn with_options<'a>(&self, options: impl Iterator<Item = (&'a str, &'a str)>) -> (ClusterConfig, Vec<String>) {
-        let (mut config, mut errors) = (self.clone(), Vec::new());
+        let mut config = self.clone();
+        let mut errors = Vec::new();
         for (name, value) in options.filter(|(name, _)| ClusterConfig::is_option(name)) {
             match config.with_option(name, value) {
                 Ok(changed) => config = changed,
@@ -91,6 +65,7 @@ mod tests {
 
     use super::*;
     use crate::common::types::NodeId;
+    use crate::config::ReadRepair;
 
     fn config() -> ClusterConfig {
         ClusterConfig { members: (1..=3).map(NodeId).collect(), ..ClusterConfig::default() }
@@ -98,7 +73,7 @@ mod tests {
 
     #[test]
     fn every_option_can_be_changed_and_rejects_invalid_values() {
-        for (name, _) in ClusterConfig::OPTIONS {
+        for &Setting { name, .. } in options() {
             let value = if name == "read_repair" { "async" } else { "77" };
             let changed = config().with_option(name, value).expect(name);
             assert_ne!(changed, config(), "{name}");
@@ -134,6 +109,9 @@ mod tests {
         let (changed, errors) = config().with_options(options.into_iter());
         assert_eq!((changed.read_repair, changed.hint_window_ms), (ReadRepair::None, 5));
         assert_eq!(changed.request_timeout_ms, config().request_timeout_ms);
-        assert_eq!(errors, vec![String::from("request_timeout_ms is 0\nhelp: choose at least 1")]);
+        assert_eq!(
+            errors,
+            vec![String::from("request_timeout_ms is 0, which is out of range\nhelp: choose a number of at least 1")]
+        );
     }
 }

@@ -60,7 +60,8 @@ impl ZoneReplication {
     ///
     /// # Errors
     /// Returns an error that describes the first mismatch and how to fix it.
-    pub fn validate(&self, config: &ClusterConfig) -> Result<(), ConfigError> {
+    #[doc(hidden)]
+    pub fn check_against(&self, config: &ClusterConfig) -> Result<(), ConfigError> {
         if self.is_empty() {
             return Ok(());
         }

@@ -15,7 +15,8 @@ use super::policy::{ClientWrite, DataMessage, Policy, by_policy};
 use super::serving::{serve_late_values, serve_merge, serve_read, serve_scan, serve_write};
 use super::zone_quorum::ZoneQuorum;
 use super::{Coordinator, Requester};
-use crate::api::client::{ClientResponse, Level, ReadOptions};
+use crate::api::client::ClientResponse;
+use crate::api::consistency::{Consistency, ReadLevels};
 use crate::api::io::{Lane, RequestId};
 use crate::api::peer::causal::CausalMessage;
 use crate::api::peer::{OperationId, PeerMessage};
@@ -45,7 +46,7 @@ impl Coordinator {
         cx: &mut Context<'_>,
         request_id: RequestId,
         key: Key,
-        options: ReadOptions,
+        options: ReadLevels,
     ) {
         by_policy!(cx, P => self.coordinate_read::<P>(cx, Requester::Client(request_id), key, options));
     }
@@ -57,7 +58,7 @@ impl Coordinator {
         request_id: RequestId,
         range: KeyRange,
         limit: u32,
-        level: Level,
+        level: Consistency,
     ) {
         by_policy!(cx, P => self.coordinate_scan::<P>(cx, Requester::Client(request_id), range, limit, level));
     }
@@ -120,8 +121,9 @@ impl Coordinator {
                 self.on_read_reply::<Siblings>(cx, from, operation, answer)
             }
             CausalMessage::Forward { operation, key, value, seen, needed, primaries } => {
-                let zones = ZoneQuorum::of(cx, Level::Count(needed));
-                let (all, zone_level) = (zones.total().unwrap_or(needed.into()), zones.level());
+                let level = Consistency::from_byte(needed);
+                let all = ZoneQuorum::of(cx, level).total().unwrap_or(needed.into());
+                let zone_level = level.by_zone();
                 let needed = RequiredAcks { all, primaries: primaries.into(), any: false, zone_level };
                 self.on_forward(cx, from, operation, key, value, seen, needed);
             }

@@ -14,7 +14,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::context::Context;
-use crate::api::client::Level;
+use crate::api::consistency::{Consistency, ZoneLevel, majority};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::NodeId;
@@ -27,7 +27,7 @@ pub(super) struct ZoneQuorum(Option<Box<Quotas>>);
 
 #[derive(Debug)]
 struct Quotas {
-    level: Level,
+    level: Consistency,
     topology: Topology,
     /// The required number of answers, by zone.
     needed: Vec<usize>,
@@ -41,25 +41,23 @@ impl Quotas {
 
 impl ZoneQuorum {
     /// Returns the quorum of a request that this node coordinates in the current view.
-    pub(super) fn of(cx: &Context<'_>, level: Level) -> ZoneQuorum {
-        if !level.counts_zones() {
-            return ZoneQuorum(None);
-        }
+    pub(super) fn of(cx: &Context<'_>, level: Consistency) -> ZoneQuorum {
+        let Some(zone_level) = level.by_zone() else { return ZoneQuorum(None) };
         let topology = cx.membership.topology();
         let own_zone = topology.zone_of(cx.node.identity);
         let is_down = |zone| !topology.present().any(|node| topology.zone_of(node) == zone && cx.is_usable(node));
-        let needed = |(zone, &factor): (usize, &u8)| match level {
-            Level::LOCAL_ONE | Level::LOCAL_QUORUM if zone != own_zone => 0,
-            Level::LOCAL_ONE => 1,
+        let needed = |(zone, &factor): (usize, &u8)| match zone_level {
+            ZoneLevel::LocalOne | ZoneLevel::LocalQuorum if zone != own_zone => 0,
+            ZoneLevel::LocalOne => 1,
             _ if planted!(cx.node.planted, EachQuorumSkipsZone) && is_down(zone) => 0,
-            _ => Level::Quorum.needed(factor.into()),
+            _ => majority(factor.into()),
         };
         let needed = topology.zones().factors().iter().enumerate().map(needed).collect();
         ZoneQuorum(Some(Box::new(Quotas { level, topology: topology.clone(), needed })))
     }
 
     /// Returns the level, if it counts zones.
-    pub(super) fn level(&self) -> Option<Level> {
+    pub(super) fn level(&self) -> Option<Consistency> {
         self.0.as_ref().map(|quotas| quotas.level)
     }
 

@@ -44,7 +44,6 @@ impl Gossip {
         cx: &mut Context<'_>,
         configured: &MetadataMap,
         recovered: Vec<(Name, Record)>,
-        near_neighbors: u8,
         seed: &[u8; 32],
     ) {
         let NodeContext { identity, incarnation, now, .. } = *cx.node;
@@ -52,7 +51,8 @@ impl Gossip {
         if let Some((mut host, effects)) =
             BroadcastService::start(&cx.node.config, planted, identity, incarnation, cx.membership.ring(), seed, now)
         {
-            host.set_near_neighbors(near_neighbors, seed, now.time);
+            host.set_near_neighbors(cx.node.config.near_neighbors, seed, now.time);
+            host.set_retention(cx.node.config.broadcast_retention_kib as usize);
             self.apply_dissemination_effects(cx, &mut host, effects);
             self.broadcast = Some(host);
         }

@@ -3,8 +3,11 @@
 #[cfg(feature = "planted-bugs")]
 mod bug;
 pub(crate) mod causal;
+mod cluster;
+pub(crate) mod config;
 pub(crate) mod dissemination;
 mod io;
+mod level;
 pub(crate) mod message;
 mod metadata;
 mod names;
@@ -17,6 +20,8 @@ mod tests;
 pub(crate) mod root {
     #[cfg(feature = "planted-bugs")]
     pub use super::bug::Bug;
+    pub use super::cluster::Cluster;
+    pub use super::config::{ClusterConfig, Detection};
     pub use super::io::{Input, Output, Send};
     pub use super::names::*;
     pub use super::planted::Planted;

@@ -2,12 +2,13 @@
 
 use alloc::boxed::Box;
 
+use super::cluster::Cluster;
+use super::config::ClusterConfig;
 use super::io::{Input, Output};
 use super::planted::Planted;
 use crate::common::types::{NodeId, Now};
-use crate::config::{ClusterConfig, ConfigError};
+use crate::config::ConfigError;
 use crate::planted as current;
-use crate::replica::cluster::Cluster;
 use crate::replica::{Joining, Replica};
 use crate::storage::batch::RecoveredState;
 
@@ -58,7 +59,7 @@ impl Replica {
         now: Now,
     ) -> Result<(Replica, Output), ConfigError> {
         let (replica, output) =
-            Replica::start(cluster, joining, any_planted, identity, incarnation, recovered, seed, now)?;
+            Replica::start(&cluster.current, joining, any_planted, identity, incarnation, recovered, seed, now)?;
         Ok((replica, Output::from_current(output)))
     }
 

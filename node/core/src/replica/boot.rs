@@ -132,9 +132,7 @@ impl Replica {
             replica.request_pending_comparisons();
         }
         replica.handoff.start(&mut replica.node, &replica.membership, &mut replica.storage);
-        replica.with_gossip(|gossip, cx| {
-            gossip.start(cx, &cluster.metadata, content.metadata, cluster.near_neighbors, &seed)
-        });
+        replica.with_gossip(|gossip, cx| gossip.start(cx, &cluster.metadata, content.metadata, &seed));
         replica.start_timers(config.heartbeats_ms().0, &seed);
         replica.membership.tag_output_with_view(&mut replica.node);
         let output = core::mem::take(&mut replica.node.output);

@@ -7,7 +7,6 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::common::types::NodeId;
-use crate::config::dissemination::validate_near_neighbors;
 use crate::config::zones::ZoneReplication;
 use crate::config::{ClusterConfig, ConfigError};
 use crate::ring::Ring;
@@ -25,8 +24,6 @@ pub struct Cluster {
     pub(super) fingerprint: [u8; 32],
     /// The initial metadata, which is empty if dissemination is disabled.
     pub(super) metadata: MetadataMap,
-    /// The number of overlay neighbors that are chosen by proximity.
-    pub(super) near_neighbors: u8,
 }
 
 impl Cluster {
@@ -41,17 +38,7 @@ impl Cluster {
         let fingerprint = ring_fingerprint(&config);
         let members = config.members.iter().filter(|_| config.dissemination.is_some());
         let metadata = MetadataMap::configured(members.map(|node| Member::configured(*node, config.vnodes)));
-        Ok(Cluster { config: Arc::new(config), ring, topology, fingerprint, metadata, near_neighbors: 0 })
-    }
-
-    /// Lets HyParView choose up to `count` neighbors by their measured round-trip time. The default
-    /// is 0. The nodes of a cluster may differ in this setting.
-    ///
-    /// # Errors
-    /// Returns an error if `count` is positive without HyParView, or leaves no random neighbor.
-    pub fn with_near_neighbors(self, count: u8) -> Result<Cluster, ConfigError> {
-        validate_near_neighbors(self.config.dissemination.as_ref(), count)?;
-        Ok(Cluster { near_neighbors: count, ..self })
+        Ok(Cluster { config: Arc::new(config), ring, topology, fingerprint, metadata })
     }
 
     /// Returns the configuration.
@@ -68,7 +55,7 @@ impl Cluster {
             return Ok(self);
         }
         let (config, members) = (&self.config, self.topology.members().clone());
-        zones.validate(config)?;
+        zones.check_against(config)?;
         let fingerprint = zones.extend_digest(ring_fingerprint(config));
         let topology = Topology::in_zones(members, &config.members, config.vnodes, config.replication, zones.into());
         Ok(Cluster { ring: topology.natural().clone(), topology, fingerprint, ..self })

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 
 use super::Replica;
 use crate::api::client::{ClientRequest, ClientResponse};
+use crate::api::consistency::{ReadLevels, WriteLevels};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::io::{Input, Link, RequestId};
 use crate::api::peer::PeerMessage;
@@ -52,7 +53,7 @@ impl Replica {
         }
 
         let mut write = |key, value, options, context| {
-            let write = ClientWrite { key, value, options, context };
+            let write = ClientWrite { key, value, options: WriteLevels::decode(options), context };
             self.with_coordinator(|coordinator, cx| coordinator.on_client_write(cx, request_id, write));
         };
         let response = match request {
@@ -64,16 +65,18 @@ impl Replica {
                 return write(key, value, options, context);
             }
             ClientRequest::Get { key, level } => {
-                return self
-                    .with_coordinator(|coordinator, cx| coordinator.on_client_read(cx, request_id, key, level.into()));
+                return self.with_coordinator(|coordinator, cx| {
+                    coordinator.on_client_read(cx, request_id, key, ReadLevels::decode(level.into()))
+                });
             }
             ClientRequest::GetWith { key, options } => {
-                return self
-                    .with_coordinator(|coordinator, cx| coordinator.on_client_read(cx, request_id, key, options));
+                return self.with_coordinator(|coordinator, cx| {
+                    coordinator.on_client_read(cx, request_id, key, ReadLevels::decode(options))
+                });
             }
             ClientRequest::Scan { range, limit, level } => {
                 return self.with_coordinator(|coordinator, cx| {
-                    coordinator.on_client_scan(cx, request_id, range, limit, level)
+                    coordinator.on_client_scan(cx, request_id, range, limit, level.into())
                 });
             }
             ClientRequest::Repair => return self.on_repair_request(request_id),

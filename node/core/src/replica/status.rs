@@ -117,10 +117,6 @@ impl Replica {
             bytes += queued_bytes;
         }
         counters.extend(self.membership.awaited_members().map(|member| (format!("ring_awaits_{member}"), 1)));
-        let topology = self.membership.topology();
-        if !topology.zones().is_empty() {
-            counters.insert(format!("in_zone_{}", topology.zones().name(topology.zone_of(self.node.identity))), 1);
-        }
         for (replica, (records, bytes)) in self.coordinator.repair_traffic() {
             counters.insert(format!("read_repairs_to_{replica}"), *records);
             counters.insert(format!("read_repair_bytes_to_{replica}"), *bytes);
@@ -128,7 +124,10 @@ impl Replica {
         counters.extend([("hints_pending".into(), records), ("hints_pending_bytes".into(), bytes)]);
 
         let overlay = self.gossip.overlay_report(&self.node, 1).filter(|report| !report.is_full).map(Box::new);
-        StatusReport { keys: keys as u64, state_digest, counters, overlay, ..self.brief_status() }
+        let topology = self.membership.topology();
+        let zones = topology.zones();
+        let zone = (!zones.is_empty()).then(|| zones.name(topology.zone_of(self.node.identity)));
+        StatusReport { keys: keys as u64, state_digest, counters, overlay, ..self.brief_status() }.with_zone(zone)
     }
 
     /// Returns the status with empty storage, counter and overlay fields.

@@ -2,7 +2,7 @@
 //! compares the latency of broadcasts (metadata) and writes (data) to a node that is being
 //! repaired. `FEW` is the size limit of a small cluster.
 
-use hearsay_core::ClusterConfig;
+use hearsay_core::internal::ClusterConfig;
 use hearsay_sim::lanes::{BANDWIDTH, FEW, Latencies, dissemination, latencies};
 
 use super::broadcasts::real_nodes;

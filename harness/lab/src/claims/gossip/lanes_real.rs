@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 use hearsay_core::dissemination::MessageId;
-use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Key, Level, NodeId, Value};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_core::{ClientRequest, ClientResponse, Key, Level, NodeId, Value};
 use hearsay_node::client::ClientConnection;
 use hearsay_sim::lanes::{FIRST, Pair};
 use hearsay_support::internal::OrderBy;
@@ -67,7 +68,7 @@ pub(super) async fn measure(nodes: u16, settings: ClusterConfig) -> Result<RealL
     let members: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
     // With one range per node, it is quick to find keys that two given nodes both hold.
     let settings = ClusterConfig { members, vnodes: 1, ..settings };
-    let pair = Pair::of(&settings);
+    let pair = Pair::from_config(&settings);
     let (away, missed, new_keys) = (pair.away, pair.keys("k", KEYS), pair.keys("m", PAIRS));
     let mut cluster = LocalCluster::start_with(nodes, settings).await?;
     let first = cluster.connect(FIRST).await?;

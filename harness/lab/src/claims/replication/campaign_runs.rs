@@ -10,8 +10,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use hearsay_checkers::{Case, Function, Outcome as OperationOutcome};
-use hearsay_core::ClusterConfig;
-use hearsay_engine::report::RunReport;
+use hearsay_core::internal::ClusterConfig;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::load_case;
 use hearsay_plan::campaign;
 use hearsay_plan::internal::{Plan, make_plan};
@@ -160,7 +160,7 @@ pub(super) fn no_problems_figure<T>(claim: u8, measurements: &[Measurements<T>])
 /// Runs a plan in the simulator.
 fn run_simulated(plan: &Plan) -> Result<Run, String> {
     let simulated = simulate(plan, Settings::default());
-    let report = simulated.to_report(plan, String::new(), String::new());
+    let report = simulated.build_report(plan, String::new(), String::new());
     match simulated.case {
         Some(Ok(case)) => Ok(Run { report, case }),
         Some(Err(error)) => Err(error),

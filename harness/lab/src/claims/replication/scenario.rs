@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::StreamExt;
+use hearsay_core::internal::ClusterConfig;
 use hearsay_core::{
-    ClientErrorKind, ClientRequest, ClientResponse, ClusterConfig, Key, Level, LocalEntry, NodeId, RepairReport,
-    StatusReport, Value,
+    ClientErrorKind, ClientRequest, ClientResponse, Key, Level, LocalEntry, NodeId, RepairReport, StatusReport, Value,
 };
 use hearsay_node::client::ClientConnection;
 use hearsay_plan::campaign;
@@ -94,7 +94,7 @@ impl ScenarioCluster {
             let cluster = Box::new(cluster.map_err(|error| format!("the nodes did not start: {error:#}"))?);
             Backend::Real { runtime, cluster, connections: BTreeMap::new() }
         } else {
-            Backend::Simulated(Box::new(SimulatedCluster::with_bug(config, SEED, options.planted())?))
+            Backend::Simulated(Box::new(SimulatedCluster::from_config(config, SEED, options.planted())?))
         };
         let mut scenario = ScenarioCluster { backend, down: Vec::new(), nodes };
         scenario.wait_until_settled()?;

@@ -159,7 +159,7 @@ fn measure(options: &Options, quorums: Quorums) -> Result<Curve, String> {
     let runs = on_all_cores(&seeds, |seed| {
         let mut plan = plan_trials(quorums, *seed)?;
         plan.planted.clone_from(&options.plant);
-        let report = simulate(&plan, settings).to_report(&plan, String::new(), String::new());
+        let report = simulate(&plan, settings).build_report(&plan, String::new(), String::new());
         let figures = report.verdicts.iter().find_map(|judged| Staleness::of(&judged.verdict));
         figures.ok_or_else(|| format!("the run with seed {seed} measured no read"))
     });

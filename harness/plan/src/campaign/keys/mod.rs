@@ -11,12 +11,14 @@ use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::reading::{DURATION_MAX_MS, KeyDoc, KeySpec, Shape};
 use hearsay_faults::{key, key_docs};
 
-use self::cluster::{CLUSTER_KEYS, DISSEMINATION_KEYS, SUBJECT_CLUSTER_KEYS};
+use self::cluster::{CLUSTER_KEYS, DISSEMINATION_KEYS, SUBJECT_CLUSTER_KEYS, shape_of};
 use self::workload::{
     AT_MOST_KEYS, BROADCAST_KEYS, COUNTER_KEYS, COUNTER_MIX_KEYS, HOT_KEYS, MIX_KEYS, OPTIONS_KEYS, REGISTER_KEYS,
     SCAN_KEYS, SCAN_MIX_KEYS, SET_KEYS, SET_MIX_KEYS, WORKLOAD_KEYS,
 };
 use crate::bounds::NAME;
+
+const REPLICATION: Shape = *shape_of("replication");
 
 /// The largest value of the key `max_concurrent`.
 pub(super) const CONCURRENT_MAX: u64 = 4;
@@ -92,12 +94,12 @@ pub(super) const ZONES_KEYS: &[KeySpec] = &[
     key!("failover", Shape::duration_from(0), unset "clients stay in their zones",
         "How long a zone must be down before its clients move to the nearest zone that is up. They return once it \
          has been up for the same time."),
-    key!("replication", Shape::Either(&[cluster::REPLICATION, Shape::Dictionary("zone", &cluster::REPLICATION)]),
+    key!("replication", Shape::Either(&[REPLICATION, Shape::Dictionary("zone", &REPLICATION)]),
         unset "`cluster.replication` applies, and ignores the zones",
         "The number of replicas of each key in each zone, at most 9 in total. The levels `local-one`, \
          `local-quorum` and `each-quorum` need it. Not for a subject."),
     key!("near_neighbors", Shape::Integer(0, 64), default "0",
-        "How many of its HyParView neighbors each node chooses by round-trip time. Not for a subject."),
+        "An alias of `cluster.near_neighbors`."),
 ];
 
 const PHASE: Shape = Shape::Duration(0, crate::bounds::PHASE_MAX_MS);
@@ -146,10 +148,10 @@ const RANDOM_OR_FIXED: Shape =
 /// The keys under `swarm`.
 pub(super) const SWARM_KEYS: &[KeySpec] = &[
     key!("nodes", Shape::Range(&cluster::NODES), unset "not varied", "The number of nodes, such as `[3, 7]`."),
-    key!("replication", Shape::Range(&cluster::REPLICATION), unset "not varied",
+    key!("replication", Shape::Range(shape_of("replication")), unset "not varied",
         "The number of replicas of each key. It never exceeds the number of nodes."),
-    key!("vnodes", Shape::Range(&cluster::VNODES), unset "not varied", "The number of ring tokens per node."),
-    key!("read_repair", Shape::OneOrMore(&cluster::READ_REPAIR), unset "not varied",
+    key!("vnodes", Shape::Range(shape_of("vnodes")), unset "not varied", "The number of ring tokens per node."),
+    key!("read_repair", Shape::OneOrMore(shape_of("read_repair")), unset "not varied",
         "The read repair modes to choose from."),
     key!("merkle_interval", Shape::Range(&Shape::Duration(10, DURATION_MAX_MS)), unset "not varied",
         "The interval between Merkle exchanges."),
@@ -168,22 +170,22 @@ pub(super) const SWARM_KEYS: &[KeySpec] = &[
     key!("write_level", Shape::OneOrMore(&workload::WRITE_LEVELS), unset "not varied",
         "The write levels to choose from. Levels that need more replicas than a run has are skipped. Not allowed \
          with `expect`."),
-    key!("hints", Shape::OneOrMore(&cluster::HINTS), unset "not varied",
+    key!("hints", Shape::OneOrMore(shape_of("hints")), unset "not varied",
         "The hinted handoff modes to choose from. Not allowed with `expect`."),
     key!("sloppy", Shape::OneOrMore(&Shape::Boolean), unset "not varied",
         "The values of `cluster.sloppy` to choose from. Not allowed with `expect`."),
     key!("value_bytes", Shape::Range(&workload::VALUE_SIZE), unset "not varied",
         "The minimum size of a value, in bytes."),
-    key!("tombstone_grace", Shape::Range(&cluster::UP_TO_A_YEAR), unset "not varied",
+    key!("tombstone_grace", Shape::Range(shape_of("tombstone_grace")), unset "not varied",
         "The age at which tombstones are removed. It must be at least `cluster.request_timeout`. Not allowed with \
          `expect`."),
-    key!("merkle_depth", Shape::Range(&cluster::MERKLE_DEPTH), unset "not varied",
+    key!("merkle_depth", Shape::Range(shape_of("merkle_depth")), unset "not varied",
         "The depth of the Merkle trees. A shallower tree has more keys in each leaf."),
-    key!("reconciliation", Shape::OneOrMore(&cluster::RECONCILIATION), unset "not varied",
+    key!("reconciliation", Shape::OneOrMore(shape_of("reconciliation")), unset "not varied",
         "The values of `cluster.reconciliation` to choose from."),
-    key!("requests_max", Shape::Range(&cluster::REQUESTS), unset "not varied",
+    key!("requests_max", Shape::Range(shape_of("requests_max")), unset "not varied",
         "The maximum number of requests in flight at one coordinator."),
-    key!("hints_bytes", Shape::Range(&cluster::HINTS_BYTES), unset "not varied",
+    key!("hints_bytes", Shape::Range(shape_of("hints_bytes")), unset "not varied",
         "The maximum size of the hints that a node stores for one other node, in bytes."),
 ];
 

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::slice;
 
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value};
+use hearsay_workloads::internal::{CommandWorkload, WorkloadSpec};
 use hearsay_workloads::{COMMAND, CommandSpec, DriverStop};
 
 use super::custom::{read_all, read_command, read_constant, working_directory};
@@ -35,7 +36,8 @@ pub(super) fn read_command_workload(node: &Node, directory: &Path, reader: &mut 
             reader.note(Mistake::new(node.place, format!("invalid `options`: {error}")).help(help));
         }
     }
-    Some(ParsedWorkload { spec: spec.into_workload(working_directory(directory)), rate_place: node.place })
+    let command = CommandWorkload::new(spec, working_directory(directory));
+    Some(ParsedWorkload { spec: WorkloadSpec::Command(Box::new(command)), rate_place: node.place })
 }
 
 /// Reads one command or a list of commands.

@@ -2,9 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use hearsay_core::ClusterConfig;
+use hearsay_core::internal::ClusterConfig;
 use hearsay_faults::reading::{Key, Mistake, Node, Reader, Value};
-use hearsay_workloads::{CustomOperation, CustomSpec, Generator, WorkloadSpec};
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{CustomOperation, CustomSpec, Generator};
 
 use super::workload::{ParsedWorkload, read_load};
 use crate::campaign::keys::workload::{CUSTOM_KEYS, OPERATION_KEYS};

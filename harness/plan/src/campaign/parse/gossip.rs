@@ -2,9 +2,10 @@
 //! `options` and `membership` workloads.
 
 use hearsay_checkers::GossipBounds;
-use hearsay_core::ClusterConfig;
 use hearsay_core::dissemination::DisseminationConfig;
-use hearsay_workloads::{Level, MembershipSpec, Mix, PublishSpec, RegisterSpec, WorkloadSpec};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{Level, MembershipSpec, Mix, PublishSpec, RegisterSpec};
 
 use super::workload::ParsedWorkload;
 use crate::campaign::keys::cluster::DISSEMINATION_KEYS;

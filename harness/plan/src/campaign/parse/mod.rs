@@ -24,9 +24,9 @@ mod zones;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use hearsay_core::ClusterConfig;
-use hearsay_workloads::internal::Setting;
-use hearsay_workloads::{ASSERTIONS, Expectation, OPERATIONS_MAX, RESTARTS, WorkloadSpec};
+use hearsay_core::internal::ClusterConfig;
+use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_workloads::{ASSERTIONS, Expectation, OPERATIONS_MAX, RESTARTS};
 
 use self::cluster::read_cluster;
 use self::faults::read_faults;

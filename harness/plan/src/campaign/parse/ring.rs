@@ -1,7 +1,7 @@
 //! Validates the ring changes of a campaign: there must be enough spare nodes, and enough members
 //! must remain.
 
-use hearsay_core::ClusterConfig;
+use hearsay_core::internal::ClusterConfig;
 
 use crate::Zones;
 use crate::campaign::types::FaultSchedule;

@@ -4,8 +4,10 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use hearsay_core::{ClusterConfig, NodeId};
-use hearsay_workloads::{Expectation, WorkloadSpec};
+use hearsay_core::NodeId;
+use hearsay_core::internal::ClusterConfig;
+use hearsay_workloads::Expectation;
+use hearsay_workloads::internal::WorkloadSpec;
 
 use super::subject_settings::read_role_sizes;
 use crate::campaign::keys::cluster::SUBJECT_CLUSTER_KEYS;

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use hearsay_core::ClusterConfig;
-use hearsay_workloads::internal::Setting;
+use hearsay_core::internal::ClusterConfig;
+use hearsay_workloads::internal::{Setting, WorkloadSpec};
 use hearsay_workloads::{
     CounterSpec, DataSpec, DataType, Hot, KeyChoice, LEVELS_ALLOWED, Level, MaelstromSpec, MaelstromWorkload, Mix,
-    RegisterSpec, ScanSpec, SetSpec, WRITE_LEVELS_ALLOWED, WorkloadSpec,
+    RegisterSpec, ScanSpec, SetSpec, WRITE_LEVELS_ALLOWED,
 };
 
 use super::command::read_command_workload;

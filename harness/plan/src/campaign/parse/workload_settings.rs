@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use hearsay_faults::reading::{Fields, KeySpec, Reader, Shape};
-use hearsay_workloads::internal::Setting;
+use hearsay_workloads::internal::{Setting, WorkloadSpec};
 use hearsay_workloads::keys::MAX_STALENESS;
-use hearsay_workloads::{Expectation, Settings, WorkloadSpec};
+use hearsay_workloads::{Expectation, Settings};
 
 use crate::campaign::keys::workload::is_setting;
 

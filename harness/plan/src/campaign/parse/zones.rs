@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::{ClusterConfig, NodeId};
+use hearsay_core::NodeId;
+use hearsay_core::internal::ClusterConfig;
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value, join};
 
 use crate::campaign::keys::ZONES_KEYS;
@@ -37,18 +38,25 @@ pub(super) fn read_zones(
     let zones = Zones {
         list: nodes.into_iter().zip(latencies).enumerate().map(zone).collect(),
         failover_ms: fields.optional_number("failover", reader)?,
-        near_neighbors: fields.number("near_neighbors", reader)?,
+        ..Zones::default()
     };
+    if let Some(alias) = fields.get("near_neighbors") {
+        if config.near_neighbors > 0 {
+            let error = Mistake::new(alias.place, "`near_neighbors` is set twice");
+            reader.note(error.help("keep only `cluster.near_neighbors`"));
+        }
+        config.near_neighbors = fields.number("near_neighbors", reader)?;
+    }
 
     let checked = zones.replication().and_then(|placement| {
         if !placement.is_empty() {
             config.replication = factors.iter().sum();
         }
-        placement.validate(config)
+        placement.check_against(config)
     });
     if let Err(error) = checked {
         reader.note(Diagnostic::from(error).at(fields.get("replication")?.place));
-    } else if let Err(error) = zones.cluster(config) {
+    } else if let Err(error) = zones.build_cluster(config) {
         reader.note(Diagnostic::from(error).at(fields.get("near_neighbors").unwrap_or(node).place));
     }
     (reader.mistakes.len() == errors_before).then_some(zones)

@@ -15,9 +15,9 @@ use std::collections::BTreeMap;
 
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::overload::Overload;
-use hearsay_engine::report::{JudgedVerdict, RunReport};
-use hearsay_engine::unavailable::FAULT_INJECTION;
+use hearsay_engine::report::JudgedVerdict;
 use hearsay_workloads::Expectation;
 use serde::{Deserialize, Serialize};
 
@@ -157,15 +157,16 @@ impl Configuration {
     }
 
     /// Counts the verdicts and the operations of a run.
-    pub fn add_run(&mut self, report: &RunReport, operations: &Operations) {
+    #[doc(hidden)]
+    pub fn record_run(&mut self, report: &RunReport, operations: &Operations) {
         self.runs += 1;
-        self.overloaded += u64::from(Overload::is_noted_in(report));
+        self.overloaded += u64::from(Overload::is_reported_in(report));
         self.operations.add(operations);
         if let Some(counts) = StaleReads::counts_of(report) {
             self.staleness.get_or_insert_default().add(&counts);
         }
         let replay = format!("{} --seed {}", self.command, report.seed);
-        for judged in report.checks().filter(|judged| judged.verdict.checker != FAULT_INJECTION) {
+        for judged in &report.verdicts {
             self.models.entry(judged.verdict.checker.clone()).or_default().add(Cell::of(judged, report, &replay));
         }
     }

@@ -1,7 +1,7 @@
 //! The staleness of a configuration, over all of its runs.
 
 use hearsay_checkers::Staleness;
-use hearsay_engine::report::RunReport;
+use hearsay_engine::internal::RunReport;
 use serde::{Deserialize, Serialize};
 
 use crate::staleness;
@@ -21,8 +21,7 @@ pub(super) struct StaleReads {
 impl StaleReads {
     /// Returns the counts of a run, or `None` if its workload is not measured.
     pub(super) fn counts_of(report: &RunReport) -> Option<Staleness> {
-        let verdict = staleness::find(report.verdicts.iter().map(|judged| &judged.verdict))?;
-        Some(Staleness::of(verdict).unwrap_or_default())
+        Some(report.results().any_staleness()?.figures.unwrap_or_default())
     }
 
     pub(super) fn add(&mut self, counts: &Staleness) {

@@ -26,7 +26,7 @@ fn shard(seed: u64, judgement: &str) -> Matrix {
     (0..100).for_each(|index| operations.count((index >= seed).then_some(seed * 1_000_000)));
     let row = |level: &str, verdicts: &[[&str; 3]]| {
         let mut row = Configuration::new(level, "c", "hearsay run c", [("level", level)]);
-        row.add_run(&report(seed, verdicts), &operations);
+        row.record_run(&report(seed, verdicts), &operations);
         row.outcome = Outcome::AsExpected;
         row
     };
@@ -66,7 +66,7 @@ fn a_narrow_terminal_gets_every_column() {
 #[test]
 fn an_interrupted_run_does_not_show_that_a_model_holds() {
     let mut row = Configuration::new("", "", "", []);
-    row.add_run(&RunReport { interrupted: true, ..report(1, &[["a", "holds", "holds"]]) }, &Operations::default());
+    row.record_run(&RunReport { interrupted: true, ..report(1, &[["a", "holds", "holds"]]) }, &Operations::default());
     assert_eq!((row.models["a"].holds, row.models["a"].unknown), (0, 1));
 }
 
@@ -110,7 +110,7 @@ fn measured(history: &str) -> Matrix {
     report.verdicts[0].verdict.evidence.insert("measured_only".to_owned(), 1.0);
 
     let mut row = Configuration::new("", "", "", []);
-    row.add_run(&report, &Operations::of(&case));
+    row.record_run(&report, &Operations::of(&case));
     row.outcome = Outcome::AsExpected;
     serde_json::from_str(&json!({"configurations": [row]}).to_string()).unwrap()
 }

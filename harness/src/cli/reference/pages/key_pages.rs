@@ -1,5 +1,6 @@
 //! The reference pages for campaigns, subjects, faults and node settings, from their key tables.
 
+use hearsay_core::internal::{SETTINGS, Setting};
 use hearsay_faults::internal::FAULT_SPECS;
 use hearsay_faults::reading::{KeySpec, Omitted, Shape};
 use hearsay_faults::{PartitionShape, TRIGGER_KEYS};
@@ -180,22 +181,32 @@ its name and its alias.
     text += &(key_table(NODE_KEYS) + &nested_sections(2, "", NODE_KEYS));
     text + "## The clock correction file\n\nThe file that `clock_correction` names has these keys.\n\n"
         + &key_table(CORRECTION_KEYS)
-        + CLUSTER_OPTIONS
+        + &changeable_settings()
 }
 
-const CLUSTER_OPTIONS: &str = "## Cluster options
+fn changeable_settings() -> String {
+    let list = |is_listed: fn(&&Setting) -> bool| {
+        Vec::from_iter(SETTINGS.iter().filter(is_listed).map(|setting| format!("- `{}`", setting.key()))).join("\n")
+    };
+    format!(
+        "## Changing a setting
+
+Nodes may differ in these settings, so you can change them by restarting one node at a time:
+
+{}
+
+### Cluster options
 
 With `settings.dissemination`, [`hearsay kv option`](commands.md#hearsay-kv-option) changes an
-option on all nodes of a running cluster. The new value survives restarts.
+option on all nodes of a running cluster. The new value survives restarts, and overrides the setting
+of the same name. These settings are options:
 
-The option `broadcast_retention_kib` limits the broadcasts that each node keeps for peers that
-missed them. With the value N, a node keeps at most N KiB and at most N broadcasts. N ranges from 1
-to 65536, and the default is 4096.
-
-These options override the `settings` of the same names: `hint_replay_per_s`, `hint_window_ms`,
-`merkle_interval_ms`, `read_repair`, `repair_timeout_ms`, `request_timeout_ms` and
-`speculative_delay_ms`.
-";
+{}
+",
+        list(|setting| setting.may_differ),
+        list(|setting| setting.is_option),
+    )
+}
 
 fn editor_support(kind: &str) -> String {
     format!(

@@ -3,9 +3,10 @@
 //! The node reads the file with serde. The tests in `parser_tests` compare these tables with what
 //! it accepts.
 
-use hearsay_core::ClusterConfig;
+use hearsay_core::internal::{SETTINGS, Setting, SettingValues};
 use hearsay_faults::key;
 use hearsay_faults::reading::{KeySpec, Shape};
+use hearsay_plan::campaign::internal::when_omitted;
 
 const ANY: Shape = Shape::Integer(0, u64::MAX);
 const POSITIVE: Shape = Shape::Integer(1, u64::MAX);
@@ -43,14 +44,14 @@ pub(super) const NODE_KEYS: &[KeySpec] = &[
     key!("join", Shape::Map(JOIN_KEYS), unset "this node is an initial member",
         "Makes this node join a running cluster. The node must not be in `members`."),
     key!("settings", Shape::Map(SETTINGS_KEYS), default "{}",
-        "The protocol settings. Except for `reconciliation`, they must be the same on all nodes; nodes with \
-         different settings reject each other."),
+        "The protocol settings. Nodes with different settings reject each other, with a few \
+         [exceptions](#changing-a-setting)."),
     key!("zones", Shape::List(&Shape::Map(ZONE_KEYS)), unset "no zones",
         "The zones, in the same order on all nodes. `settings.replication` must be the sum of their replicas."),
     key!("zone", Shape::Text("zone"), unset "required for a node that joins and that no zone lists",
         "The zone of this node. The node refuses to start if its name belongs to another zone."),
     key!("near_neighbors", Shape::Integer(0, u64::MAX), default "0",
-        "How many HyParView neighbors this node chooses by round-trip time. It must be less than `active_max`."),
+        "An alias of `settings.near_neighbors`."),
     key!("clock_correction", PATH, unset "no correction",
         "A file with a correction to apply to the machine's wall clock."),
     key!("log", Shape::Text("log filter"), default "info",
@@ -75,80 +76,28 @@ const JOIN_KEYS: &[KeySpec] = &[
         "A permanently failed node whose place on the ring this node takes."),
 ];
 
-const SETTINGS_KEYS: &[KeySpec] = &[
-    key!("members", NODE_NUMBERS, unset "the top-level `members`",
-        "The numbers of the initial members. Only a joining node needs it, in order to list later members in the \
-         top-level `members` too."),
-    key!("replication", Shape::Integer(1, ClusterConfig::REPLICATION_MAX as u64), default "3",
-        "The number of replicas of each key (N). It cannot exceed the number of initial members."),
-    key!("vnodes", Shape::Integer(1, ClusterConfig::VNODES_MAX as u64), default "8",
-        "The number of ring tokens (virtual nodes) per node."),
-    key!("read_repair", Shape::Word(&["blocking", "async", "none"]), default "blocking",
-        "What a coordinator does when replicas disagree: repair them before it responds (`blocking`), repair them \
-         afterwards (`async`), or leave them (`none`)."),
-    key!("request_timeout_ms", POSITIVE, default "1000", "How long a coordinator works on one client request."),
-    key!("repair_timeout_ms", POSITIVE, default "200",
-        "How long blocking read repair waits for a replica before it tries other replicas.")
-    .formerly("repair_patience_ms"),
-    key!("requests_max", POSITIVE_U32, default "4096",
-        "The maximum number of requests in flight at one coordinator. Further requests are rejected as overloaded."),
-    key!("heartbeat_interval_ms", POSITIVE, default "250",
-        "The interval between heartbeats to each connected peer. With HyParView, the interval grows in proportion \
-         once a node may have more than 8 peers."),
-    key!("heartbeat_timeout_ms", Shape::Integer(2, u64::MAX), default "1500",
-        "How long a peer may be silent before it is marked down. It must be at least twice `heartbeat_interval_ms`."),
-    key!("detection", Shape::Word(&["timeout", "phi"]), default "timeout",
-        "The failure detector: a fixed timeout, or phi accrual."),
-    key!("phi_threshold", Shape::Integer(1, ClusterConfig::PHI_THRESHOLD_MAX as u64), default "8",
-        "With `detection: phi`, the suspicion level at which a peer is marked down. The probability of a false alarm \
-         is 10^-phi."),
-    key!("merkle_interval_ms", ANY, default "2000",
-        "The interval between the Merkle exchanges that a node starts. `0` disables the schedule; a node can still \
-         catch up."),
-    key!("merkle_depth", Shape::Integer(0, ClusterConfig::MERKLE_DEPTH_MAX as u64), default "13",
-        "The depth of the Merkle tree of each range. A tree has 2^depth leaves."),
-    key!("merkle_fan_out", Shape::Word(&["2", "4", "8", "16"]), default "16",
-        "How many descendants of a differing tree node are compared at once. A higher value needs fewer round trips \
-         but more hashes."),
-    key!("merkle_bytes_per_s", ANY, default "0",
-        "The rate limit for the Merkle exchanges of a node, in bytes of keys and values per second. `0` means \
-         unlimited."),
-    key!("reconciliation", Shape::Word(&["merkle", "rateless"]), default "merkle",
-        "How anti-entropy finds differing keys: with Merkle trees (`merkle`), or with rateless set reconciliation \
-         (`rateless`), whose cost depends only on the difference. Two nodes use `rateless` only if both select it. \
-         `merkle_interval_ms` and `merkle_bytes_per_s` apply to both methods."),
-    key!("tombstone_grace_ms", POSITIVE, default "864000000",
-        "The age at which the tombstone of a deleted key is removed (10 days by default). It must be at least \
-         `request_timeout_ms`."),
-    key!("hints", Shape::Word(&["none", "coordinator"]), default "none",
-        "Hinted handoff: which node stores a write for an unreachable replica. A hint counts only toward the write \
-         level `any`."),
-    key!("sloppy", Shape::Boolean, default "false",
-        "Sloppy quorums: whether the next nodes on the ring act as fallback replicas for those marked down."),
-    key!("hint_window_ms", ANY, default "10800000",
-        "No new hints are stored for a node that has been unreachable for longer than this (3 hours by default)."),
-    key!("hints_bytes_max", Shape::Integer(1, ClusterConfig::HINTS_BYTES_MAX), default "33554432",
-        "The maximum size of the hints and fallback copies that a node stores for one other node, in bytes."),
-    key!("hint_replay_per_s", POSITIVE_U32, default "40000",
-        "The maximum number of hints per second that a node delivers to one other node."),
-    key!("speculative_delay_ms", POSITIVE, unset "the value of `repair_timeout_ms`",
-        "How long a read waits for a replica before it also asks another one."),
-    key!("speculative_percentile", Shape::Integer(50, 99), unset "only `speculative_delay_ms` applies",
-        "Ask another replica once a read is slower than this percentile of recent reads, at the latest after \
-         `speculative_delay_ms`."),
-    key!("digest_reads", Shape::Boolean, default "true",
-        "Whether all replicas but one answer a read with a digest instead of the value."),
-    key!("conflict", Shape::Word(&["lww", "dcc"]), default "lww",
-        "How concurrent writes are resolved: last write wins (`lww`), or dotted causal containers keep them as \
-         siblings (`dcc`)."),
-    key!("exchange_interval_ms", ANY, default "500",
-        "With `dcc`, the interval between the version vector exchanges that a node starts. `0` disables them."),
-    key!("dot_log_max", POSITIVE_U32, default "1000000",
-        "With `dcc`, the maximum number of dots that a node logs for peers that may lack them. Merkle exchanges \
-         repair the rest."),
-    key!("dissemination", Shape::Map(DISSEMINATION_KEYS), unset "disabled",
-        "The gossip layer, which spreads broadcasts and cluster metadata."),
-];
+const SETTINGS_KEYS: &[KeySpec] = &{
+    let mut keys = [key_of(&SETTINGS[0]); SETTINGS.len()];
+    let mut index = 1;
+    while index < keys.len() {
+        keys[index] = key_of(&SETTINGS[index]);
+        index += 1;
+    }
+    keys
+};
+
+const fn key_of(setting: &Setting) -> KeySpec {
+    let shape = match setting.values {
+        SettingValues::Boolean => Shape::Boolean,
+        SettingValues::Integer(min, max) | SettingValues::Milliseconds(min, max) => Shape::Integer(min, max),
+        SettingValues::Word(words) => Shape::Word(words),
+        SettingValues::Members => NODE_NUMBERS,
+        SettingValues::Dissemination => Shape::Map(DISSEMINATION_KEYS),
+    };
+    let key =
+        KeySpec::new(setting.key(), shape, when_omitted(setting.default), setting.description, setting.description);
+    if setting.preferred_name.is_some() { key.formerly(setting.name) } else { key }
+}
 
 const DISSEMINATION_KEYS: &[KeySpec] = &[
     key!("protocol", Shape::Word(&["direct", "periodic", "rumor", "tree", "plumtree"]), default "plumtree",

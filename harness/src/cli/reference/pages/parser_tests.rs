@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use hearsay_faults::reading::{KeySpec, Omitted, Shape, show_ms};
-use hearsay_node::config::{Correction, NodeFile};
+use hearsay_node::config::Correction;
+use hearsay_node::config::internal::NodeConfig;
 use hearsay_plan::campaign::{self, CAMPAIGN_KEYS};
 use hearsay_plan::subject::{self, SUBJECT_KEYS, Subject};
 use serde::de::DeserializeOwned;
@@ -303,7 +304,7 @@ fn subject_fields(document: &Value) -> BTreeSet<String> {
 }
 
 fn node_fields(document: &Value) -> BTreeSet<String> {
-    let error = NodeFile::parse(&format!("{document:#}"), Path::new("node.yaml")).unwrap_err().to_string();
+    let error = NodeConfig::parse(&format!("{document:#}"), Path::new("node.yaml")).unwrap_err().to_string();
     let (_, listed) = error.lines().find_map(|line| line.split_once("expected one of ")).expect(&error);
     listed.split(", ").map(str::to_owned).collect()
 }
@@ -567,7 +568,7 @@ fn the_node_tables_match_the_parser() {
     let joining = changed(&base, json!({"node": "n10", "join": {"address": "127.0.0.1:7110"}, "settings": extreme}));
     let zones = json!([{"name": "other", "replication": 1, "nodes": Vec::from_iter(members.keys())}]);
     let zoned = changed(&base, json!({"zones": zones, "settings": {"replication": 1, "dissemination": {}}}));
-    let parse = |text: &str| debug(NodeFile::parse(text, Path::new("node.yaml")));
+    let parse = |text: &str| debug(NodeConfig::parse(text, Path::new("node.yaml")));
     check_format(
         NODE_KEYS,
         &Format { parse: &parse, listed_keys: node_fields, lists_aliases: true },

@@ -3,6 +3,7 @@
 mod args;
 mod task;
 
+use std::borrow::Cow;
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -41,7 +42,7 @@ pub(crate) fn run(args: &KubernetesArgs) -> ExitCode {
         Ok(Err(error)) => return report_usage_error(&error),
         Err(error) => return usage_error(&error),
     };
-    let job = match Job::new(&task.batch, args.settings()) {
+    let job = match Job::build(Cow::Borrowed(&task.batch), args.settings()) {
         Ok(job) => job,
         Err(error) => return report_error(&error),
     };
@@ -65,7 +66,7 @@ pub(crate) fn run(args: &KubernetesArgs) -> ExitCode {
 /// Opens the report files and marks them as unfinished, so that an earlier pass does not remain.
 fn open_outputs(task: &Task) -> Result<Outputs, BatchError> {
     let outputs = Outputs::open(&task.outputs, task.json, false)?;
-    let create = |directory| ResultsFile::create(directory, None, None, &task.batch.chosen, None);
+    let create = |directory| ResultsFile::begin(directory, None, None, &task.batch.chosen, None);
     let mut outputs = outputs.with_results(task.results.as_deref().map(create).transpose()?);
 
     let problem = ("the batch did not end".to_owned(), "its Job was not created, or the command was killed".to_owned());

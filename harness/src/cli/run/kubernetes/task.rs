@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
-use hearsay_batch::campaigns::{self, Chosen, Variation};
+use hearsay_batch::internal::{Chosen, Variation, check_process_count, choose_all, is_directory};
 use hearsay_batch::reports::OutputPaths;
-use hearsay_kubernetes::Batch;
+use hearsay_kubernetes::internal::Batch;
 use hearsay_plan::campaign::internal::Campaign;
 use hearsay_plan::internal::{Plan, make_plan};
 
@@ -99,7 +99,7 @@ impl Task {
         self.load(Variation::new(&run.set, &run.matrix, run.swarm), |campaign| run.plan_of(campaign, seed))?;
 
         if let ([name], [chosen]) = (&self.batch.campaigns[..], &self.batch.chosen[..])
-            && let Some(campaign) = &chosen.loaded()
+            && let Some(campaign) = chosen.campaign.as_ref()
             && hearsay_workloads::campaign(name).is_none()
         {
             warn_about_unchecked_guarantees(name, campaign);
@@ -108,7 +108,7 @@ impl Task {
     }
 
     fn prepare_exploration(&mut self, explore: &ExploreArgs) -> Result<(), String> {
-        if campaigns::is_directory(&explore.campaign) {
+        if is_directory(&explore.campaign) {
             return Err(format!("{} is a directory\nhelp: name one campaign", explore.campaign));
         }
         let seed = explore.seed.unwrap_or_else(random_seed);
@@ -123,10 +123,9 @@ impl Task {
 
     /// Loads the campaigns, and checks everything that does not depend on the image.
     fn load(&mut self, variation: Variation<'_>, plan_of: impl Fn(&Campaign) -> Plan) -> Result<(), String> {
-        self.batch.chosen =
-            campaigns::choose_all(&self.batch.campaigns, variation).map_err(|error| error.to_string())?;
+        self.batch.chosen = choose_all(&self.batch.campaigns, variation).map_err(|error| error.to_string())?;
         let mut warnings = std::collections::BTreeSet::new();
-        for campaign in &Vec::from_iter(self.batch.chosen.iter().filter_map(Chosen::loaded)) {
+        for campaign in &Vec::from_iter(self.batch.chosen.iter().filter_map(|chosen| chosen.campaign.as_ref())) {
             campaign
                 .warnings
                 .iter()
@@ -134,7 +133,7 @@ impl Task {
                 .for_each(|warning| warn(warning));
             match self.batch.is_simulated {
                 true => check_simulated(&plan_of(campaign))?,
-                false => campaigns::check_process_count(&plan_of(campaign)).map_err(|error| error.to_string())?,
+                false => check_process_count(&plan_of(campaign)).map_err(|error| error.to_string())?,
             }
         }
         Ok(())

@@ -10,9 +10,9 @@ use futures::future::{join, join_all};
 use hearsay_checkers::{Case, FaultWindow, Phase};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::gossip::{Faults, Item, Observation};
+use hearsay_engine::internal::RunReport;
 use hearsay_engine::internal::judge::build_report;
 use hearsay_engine::internal::load::{Load, operations_by_client};
-use hearsay_engine::report::RunReport;
 use hearsay_engine::{Records, RunOutcome};
 use hearsay_plan::campaign;
 use hearsay_plan::internal::{Plan, PlannedFault, make_plan};
@@ -42,7 +42,7 @@ async fn run(bug: Option<Bug>, seed: u64) -> RunReport {
 
     let store = Arc::new(Mutex::new(Store::new(bug, &plan.cluster.members)));
     let (history, load, factory) =
-        (Arc::new(History::new(directory.path())), Load::for_plan(&plan), ClientFactory::new(&plan));
+        (Arc::new(History::new(directory.path())), Load::from_plan(&plan), ClientFactory::new(&plan));
     let connect =
         |slot, settings, operations| factory.client(slot, settings, operations, Box::new(Driver::new(store.clone())));
     let clients = operations_by_client(&plan).into_iter().map(|(slot, operations)| {

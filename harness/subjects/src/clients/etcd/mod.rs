@@ -17,7 +17,7 @@ use base64::engine::general_purpose::STANDARD;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
-use hearsay_engine::client::{CORRUPT_MARK, MALFORMED_MARK};
+use hearsay_engine::internal::ReplyError;
 use hearsay_support::internal::SortedMap;
 use hyper::StatusCode;
 use hyper::header::HeaderValue;
@@ -162,7 +162,9 @@ impl Etcd {
         let (mut values, mut compare) = (BTreeMap::new(), Vec::new());
         for (index, &key) in keys.iter().enumerate() {
             let range = found["responses"][index].get("response_range");
-            let range = range.ok_or_else(|| Answer::Fail(format!("{MALFORMED_MARK}unexpected response: {found}")))?;
+            let range = range.ok_or_else(|| {
+                Answer::Fail(ReplyError::MalformedResult.encode(format!("unexpected response: {found}")))
+            })?;
             values.insert(key.to_owned(), first_value(range, parse)?);
             let revision = range.pointer("/kvs/0").map_or(0, revision).to_string();
             compare.push(json!({ "key": encode(key), "target": "MOD", "result": "EQUAL", "modRevision": revision }));
@@ -292,7 +294,7 @@ fn revision(key: &Value) -> u64 {
 /// Returns the revision of the store from the header of a response.
 fn store_revision(response: &Value) -> Result<u64, String> {
     let revision = response["header"]["revision"].as_str().and_then(|text| text.parse().ok());
-    revision.ok_or_else(|| format!("{MALFORMED_MARK}the response has no revision: {response}"))
+    revision.ok_or_else(|| ReplyError::MalformedResult.encode(format!("the response has no revision: {response}")))
 }
 
 fn ok_or_unknown(value: Result<impl Into<Value>, String>) -> Answer {
@@ -318,8 +320,10 @@ fn parse_response(status: StatusCode, body: &[u8]) -> Result<Value, Failure> {
     let response: Value = serde_json::from_slice(body).map_err(|error| {
         Failure::indeterminate(match status {
             // JSON that merely ends early may have been cut off with its connection.
-            StatusCode::OK if error.is_eof() => format!("{MALFORMED_MARK}{status}: incomplete JSON: {error}"),
-            StatusCode::OK => format!("{CORRUPT_MARK}{}", String::from_utf8_lossy(body)),
+            StatusCode::OK if error.is_eof() => {
+                ReplyError::MalformedResult.encode(format!("{status}: incomplete JSON: {error}"))
+            }
+            StatusCode::OK => ReplyError::CorruptReply.encode(String::from_utf8_lossy(body)),
             _ => format!("{status}: invalid JSON: {error}"),
         })
     })?;
@@ -330,7 +334,7 @@ fn parse_response(status: StatusCode, body: &[u8]) -> Result<Value, Failure> {
     }
     let message = response.get("message").or(response.get("error"));
     if status == StatusCode::OK && message.is_none() {
-        return Err(Failure::indeterminate(format!("{CORRUPT_MARK}{response}")));
+        return Err(Failure::indeterminate(ReplyError::CorruptReply.encode(response)));
     }
 
     let message = message.and_then(Value::as_str).unwrap_or("no message");

@@ -42,7 +42,8 @@ use super::fallback::choose_fallbacks;
 use super::policy::{DataMessage, Policy, send_data};
 use super::zone_quorum::ZoneQuorum;
 use super::{Coordinator, Operation, Requester, StartResult, Work};
-use crate::api::client::{ClientResponse, Level, ReadOptions};
+use crate::api::client::ClientResponse;
+use crate::api::consistency::{Consistency, ReadLevels, ZoneLevel};
 use crate::api::peer::{OperationId, ReadAnswer};
 use crate::common::collect::node_map;
 use crate::common::coverage::CoverageProbe;
@@ -58,7 +59,7 @@ impl Coordinator {
         cx: &mut Context<'_>,
         requester: Requester,
         key: Key,
-        options: ReadOptions,
+        options: ReadLevels,
     ) {
         cx.node.counters.reads_coordinated += 1;
         self.read_for_client::<P>(cx, requester, key, options);
@@ -70,9 +71,9 @@ impl Coordinator {
         cx: &mut Context<'_>,
         requester: Requester,
         key: Key,
-        options: ReadOptions,
+        options: ReadLevels,
     ) {
-        let ReadOptions { level, primaries } = options;
+        let ReadLevels { level, primaries } = options;
         let conditions = RequestedLevels { level, primaries, durable: None, is_write: false };
         let begun = self
             .admit(cx, &key, conditions)
@@ -88,7 +89,7 @@ impl Coordinator {
         cx: &mut Context<'_>,
         requester: Requester,
         key: Key,
-        options: ReadOptions,
+        options: ReadLevels,
         admitted: Admitted,
     ) -> StartResult {
         let Admitted { token, replicas, needed, mut primaries } = admitted;
@@ -103,7 +104,8 @@ impl Coordinator {
         let mut fallbacks =
             if planted!(cx.node.planted, StandInNotRead) { Vec::new() } else { choose_fallbacks(cx, &key, &replicas) };
         let mut uncontacted: Vec<NodeId> = replicas.into_iter().filter(|node| *node != cx.node.identity).collect();
-        let is_ignored = planted!(cx.node.planted, LocalReadLeavesZone) && options.level == Level::LOCAL_QUORUM;
+        let is_ignored = planted!(cx.node.planted, LocalReadLeavesZone)
+            && options.level == Consistency::Zoned(ZoneLevel::LocalQuorum);
         let zones = if is_ignored { ZoneQuorum::default() } else { ZoneQuorum::of(cx, options.level) };
         if zones.level().is_some() {
             uncontacted.retain(|node| zones.includes(*node));

@@ -41,7 +41,8 @@ use super::policy::{DataMessage, Policy, send_data};
 use super::serving::{ROWS_MAX, scan_page};
 use super::zone_quorum::ZoneQuorum;
 use super::{Coordinator, Requester, StartResult, Work};
-use crate::api::client::{ClientResponse, Level, ReadOptions};
+use crate::api::client::ClientResponse;
+use crate::api::consistency::{Consistency, ReadLevels};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::peer::{OperationId, ScanAnswer};
 use crate::common::collect::sorted_distinct;
@@ -61,7 +62,7 @@ const MEMBERS_MAX: usize = 256;
 #[derive(Debug)]
 pub(super) struct ScanState<P: Policy> {
     pub(super) pages: ScanPages<P>,
-    level: Level,
+    level: Consistency,
     /// The maximum number of rows to return.
     limit: usize,
     /// The number of pages received so far.
@@ -107,7 +108,7 @@ impl Coordinator {
         client: Requester,
         range: KeyRange,
         limit: u32,
-        level: Level,
+        level: Consistency,
     ) {
         cx.node.counters.scans_coordinated += 1;
         if let Err(error) = self.begin_scan::<P>(cx, client, range, limit, level) {
@@ -122,7 +123,7 @@ impl Coordinator {
         requester: Requester,
         range: KeyRange,
         limit: u32,
-        level: Level,
+        level: Consistency,
     ) -> StartResult {
         let needed = self.admit_scan(cx, &range, limit, level)?;
         let (lists, candidates) = (preference_lists(cx), self.scan_candidates(cx));
@@ -159,7 +160,7 @@ impl Coordinator {
         cx: &mut Context<'_>,
         range: &KeyRange,
         limit: u32,
-        level: Level,
+        level: Consistency,
     ) -> Result<usize, ClientError> {
         let members = cx.membership.ring().members().count();
         let refusal = if limit == 0 {
@@ -328,7 +329,7 @@ impl Coordinator {
             let token = cx.membership.ring().token(&key);
             let admitted =
                 Admitted { token, replicas: cx.membership.ring().replicas_at(token).to_vec(), needed, primaries: 0 };
-            let options = ReadOptions { level, primaries: None };
+            let options = ReadLevels { level, primaries: None };
             if let Err(error) = self.begin_read::<P>(cx, Requester::Scan(id), key, options, admitted) {
                 return self.finish::<P>(cx, id, ClientResponse::Failed(error));
             }

@@ -18,7 +18,8 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use super::{check_reachable, reachable_replicas};
-use crate::api::client::{ClientResponse, Level, WriteOptions};
+use crate::api::client::ClientResponse;
+use crate::api::consistency::{Consistency, WriteLevels, ZoneLevel};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::io::Lane;
 use crate::api::peer::OperationId;
@@ -74,7 +75,7 @@ impl Coordinator {
         let operation = self.start_operation::<Siblings>(cx, requester, key.clone(), Work::Forwarded(to));
         let count = |count| u8::try_from(count).expect("the count is at most the replication factor");
         let primaries = count(needed.primaries);
-        let needed = if let Some(Level::Count(number)) = needed.zone_level { number } else { count(needed.all) };
+        let needed = needed.zone_level.map_or_else(|| count(needed.all), ZoneLevel::to_byte);
         cx.send_causal(to, Lane::Data, CausalMessage::Forward { operation, key, value, seen, needed, primaries });
         Ok(())
     }
@@ -123,8 +124,8 @@ impl Coordinator {
             return Err(no_dot_creator_error(cx));
         }
         self.check_capacity(cx)?;
-        let (level, primaries) = (Level::of(write.needed.all), Some(Level::of(write.needed.primaries)));
-        check_reachable(cx, &write.reach, WriteOptions { level, primaries, durable: None }, write.needed)?;
+        let (level, primaries) = (Consistency::of(write.needed.all), Some(Consistency::of(write.needed.primaries)));
+        check_reachable(cx, &write.reach, WriteLevels { level, primaries, durable: None }, write.needed)?;
         self.write_locally(cx, write, value, seen)
     }
 

@@ -32,7 +32,8 @@ use super::fallback::choose_fallbacks;
 use super::policy::{ClientWrite, DataMessage, Policy, send_data};
 use super::zone_quorum::ZoneQuorum;
 use super::{Coordinator, Operation, Requester, StartResult, Work};
-use crate::api::client::{ClientResponse, Level, WriteOptions};
+use crate::api::client::ClientResponse;
+use crate::api::consistency::{Consistency, WriteLevels};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::peer::OperationId;
 use crate::common::coverage::CoverageProbe;
@@ -165,10 +166,10 @@ impl Coordinator {
             return Err(cx.node.counters.refuse(CoverageProbe::SizeRefused, message));
         }
 
-        let WriteOptions { level, primaries, durable } = write.options;
+        let WriteLevels { level, primaries, durable } = write.options;
         let admitted = self.admit(cx, &write.key, RequestedLevels { level, primaries, durable, is_write: true })?;
-        let any = level == Level::Any && primaries.is_none() && durable.is_none();
-        let zone_level = level.counts_zones().then_some(level);
+        let any = level == Consistency::Any && primaries.is_none() && durable.is_none();
+        let zone_level = level.by_zone();
         let mut needed = RequiredAcks { all: admitted.needed, primaries: admitted.primaries, any, zone_level };
         let reach = classify_replicas(cx, &write.key, &admitted.replicas);
 
@@ -203,7 +204,7 @@ impl Coordinator {
         let is_hinted = hinted > 0 || planted!(cx.node.planted, AnyWithoutHint);
         if reach.count() == 0 && !is_hinted {
             cx.node.counters.hit(CoverageProbe::WriteUnavailable);
-            let level = if needed.any { Level::Any } else { Level::of(needed.all) };
+            let level = if needed.any { Consistency::Any } else { Consistency::of(needed.all) };
             return Err(unavailable(cx, level, "", needed.all, 0));
         }
 
@@ -433,7 +434,7 @@ fn classify_replicas(cx: &Context<'_>, key: &Key, replicas: &[NodeId]) -> Reacha
 pub(super) fn check_reachable(
     cx: &mut Context<'_>,
     reach: &ReachableReplicas,
-    options: WriteOptions,
+    options: WriteLevels,
     needed: RequiredAcks,
 ) -> StartResult {
     let fallbacks = reach.fallbacks.iter().filter(|_| needed.primaries == 0).map(|fallback| fallback.node);

@@ -7,8 +7,6 @@
 //! protocol spreads their content.
 
 use alloc::collections::{BTreeMap, VecDeque};
-use alloc::format;
-use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::api::peer::dissemination::{Message, MessageId, Payload};
@@ -28,17 +26,6 @@ pub const HELD_MS: u64 = 60_000;
 /// The number of hops after which a node no longer offers a transient broadcast. Each restarted node fetches
 /// such a broadcast and holds it for another [`HELD_MS`], so frequent restarts would keep it alive forever.
 const TRANSIENT_HOPS_MAX: u16 = 8;
-/// The cluster option that sets the size of the archive, in KiB. It holds at most one broadcast per KiB.
-pub(crate) const RETENTION_OPTION: &str = "broadcast_retention_kib";
-/// The largest value of [`RETENTION_OPTION`].
-const RETENTION_KIB_MAX: usize = 65_536;
-
-/// Parses a value of [`RETENTION_OPTION`]. The error is a message for the operator.
-pub(crate) fn parse_retention(value: &str) -> Result<usize, String> {
-    value.parse().ok().filter(|kib| (1..=RETENTION_KIB_MAX).contains(kib)).ok_or_else(|| {
-        format!("invalid value `{value}` for {RETENTION_OPTION}\nhelp: allowed values: 1 to {RETENTION_KIB_MAX}")
-    })
-}
 
 /// The received sequence numbers of one origin and incarnation.
 #[derive(Debug, Default)]

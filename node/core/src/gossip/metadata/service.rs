@@ -28,7 +28,6 @@ use crate::config::ClusterConfig;
 use crate::context::NodeContext;
 use crate::context::timers::Timer;
 use crate::gossip::dissemination::DisseminationInput;
-use crate::gossip::dissemination::log::{RETENTION_OPTION, parse_retention};
 use crate::gossip::{Context, Gossip};
 use crate::membership::failure_detector::Liveness;
 use crate::planted;
@@ -172,8 +171,7 @@ impl Gossip {
             }
         }
 
-        let is_setting = |name: &str| ClusterConfig::is_option(name) || name == RETENTION_OPTION;
-        if effects.changed.iter().any(|name| matches!(name, Name::Option(name) if is_setting(name))) {
+        if effects.changed.iter().any(|name| matches!(name, Name::Option(name) if ClusterConfig::is_option(name))) {
             self.apply_options(cx);
         }
         self.on_members_changed(cx, &effects.changed);
@@ -185,13 +183,6 @@ impl Gossip {
     /// Applies the current cluster options on top of the initial configuration.
     fn apply_options(&mut self, cx: &mut Context<'_>) {
         let Some(service) = &self.metadata else { return };
-        let retention = service.plane.map().options().find(|(name, _)| *name == RETENTION_OPTION);
-        if let (Some(Ok(kib)), Some(broadcast)) =
-            (retention.map(|(_, option)| parse_retention(&option.value)), &mut self.broadcast)
-        {
-            broadcast.set_retention(kib);
-        }
-
         let options = service.plane.map().options().map(|(name, option)| (name, option.value.as_str()));
         let (config, errors) = service.base.with_options(options);
         for message in errors {
@@ -202,6 +193,9 @@ impl Gossip {
         }
         cx.node.counters.options_applied += 1;
         cx.node.counters.hit(CoverageProbe::OptionApplied);
+        if let Some(broadcast) = &mut self.broadcast {
+            broadcast.set_retention(config.broadcast_retention_kib as usize);
+        }
         (cx.on_reconfigure)(&config, cx.node.now.time);
         cx.node.config = Arc::new(config);
     }
@@ -369,11 +363,7 @@ impl Gossip {
             Some(service) => service.base.clone(),
         };
         // Options that belong to applications (foreign names) are not checked against the settings.
-        if name == RETENTION_OPTION {
-            if let Err(message) = parse_retention(value) {
-                return cx.node.counters.refusal(message);
-            }
-        } else if !OptionRecord::is_foreign_name(name)
+        if !OptionRecord::is_foreign_name(name)
             && let Err(error) = base.with_option(name, value)
         {
             return cx.node.counters.refusal(error.0);

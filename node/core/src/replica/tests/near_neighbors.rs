@@ -36,6 +36,10 @@ fn cluster(dissemination: Option<DisseminationConfig>) -> Cluster {
     Cluster::new(config).expect("the configuration is valid")
 }
 
+fn with_near_neighbors(cluster: &Cluster, near_neighbors: u8) -> Result<Cluster, crate::ConfigError> {
+    Cluster::new(ClusterConfig { near_neighbors, ..cluster.config().clone() })
+}
+
 fn crosses_zones(a: NodeId, b: NodeId) -> bool {
     a.0 % 3 != b.0 % 3
 }
@@ -48,7 +52,7 @@ impl Network {
     }
 
     fn of(cluster: Cluster, between_zones_ms: u64, jitter_ms: u64) -> Network {
-        let cluster = cluster.with_near_neighbors(4).expect("a random slot remains");
+        let cluster = with_near_neighbors(&cluster, 4).expect("a random slot remains");
         let (replicas, inputs, links) = Default::default();
         let rng = sub_stream(&[1; 32], "network");
         let mut network = Network { replicas, ms: 0, inputs, links, between_zones_ms, jitter_ms, loss: 0.0, rng };
@@ -172,8 +176,8 @@ fn jitter_alone_causes_no_trades() {
 fn near_neighbors_need_hyparview_and_a_random_slot() {
     let full = DisseminationConfig { membership: MembershipKind::Full, ..DisseminationConfig::default() };
     for (dissemination, count) in [(None, 1), (Some(full), 1), (Some(DisseminationConfig::default()), 5)] {
-        let cluster = cluster(dissemination).with_near_neighbors(count - 1).expect("one less is valid");
-        let error = cluster.with_near_neighbors(count).expect_err("the count is invalid");
+        let cluster = with_near_neighbors(&cluster(dissemination), count - 1).expect("one less is valid");
+        let error = with_near_neighbors(&cluster, count).expect_err("the count is invalid");
         assert!(error.0.contains("\nhelp: "), "{error}");
     }
 }

@@ -4,9 +4,10 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use super::cluster::{TestCluster, config, key};
+use crate::config::ClusterConfig;
+use crate::replica::cluster::Cluster;
 use crate::{
-    ClientErrorKind, ClientRequest, ClientResponse, Cluster, ClusterConfig, Conflict, Hints, Key, KeyRange, Level,
-    NodeId, ZoneReplication,
+    ClientErrorKind, ClientRequest, ClientResponse, Conflict, Hints, Key, KeyRange, Level, NodeId, ZoneReplication,
 };
 
 const EAST: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];

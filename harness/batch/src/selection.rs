@@ -15,9 +15,6 @@ use hearsay_workloads::{Expectation, RESTARTS};
 
 use crate::BatchError;
 
-#[cfg(not(without_legacy))]
-pub use crate::legacy::{choose, fits_processes};
-
 /// The maximum number of campaigns, or of configurations, in one command.
 const CAMPAIGNS_MAX: usize = 1_000;
 
@@ -29,38 +26,12 @@ pub struct Chosen {
     pub typed: String,
     /// The value of the campaign's `campaign` key, followed by the values of the axes.
     pub name: String,
-    /// The campaign of [`Chosen::loaded`], if the frozen type can hold it.
-    #[cfg(not(without_legacy))]
-    pub campaign: Option<hearsay_plan::campaign::Campaign>,
-    /// Any other campaign.
-    successor: Option<Campaign>,
+    /// The campaign with its overrides applied, or `None` if a plan file is run.
+    pub campaign: Option<Campaign>,
     /// All overrides, including the values of the axes.
     pub overrides: Vec<Override>,
     /// The value of each axis, without passwords.
     pub combination: Vec<Override>,
-}
-
-impl Chosen {
-    /// Returns the campaign with its overrides applied, or `None` if a plan file is run.
-    pub fn loaded(&self) -> Option<Campaign> {
-        #[cfg(not(without_legacy))]
-        if let Some(released) = &self.campaign {
-            return Some(released.into());
-        }
-        self.successor.clone()
-    }
-
-    fn set_campaign(&mut self, campaign: Campaign) {
-        #[cfg(not(without_legacy))]
-        {
-            self.campaign = campaign.clone().try_into().ok();
-            if self.campaign.is_some() {
-                self.successor = None;
-                return;
-            }
-        }
-        self.successor = Some(campaign);
-    }
 }
 
 /// The options that change the campaigns of a command.
@@ -82,16 +53,7 @@ impl<'a> Variation<'a> {
 /// Returns the campaign that a plan file belongs to.
 pub fn of_plan(path: &Path) -> Result<Chosen, BatchError> {
     let name = Plan::load(path)?.campaign;
-    Ok(Chosen {
-        typed: String::new(),
-        name,
-
-        #[cfg(not(without_legacy))]
-        campaign: None,
-        successor: None,
-        overrides: Vec::new(),
-        combination: Vec::new(),
-    })
+    Ok(Chosen { typed: String::new(), name, campaign: None, overrides: Vec::new(), combination: Vec::new() })
 }
 
 /// Expands directories and axes, and loads every configuration of every campaign. This happens
@@ -135,11 +97,11 @@ pub fn choose_all<'a>(
 /// Loads one campaign with each combination.
 fn configure(typed: &str, combinations: &[Vec<Override>], variation: Variation<'_>) -> Result<Vec<Chosen>, BatchError> {
     let options = |combination: &[Override]| combination.iter().map(Override::option).collect::<Vec<_>>().join(" ");
-    let mut all: Vec<(Chosen, Campaign)> = Vec::new();
+    let mut all: Vec<Chosen> = Vec::new();
     for combination in combinations {
         let overrides = [variation.overrides, combination].concat();
         let campaign = load_with(typed, &overrides, variation.is_swarm)?;
-        if let Some((other, _)) = all.iter().find(|(_, other)| *other == campaign) {
+        if let Some(other) = all.iter().find(|other| other.campaign.as_ref() == Some(&campaign)) {
             return Err(BatchError::SameConfiguration(options(combination), options(&other.combination)));
         }
 
@@ -150,31 +112,21 @@ fn configure(typed: &str, combinations: &[Vec<Override>], variation: Variation<'
         } else {
             format!("{} [{}]", campaign.name, values.join(", "))
         };
-        let mut chosen = Chosen {
-            typed: typed.to_owned(),
-            name,
-            #[cfg(not(without_legacy))]
-            campaign: None,
-            successor: None,
-            overrides,
-            combination,
-        };
-        chosen.set_campaign(campaign.clone());
-        all.push((chosen, campaign));
+        all.push(Chosen { typed: typed.to_owned(), name, campaign: Some(campaign), overrides, combination });
     }
-    Ok(all.into_iter().map(|(chosen, _)| chosen).collect())
+    Ok(all)
 }
 
 /// Makes every configuration check the models that the others check, without requiring more.
 /// The additions are overrides, so that they are part of the replay commands.
 fn align_checked_models(all: &mut [Chosen], is_swarm: bool) {
-    let campaigns = all.iter().filter_map(Chosen::loaded);
-    let mut models: BTreeSet<String> = campaigns.flat_map(|campaign| campaign.expect.into_keys()).collect();
+    let campaigns = all.iter().filter_map(|chosen| chosen.campaign.as_ref());
+    let mut models: BTreeSet<String> = campaigns.flat_map(|campaign| campaign.expect.keys().cloned()).collect();
     // Without this checker, an unexpected exit fails the run. The expectation `any` would allow it.
     models.remove(RESTARTS);
     for chosen in all {
         for model in &models {
-            let expect = chosen.loaded().map(|campaign| campaign.expect);
+            let expect = chosen.campaign.as_ref().map(|campaign| &campaign.expect);
             let Some(expect) = expect.filter(|expect| !expect.contains_key(model)) else { continue };
             // The derived expectations of Hearsay's own node omit `regular` if it is implied.
             let is_implied = model == "regular" && expect.get("linearizable") == Some(&Expectation::Holds);
@@ -183,7 +135,7 @@ fn align_checked_models(all: &mut [Chosen], is_swarm: bool) {
             let overrides = [chosen.overrides.clone(), vec![addition]].concat();
             // Loading fails if the model does not apply to this configuration.
             if let Ok(campaign) = load_with(&chosen.typed, &overrides, is_swarm) {
-                chosen.set_campaign(campaign);
+                chosen.campaign = Some(campaign);
                 chosen.overrides = overrides;
             }
         }

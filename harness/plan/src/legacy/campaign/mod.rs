@@ -1,6 +1,8 @@
 //! The frozen [`Campaign`] and the functions that use it. They convert their arguments and call their
 //! successors in [`v2`].
 
+pub mod v2;
+
 use std::collections::BTreeMap;
 
 use hearsay_core::ClusterConfig;
@@ -147,11 +149,4 @@ pub(crate) mod overrides_items {
     pub fn load_with(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Result<Campaign, OverrideError> {
         v2::load_with(name_or_path, overrides, is_swarm)?.try_into().map_err(OverrideError::Invalid)
     }
-}
-
-/// The successors of the items of the same names in the parent module. They accept every kind of fault.
-pub mod v2 {
-    pub use crate::campaign::internal::{
-        Campaign, FAULT_KINDS, FaultKind, FaultSchedule, Variant, expected, expects_less, load, load_with, parse,
-    };
 }

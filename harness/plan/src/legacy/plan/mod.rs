@@ -1,6 +1,8 @@
 //! The frozen [`Plan`] and the functions that use it. They convert their arguments and call their
 //! successors in [`v2`].
 
+pub mod v2;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -257,25 +259,9 @@ impl<'a> ManualFault<'a> {
     }
 }
 
-/// The successors of the items of the same names in the crate's root. They accept every kind of fault.
-///
-/// # Example
-///
-/// ```
-/// use hearsay_plan::campaign;
-/// use hearsay_plan::v2::make_plan;
-///
-/// let campaign = campaign::v2::load("quickstart")?;
-/// let plan = make_plan(&campaign, 1);
-/// assert!(!plan.faults.is_empty());
-///
-/// // The same campaign and seed always give the same plan.
-/// assert_eq!(plan, make_plan(&campaign, 1));
-/// # Ok::<(), campaign::CampaignError>(())
-/// ```
-pub mod v2 {
-    pub use crate::internal::{
-        ManualFault, Plan, PlannedFault, make_plan, make_swarm_plan, members_at_end, topology_at_end,
-    };
-    pub use hearsay_faults::v2::*;
+impl From<&Plan> for crate::internal::Plan {
+    #[inline]
+    fn from(released: &Plan) -> Self {
+        v2::Plan::from(released).into()
+    }
 }

@@ -7,13 +7,13 @@ use hearsay_report::batch::{CampaignTally, Night};
 use serde_json::Value;
 
 use super::{Finished, MissingResult, check_store};
-use crate::campaigns::Chosen;
 use crate::pace::Pace;
 use crate::reports::Outputs;
 use crate::seeds::SeedLoop;
-use crate::seeds::executors::Executor;
+use crate::seeds::jobs::Executor;
 use crate::seeds::pool::{Pool, Progress};
 use crate::seeds::series::{Series, describe_overload};
+use crate::selection::Chosen;
 use crate::{BatchError, Recorder};
 
 /// One campaign or configuration of the batch.
@@ -27,7 +27,8 @@ impl Entry {
     /// Prepares the runs of `chosen`. `command` runs it without a seed, and `min_finished_runs` is
     /// the number of runs that must reach a verdict. `has_many_seeds` states whether the user asked
     /// for a summary of several seeds.
-    pub fn new(
+    #[doc(hidden)]
+    pub fn for_campaign(
         chosen: &Chosen,
         command: &str,
         mut seed_loop: SeedLoop,
@@ -35,7 +36,7 @@ impl Entry {
         has_many_seeds: bool,
     ) -> Entry {
         let recorder = Recorder::new(&chosen.name, command, Some(seed_loop.replay.clone()), min_finished_runs);
-        let campaign = chosen.loaded().filter(|_| !chosen.combination.is_empty());
+        let campaign = chosen.campaign.as_ref().filter(|_| !chosen.combination.is_empty());
         let settings = chosen.combination.iter().map(|setting| (setting.key(), setting.value()));
         let configuration =
             campaign.map(|campaign| Configuration::new(&chosen.name, &campaign.name, command, settings));
@@ -69,7 +70,7 @@ pub fn run_pooled(
     check_store(store)?;
 
     let mut pace = Pace::default();
-    pool.run(&mut series, executor, &mut |progress| {
+    pool.run_series(&mut series, executor, &mut |progress| {
         // The final write reports an error that persists.
         pace.save_if_due(progress.series.iter().map(Series::changes), || drop(write_unfinished(progress.series)));
         observe(progress);

@@ -17,11 +17,11 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::BatchError;
-use crate::campaigns::Chosen;
 use crate::channel::Message;
 use crate::children::{Children, Ended};
 use crate::recorder::{record_incomplete, unfinished};
 use crate::reports::{Notice, Outputs, try_to_write};
+use crate::selection::Chosen;
 
 pub use pooled::{Entry, run_pooled};
 
@@ -77,7 +77,7 @@ pub struct Finished {
 
 /// Runs the campaigns in order. They share the time limit `time`. The report files are updated
 /// as runs finish; the caller completes them with [`Outputs::end`].
-pub fn run(
+pub fn run_in_sequence(
     chosen: &[Chosen],
     store: &Path,
     time: Option<Duration>,

@@ -1,6 +1,8 @@
 //! The released measurements, whose examples hold a frozen plan. They are converted from their
 //! successors in [`v2`].
 
+pub mod v2;
+
 use hearsay_analysis::shrink::{Anomaly, Budget};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::Problem;
@@ -75,10 +77,10 @@ impl Measured {
 impl Measurement {
     /// See [`v2::Measurement::outcome`].
     pub fn outcome(&self) -> Outcome {
-        self.to_current().outcome()
+        self.to_v2().outcome()
     }
 
-    fn to_current(&self) -> v2::Measurement {
+    fn to_v2(&self) -> v2::Measurement {
         let Measurement { models, problems } = self.clone();
         v2::Measurement { models: models.into_iter().map(Into::into).collect(), problems }
     }
@@ -86,7 +88,8 @@ impl Measurement {
 
 /// Returns the reference page of the guarantees, with the measurements of these configurations.
 pub fn page(measured: &[(Configuration, Measurement)], seeds: u64) -> String {
-    let current = measured.iter().map(|(configuration, measurement)| (configuration.clone(), measurement.to_current()));
+    let current =
+        measured.iter().map(|(configuration, measurement)| (configuration.clone(), measurement.to_v2().into()));
     crate::promises::internal::page(&Vec::from_iter(current), seeds)
 }
 
@@ -120,9 +123,4 @@ pub fn measure_scenario(
 /// The released form of [`v2::shrink`].
 pub fn shrink(example: &Example, jobs: usize, budget: Budget) -> Plan {
     v2::shrink(&example.clone().into(), jobs, budget).try_into().expect("shrinking adds no kind of fault")
-}
-
-/// The successors of the items of the same names in the parent module. They accept every kind of fault.
-pub mod v2 {
-    pub use crate::promises::internal::{Example, Measured, Measurement, measure_scenario, shrink};
 }

@@ -8,7 +8,8 @@ use std::sync::{Arc, Mutex};
 
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::{Problem, ProblemKind, RunReport};
+use hearsay_engine::internal::RunReport;
+use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::load_case;
 use hearsay_plan::internal::Plan;
 use hearsay_report::batch::matrix::Operations;
@@ -17,9 +18,6 @@ use hearsay_sim::{Settings, Simulated};
 use hearsay_workloads::Expectation;
 
 use crate::{BatchError, Children, watch_signals};
-
-#[cfg(not(without_legacy))]
-pub use crate::legacy::Simulations;
 
 /// One run to execute.
 #[derive(Clone, Debug)]
@@ -167,7 +165,7 @@ impl Simulator {
         store: impl FnOnce(&Simulated, &mut RunReport) -> Result<(), String>,
     ) -> JobResult {
         let simulated = simulate(plan, Settings::default());
-        let mut report = simulated.to_report(plan, String::new(), String::new());
+        let mut report = simulated.build_report(plan, String::new(), String::new());
         let must_store =
             self.is_first_counterexample(job, &report) || self.store_all || report.outcome != Outcome::AsExpected;
         if must_store && let Err(message) = store(&simulated, &mut report) {

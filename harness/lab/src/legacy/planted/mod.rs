@@ -1,6 +1,8 @@
 //! The released items that hold a frozen bug or plan. They convert it and call their successors in
 //! [`v2`].
 
+pub mod v2;
+
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -129,9 +131,4 @@ pub(crate) mod surveys {
     ) -> Result<Summary, SurveyError> {
         shrink_survey::run_cases(&successors(cases), jobs, budget, out, interrupted, on_start, on_end)
     }
-}
-
-/// The successors of the items of the same names in the parent module. They cover every planted bug.
-pub mod v2 {
-    pub use crate::planted::internal::{CASES, Case, ShrunkBug, case, hunt, planted_plan, seeds, shrink_planted};
 }

@@ -1,0 +1,54 @@
+//! The results of checking a run, without its description.
+
+use serde::Serialize;
+
+use super::expectations::outcome_of;
+use super::staleness::StalenessMeasurement;
+use super::types::RunReport;
+use super::unavailable::UnavailableFaults;
+use super::{JudgedVerdict, Problem};
+use crate::exit::Outcome;
+
+/// The fields of a [`RunReport`] that JSON combines in the list `verdicts`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[serde(into = "Vec<JudgedVerdict>")]
+pub struct Results {
+    /// The checkers' verdicts.
+    pub verdicts: Vec<JudgedVerdict>,
+    /// The kinds of faults that the machine could not inject.
+    pub unavailable: UnavailableFaults,
+    /// The staleness of the reads, if the campaign does not check the `staleness` model.
+    pub staleness: Option<StalenessMeasurement>,
+}
+
+impl Results {
+    /// Returns the outcome of a run with these results and problems.
+    pub fn outcome(&self, problems: &[Problem]) -> Outcome {
+        outcome_of(&self.verdicts, problems).max(self.unavailable.outcome())
+    }
+
+    /// Returns the staleness of the reads, whether it was checked or only measured.
+    pub fn any_staleness(&self) -> Option<StalenessMeasurement> {
+        self.staleness
+            .clone()
+            .or_else(|| StalenessMeasurement::of_model(self.verdicts.iter().map(|judged| &judged.verdict)))
+    }
+}
+
+impl RunReport {
+    /// Returns a copy of the results.
+    pub fn results(&self) -> Results {
+        Results {
+            verdicts: self.verdicts.clone(),
+            unavailable: self.unavailable.clone(),
+            staleness: self.staleness.clone(),
+        }
+    }
+
+    /// Makes the outcome `unknown` if a kind of fault was unavailable. A worse outcome remains.
+    pub fn require_faults(&mut self) {
+        self.unavailable.are_required = true;
+        self.outcome = self.outcome.max(self.unavailable.outcome());
+        self.exit_code = self.outcome.exit_code();
+    }
+}

@@ -1,0 +1,77 @@
+//! The kinds of faults that a plan contains but the machine cannot inject, such as `links` without
+//! access to a TUN device.
+//!
+//! The environment stores them in the run's directory.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use hearsay_plan::internal::Plan;
+
+use crate::exit::Outcome;
+use crate::store::{RunDirectory, StoreError, load_json, write_json};
+
+/// The name under which JSON and JUnit reports list the unavailable faults.
+pub const FAULT_INJECTION: &str = "fault-injection";
+
+/// The kinds of faults that a run could not inject.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UnavailableFaults {
+    /// The kinds, sorted by name.
+    pub kinds: Vec<UnavailableFault>,
+    /// Whether the user required every kind, with `--require-faults`.
+    pub are_required: bool,
+}
+
+/// One kind of fault that a run could not inject.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnavailableFault {
+    /// The name of the kind.
+    pub kind: String,
+    /// The number of such faults in the plan.
+    pub count: u64,
+    /// A sentence with the reason.
+    pub explanation: String,
+}
+
+impl UnavailableFaults {
+    /// Stores the reason why each kind of fault is unavailable. Kinds that the plan does not contain
+    /// are omitted.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be written.
+    pub fn save(plan: &Plan, run: &RunDirectory, mut reasons: BTreeMap<&str, String>) -> Result<(), StoreError> {
+        reasons.retain(|kind, _| count_faults(plan, kind) > 0);
+        if reasons.is_empty() { Ok(()) } else { write_json(&path(run), &reasons) }
+    }
+
+    /// Loads the unavailable faults of a stored run.
+    pub(crate) fn load(plan: &Plan, run: &RunDirectory) -> Result<UnavailableFaults, StoreError> {
+        let reasons: BTreeMap<String, String> = load_json(&path(run))?.unwrap_or_default();
+        let kinds = reasons.into_iter().map(|(kind, reason)| UnavailableFault {
+            count: count_faults(plan, &kind),
+            explanation: format!("`{kind}` could not be injected: {reason}."),
+            kind,
+        });
+        Ok(UnavailableFaults { kinds: kinds.collect(), are_required: false })
+    }
+
+    /// Returns the best outcome that the run can have.
+    pub fn outcome(&self) -> Outcome {
+        if self.failure().is_some() { Outcome::Unknown } else { Outcome::AsExpected }
+    }
+
+    /// Returns the explanation if the run cannot pass, because it required an unavailable fault.
+    pub fn failure(&self) -> Option<String> {
+        let sentences = Vec::from_iter(self.kinds.iter().map(|fault| fault.explanation.as_str()));
+        (self.are_required && !sentences.is_empty()).then(|| sentences.join(" "))
+    }
+}
+
+fn count_faults(plan: &Plan, kind: &str) -> u64 {
+    plan.faults.iter().filter(|planned| planned.fault.kind() == kind).count() as u64
+}
+
+fn path(run: &RunDirectory) -> PathBuf {
+    run.path().join("unavailable_faults.json")
+}
