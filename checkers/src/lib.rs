@@ -144,5 +144,6 @@ pub use verdict::{Judgement, KindCount, Verdict};
 /// Items for Hearsay's own crates and tests. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::history::siblings::encode_siblings;
     pub use crate::selection::vocabularies::{declares_its_functions, have_same_functions};
 }

@@ -11,6 +11,7 @@ mod sorted_map;
 mod sorted_set;
 pub mod suggest;
 pub mod svg;
+mod wrap;
 
 pub use plural::counted;
 
@@ -20,4 +21,8 @@ pub mod internal {
     pub use crate::sort::OrderBy;
     pub use crate::sorted_map::SortedMap;
     pub use crate::sorted_set::SortedSet;
+    pub use crate::wrap::wrap_words;
+
+    /// The number of nanoseconds in a millisecond.
+    pub const NS_PER_MS: u64 = 1_000_000;
 }

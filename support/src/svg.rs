@@ -97,19 +97,9 @@ pub fn shortened(text: &str, letters_max: usize) -> String {
 /// Wraps a sentence and repeats its indentation on each line. Overlong words are truncated.
 fn wrapped(sentence: &str, letters_max: usize) -> Vec<String> {
     let indent = sentence.chars().take_while(|letter| *letter == ' ').count();
-    let indented = |word: String| "\u{a0}".repeat(indent) + &word;
-    let mut lines = vec![String::new()];
-    for word in sentence.split_whitespace().map(|word| shortened(word, letters_max - 1)) {
-        let line = lines.last_mut().expect("the list starts with one line");
-        if line.is_empty() {
-            *line = indented(word);
-        } else if line.chars().count() + 1 + word.chars().count() <= letters_max {
-            *line = format!("{line} {word}");
-        } else {
-            lines.push(indented(word));
-        }
-    }
-    lines
+    let width = letters_max.saturating_sub(indent);
+    let words = sentence.split_whitespace().map(|word| shortened(word, letters_max - 1));
+    crate::wrap::wrap_words(words, width, width).iter().map(|line| "\u{a0}".repeat(indent) + line).collect()
 }
 
 #[cfg(test)]

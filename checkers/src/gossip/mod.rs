@@ -7,6 +7,8 @@
 //! - A model holds only if every polled node gave a valid answer in the last round.
 //! - Disagreement is a violation only in a round that began at or after the deadline.
 
+use hearsay_support::internal::NS_PER_MS;
+
 pub mod broadcast;
 mod changes;
 mod conclusion;
@@ -30,7 +32,6 @@ pub const CONVERGENCE: &str = "convergence";
 /// The kind of violation for a successful reply that a client cannot parse.
 pub const CORRUPT_KIND: &str = "corrupt-reply";
 const MEMBERSHIP: &str = "membership";
-const NS_PER_MS: u64 = 1_000_000;
 
 #[cfg(test)]
 mod tests;

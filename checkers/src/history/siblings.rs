@@ -2,6 +2,11 @@
 
 use super::event::Operation;
 
+/// Returns the stored form of a list of siblings.
+pub fn encode_siblings(values: &[u64]) -> String {
+    format!("{} siblings: {values:?}", values.len())
+}
+
 /// Parses a list of siblings. Returns `None` for any other text.
 pub(crate) fn parse(text: Option<&str>) -> Option<Vec<u64>> {
     let list = text?.split_once(" siblings: [")?.1.strip_suffix(']')?;

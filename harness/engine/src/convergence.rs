@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_checkers::FinalEntry;
+use hearsay_checkers::internal::encode_siblings;
 use hearsay_core::{Key, LocalEntry, NodeId, StatusReport, Value};
 use hearsay_plan::internal::Plan;
 use hearsay_support::counted;
@@ -116,7 +117,7 @@ pub(crate) fn add_siblings(entries: &mut [FinalEntry], scans: &Scans) {
         let lines = stored.value.iter().flat_map(|value| value.0.split(|byte| *byte == b'\n'));
         let siblings: Vec<u64> =
             lines.map(|line| decode_value(&Value(line.to_vec())).unwrap_or(FOREIGN_VALUE)).collect();
-        entry.content = Some(format!("{} siblings: {siblings:?}", siblings.len()));
+        entry.content = Some(encode_siblings(&siblings));
     }
 }
 

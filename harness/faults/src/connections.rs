@@ -75,3 +75,47 @@ pub(crate) async fn inject(
     evidence.left_out = context.primitives.disrupt_connections(evidence, pairs, disruption).await?.err();
     Ok(())
 }
+
+/// Defines the items of `Kind` that both faults share, for a struct with the fields `pairs` and `percent`.
+macro_rules! connection_fault {
+    (code: $code:literal, resets: $resets:literal) => {
+        const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
+        const PARAMETERS: &'static [KeySpec] = PARAMETERS;
+        const ACTS_DURING_INJECTION: bool = true;
+        const DISRUPTS_CONNECTIONS: bool = true;
+        const OF_PAIRS: Option<Pairs<'static>> = connections::OF_PAIRS;
+        /// The number of servers and the percentage of replies.
+        type Variant = (Size, u8);
+        type State = ();
+
+        fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<(Size, u8)>> {
+            connections::read(fields, nodes, reader)
+        }
+
+        fn code(&(size, _): &(Size, u8)) -> u64 {
+            $code + size_code(size)
+        }
+
+        fn draw(&(size, percent): &(Size, u8), nodes: u16, random: &mut impl Rng) -> Self {
+            Self { pairs: connections::draw(size, nodes, random), percent }
+        }
+
+        fn problems(&self, _duration_ms: u64) -> Vec<String> {
+            connections::problems(self.percent)
+        }
+
+        fn require(&self, _nodes: &[NodeId], required: &mut Requirements) {
+            required.connect(&self.pairs);
+        }
+
+        async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
+            connections::inject(&self.pairs, $resets, self.percent, context, evidence).await
+        }
+
+        async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
+            context.primitives.restore_connections(evidence).await
+        }
+    };
+}
+
+pub(crate) use connection_fault;

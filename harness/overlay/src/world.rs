@@ -18,13 +18,12 @@ use hearsay_core::dissemination::{
 };
 use hearsay_core::internal::{DisseminationInput, DisseminationMessage, Effects, Planted};
 use hearsay_core::{Link, NodeId, Time};
+use hearsay_support::internal::NS_PER_MS;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::schedule::{STEP_NS, Schedule};
 
-/// The number of nanoseconds in a millisecond.
-const NS_PER_MS: u64 = 1_000_000;
 /// The maximum number of pending events. It stops a broadcast storm from exhausting memory.
 const PENDING_EVENTS_MAX: usize = 4_000_000;
 

@@ -16,13 +16,13 @@ use hearsay_engine::report::{FaultReport, ProblemKind};
 use hearsay_engine::store::{RunDirectory, load_case};
 use hearsay_faults::Endpoint;
 use hearsay_faults::internal::Fault;
+use hearsay_support::internal::NS_PER_MS;
 use hearsay_workloads::RESTARTS;
 use serde::{Deserialize, Serialize};
 
 use super::episode::{Episode, Route};
 use super::script::Script;
 
-const NS_PER_MS: u64 = 1_000_000;
 /// The number of episodes that are tried alone as the cause of a failure.
 const SUSPECTS_MAX: usize = 3;
 /// The last successful write can precede the fault that stopped the writes by about this time.

@@ -15,6 +15,7 @@
 
 use std::collections::VecDeque;
 
+use hearsay_checkers::internal::encode_siblings;
 use hearsay_checkers::{Event, EventType, Function, Items};
 use hearsay_core::{ClientRequest, ClientResponse, Key, KeyRange, Level, NodeId, ReadOptions, Value, WriteOptions};
 use hearsay_support::internal::SortedMap;
@@ -297,7 +298,7 @@ impl ClientProcess {
         match numbers().try_fold(None, |last, number| number.map(|number| last.max(Some(number)))) {
             Ok(last) if values.len() > 1 => {
                 let numbers: Vec<u64> = numbers().flatten().collect();
-                (EventType::Ok, last, Some(format!("{} siblings: {numbers:?}", numbers.len())))
+                (EventType::Ok, last, Some(encode_siblings(&numbers)))
             }
             Ok(only) => (EventType::Ok, only, None),
             Err(corrupt) => (EventType::Ok, Some(FOREIGN_VALUE), Some(corrupt)),

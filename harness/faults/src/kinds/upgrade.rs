@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use hearsay_core::NodeId;
+use hearsay_support::internal::NS_PER_MS;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
@@ -18,7 +19,6 @@ use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Reader, Shape, sh
 use crate::{key, key_docs};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-const NS_PER_MS: u64 = 1_000_000;
 
 /// Restarts nodes in turn with the subject's second version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,6 +3,7 @@
 
 pub(crate) mod cluster;
 pub(crate) mod disk;
+mod image;
 pub(crate) mod plans;
 pub mod v2;
 

@@ -12,7 +12,7 @@ use hearsay_engine::blame::reports_data_loss;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::forbidden_logs::judge_logs;
 use hearsay_engine::internal::judge::{judge_run, judge_without_plan, options_of};
-use hearsay_engine::internal::{Circumstances, FAULT_INJECTION, Results, RunReport, outcome_of};
+use hearsay_engine::internal::{Circumstances, Results, RunReport};
 use hearsay_engine::programs::expected_verdicts;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};

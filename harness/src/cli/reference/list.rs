@@ -8,6 +8,7 @@ use hearsay_faults::KindDoc;
 use hearsay_faults::internal::KINDS;
 use hearsay_plan::campaign::internal::parse;
 use hearsay_plan::{LinkScope, PartitionShape, subject};
+use hearsay_support::internal::wrap_words;
 use hearsay_workloads::internal::WorkloadSpec;
 use serde::Serialize;
 
@@ -131,17 +132,9 @@ pub(crate) fn run(args: &ListArgs) -> ExitCode {
 
 /// Appends `text` to `first`, wrapped at [`WIDTH`]. Further lines are indented by `indent` columns.
 fn wrap_text(first: &str, indent: usize, text: &str) -> String {
-    let (mut lines, mut line) = (String::new(), first.to_owned());
-    for (index, word) in text.split_whitespace().enumerate() {
-        if index > 0 && line.chars().count() + 1 + word.chars().count() > WIDTH {
-            lines += &format!("{line}\n");
-            line = " ".repeat(indent);
-        } else if index > 0 {
-            line.push(' ');
-        }
-        line.push_str(word);
-    }
-    lines + line.trim_end() + "\n"
+    let lines = wrap_words(text.split_whitespace(), WIDTH.saturating_sub(first.chars().count()), WIDTH - indent);
+    let text = first.to_owned() + &lines.join(&format!("\n{:indent$}", ""));
+    text.trim_end().to_owned() + "\n"
 }
 
 /// A name with its description.

@@ -6,12 +6,12 @@ use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::HarnessResult;
 use hearsay_plan::internal::PlannedFault;
 
-use super::{MILLISECOND, Nemesis, Obstacle};
+use super::{NS_PER_MS, Nemesis, Obstacle};
 use crate::environment::unless_ended;
 use crate::schedule::timeline::FaultStep;
 
 /// The nanoseconds for which incomplete repairs of a restored node are repeated.
-const REPAIR_WITHIN: u64 = 5_000 * MILLISECOND;
+const REPAIR_WITHIN: u64 = 5_000 * NS_PER_MS;
 /// The time that a subject's node may need to prepare an empty disk.
 const PREPARATION_MS: u64 = 3_000;
 const REPAIR_RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -41,7 +41,7 @@ impl Nemesis<'_> {
     /// Returns `false` if the run ended first.
     pub(super) async fn make_backups(&mut self, until_ms: u64, delay: u64) -> HarnessResult<bool> {
         while let Some((time_ms, index)) = self.backups.pop_if(|(time_ms, _)| *time_ms <= until_ms) {
-            let due = time_ms * MILLISECOND + delay;
+            let due = time_ms * NS_PER_MS + delay;
             if unless_ended(self.environment, self.record_verifications_until(due)).await.is_none() {
                 return Ok(false);
             }

@@ -6,7 +6,7 @@ use hearsay_core::NodeId;
 use hearsay_faults::Evidence;
 use hearsay_faults::internal::Fault;
 
-use super::{MILLISECOND, Nemesis};
+use super::{NS_PER_MS, Nemesis};
 use crate::RunOutcome;
 use crate::report::{FaultReport, ProblemKind};
 
@@ -138,7 +138,7 @@ impl Nemesis<'_> {
     /// Reports the procedures that outlasted the workload, so that part of them ran without load.
     pub(crate) fn report_overruns(&self, outcome: &mut RunOutcome, load_ms: u64) {
         for (_, report) in self.reports.iter().filter(|(index, _)| self.fault(**index).is_procedure()) {
-            if let Some(overrun) = report.to.and_then(|to| to.checked_sub(load_ms * MILLISECOND)) {
+            if let Some(overrun) = report.to.and_then(|to| to.checked_sub(load_ms * NS_PER_MS)) {
                 outcome.notes.push(format!(
                     "weaker evidence: {} ({}) ended {:.1} s after the workload; raise its `for` and `phases.faults`",
                     report.id,

@@ -28,7 +28,7 @@ use futures::StreamExt;
 use futures::future::{Either, LocalBoxFuture, select};
 use futures::stream::FuturesUnordered;
 use hearsay_core::NodeId;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
 use hearsay_workloads::stream;
 use rand::Rng;
 
@@ -47,15 +47,14 @@ use triggers::Triggers;
 
 /// The maximum time to wait for all other nodes to be ready before a disk is emptied.
 const OTHERS_READY_WITHIN: Duration = Duration::from_secs(3);
-const MILLISECOND: u64 = 1_000_000;
 /// An injection or heal that takes more than this many nanoseconds delays all later steps.
-const SLOW_STEP: u64 = 500 * MILLISECOND;
+const SLOW_STEP: u64 = 500 * NS_PER_MS;
 /// The largest cluster in which every member is asked about a ring change at the end of its fault.
 const RING_POLL_ALL_MAX: usize = 64;
 /// The number of members of a larger cluster that are asked.
 const RING_SAMPLE: usize = 16;
 /// The nanoseconds that these members have to respond.
-const RING_SAMPLE_WITHIN: u64 = 200 * MILLISECOND;
+const RING_SAMPLE_WITHIN: u64 = 200 * NS_PER_MS;
 
 /// Returns the timeout for verifying recovery. A ring change gets longer, because it waits for
 /// members that later faults take out of service.
@@ -123,7 +122,7 @@ impl<'a> Nemesis<'a> {
             zones: &plan.zones,
 
             faults: &plan.faults,
-            faults_end: end_ms * MILLISECOND,
+            faults_end: end_ms * NS_PER_MS,
             converge_within: Duration::from_millis(plan.phases.converge_within_ms),
             at_leader: plan.at_leader,
             leader_faults: &plan.leader_faults,
@@ -171,10 +170,10 @@ impl<'a> Nemesis<'a> {
                 return Ok(false);
             }
 
-            let due = at_ms * MILLISECOND + self.offset_ns(step, index) + delay;
+            let due = at_ms * NS_PER_MS + self.offset_ns(step, index) + delay;
             // The clients follow the planned members, so a change of the members is never skipped.
             let may_skip = step == FaultStep::Inject && delay > 0 && !self.fault(index).changes_ring();
-            if may_skip && due + self.faults[index].duration_ms * MILLISECOND > self.faults_end {
+            if may_skip && due + self.faults[index].duration_ms * NS_PER_MS > self.faults_end {
                 self.disarm();
                 self.skip_for(index, Obstacle::Late)?;
             }
@@ -202,12 +201,11 @@ impl<'a> Nemesis<'a> {
             if step == FaultStep::Inject && self.fault(index).is_procedure() {
                 // A procedure is over once it is injected. It is late only by what exceeds its reserved time.
                 self.take_step(FaultStep::Heal, index, &[]).await?;
-                took = took.saturating_sub(self.faults[index].duration_ms * MILLISECOND);
+                took = took.saturating_sub(self.faults[index].duration_ms * NS_PER_MS);
             }
             // With restores, an injection may have waited for nodes to catch up.
-            let is_cut_short = self.has_restores
-                && step == FaultStep::Inject
-                && took > self.faults[index].duration_ms * MILLISECOND / 2;
+            let is_cut_short =
+                self.has_restores && step == FaultStep::Inject && took > self.faults[index].duration_ms * NS_PER_MS / 2;
             if self.waits_for_events || is_cut_short || (!primitives.nodes_tell() && took > SLOW_STEP) {
                 delay += took;
             }
@@ -263,7 +261,7 @@ impl<'a> Nemesis<'a> {
     fn offset_ns(&self, step: FaultStep, index: usize) -> u64 {
         let name = self.faults[index].id.bytes().fold(0_u64, |name, byte| name << 8 ^ name >> 56 ^ u64::from(byte));
         match step {
-            FaultStep::Inject => stream(self.seed, "fault-moment", name).next_u64() % MILLISECOND,
+            FaultStep::Inject => stream(self.seed, "fault-moment", name).next_u64() % NS_PER_MS,
             FaultStep::Heal => 0,
         }
     }

@@ -19,7 +19,7 @@ use hearsay_plan::Wait;
 use hearsay_plan::internal::{Fault, Plan};
 use hearsay_support::internal::{SortedMap, SortedSet};
 
-use super::{MILLISECOND, Nemesis, Obstacle, new_report};
+use super::{NS_PER_MS, Nemesis, Obstacle, new_report};
 use crate::RunOutcome;
 use crate::environment::unless_ended;
 use crate::report::ProblemKind;
@@ -108,8 +108,8 @@ impl Nemesis<'_> {
         self.log_step(&report, "armed", None, Some(&trigger.event.to_string()))?;
 
         let began = primitives.now();
-        let latest = self.faults_end.saturating_sub(planned.duration_ms * MILLISECOND);
-        let timeout = primitives.sleep_until(latest.min(began + trigger.within_ms * MILLISECOND));
+        let latest = self.faults_end.saturating_sub(planned.duration_ms * NS_PER_MS);
+        let timeout = primitives.sleep_until(latest.min(began + trigger.within_ms * NS_PER_MS));
         let firing = match unless_ended(self.environment, select(pin!(self.firing(&trigger)), timeout)).await {
             None => return Ok(false),
             Some(Either::Left((firing, _))) => Some(firing),
@@ -208,7 +208,7 @@ impl Nemesis<'_> {
         }
 
         let primitives = self.environment.primitives();
-        let deadline = self.faults_end.min(primitives.now() + wait.within_ms * MILLISECOND);
+        let deadline = self.faults_end.min(primitives.now() + wait.within_ms * NS_PER_MS);
         let before = primitives.acknowledged_writes();
         while primitives.acknowledged_writes() < before + PROGRESS_WRITES && primitives.now() < deadline {
             self.record_verifications_until(primitives.now() + POLL_INTERVAL.as_nanos() as u64).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
-use hearsay_batch::internal::{Chosen, Variation, check_process_count, choose_all, is_directory};
+use hearsay_batch::internal::{Variation, check_process_count, choose_all, is_directory};
 use hearsay_batch::reports::OutputPaths;
 use hearsay_kubernetes::internal::Batch;
 use hearsay_plan::campaign::internal::Campaign;

@@ -18,6 +18,7 @@ use hearsay_plan::campaign;
 use hearsay_plan::internal::{Plan, PlannedFault, make_plan};
 use hearsay_sandbox::LiveHistory;
 use hearsay_sandbox::internal::read_final_state;
+use hearsay_support::internal::NS_PER_MS;
 
 use self::store::{Bug, Driver, Store};
 use super::history::History;
@@ -31,7 +32,6 @@ const TICK_MS: u64 = 50;
 const POLL_MS: u64 = 250;
 /// The time to converge, and the time for which the agreement must then last.
 const WAIT_MS: u64 = 3_000;
-const NS_PER_MS: u64 = 1_000_000;
 
 async fn run(bug: Option<Bug>, seed: u64) -> RunReport {
     let directory = tempfile::tempdir().unwrap();
