@@ -154,7 +154,7 @@ settings: { replication: 2 }
 
     fn parse(text: &str) -> Result<NodeConfig, String> {
         let file = NodeConfig::parse(text, Path::new("/etc/hearsay/n1.yaml"));
-        file.map(|file| file.config).map_err(|error| error.to_string())
+        file.map_err(|error| error.to_string())
     }
 
     #[test]
@@ -181,6 +181,17 @@ settings: { replication: 2 }
         assert_eq!(config.settings.members, [NodeId(1), NodeId(2)]);
         assert_eq!(config.settings.vnodes, hearsay_core::internal::ClusterConfig::default().vnodes);
         assert_eq!(config.log, "info");
+    }
+
+    #[test]
+    fn near_neighbors_can_be_set_in_either_place_but_not_in_both() {
+        let with = |top_level: &str, setting: &str| {
+            parse(&(GOOD.replace("settings: {", &format!("{top_level}\nsettings: {{dissemination: {{}}, {setting}"))))
+        };
+        let config = with("near_neighbors: 2", "").unwrap();
+        assert_eq!(config.settings.near_neighbors, 2);
+        assert_eq!(with("", "near_neighbors: 2,"), Ok(config));
+        assert!(with("near_neighbors: 2", "near_neighbors: 3,").unwrap_err().contains("set twice"));
     }
 
     #[test]

@@ -63,6 +63,12 @@ mod tests {
     }
 
     #[test]
+    fn nodes_may_differ_in_their_near_neighbors_and_their_retention() {
+        let changed = ClusterConfig { near_neighbors: 2, broadcast_retention_kib: 1, ..ClusterConfig::default() };
+        assert_eq!(config_digest(&changed), config_digest(&ClusterConfig::default()));
+    }
+
+    #[test]
     fn a_hello_is_refused_for_id_cluster_and_configuration() {
         let digest = config_digest(&ClusterConfig::default());
         let own = Hello { cluster: "demo".into(), node: NodeId(1), incarnation: 1, config_digest: digest };

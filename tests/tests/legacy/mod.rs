@@ -1,5 +1,6 @@
 //! Tests the released forms of the Rust API, which current code does not use.
 
+mod conversions;
 mod without_records;
 
 use std::path::Path;

@@ -1,8 +1,9 @@
 //! The released `Trial` and `Search`, which exist for both released forms of a plan.
 
 /// Defines `Trial` and `Search` for the type `Plan` and the function `freeze` of the calling module.
+/// The argument is the header under which the API listing shows `run` and `into_plan`.
 macro_rules! search_api {
-    () => {
+    (impl $($header:tt)+) => {
         use std::sync::Arc;
         use std::sync::atomic::AtomicBool;
 
@@ -117,22 +118,6 @@ macro_rules! search_api {
                 self.idle.as_ref().expect(NO_PANIC)
             }
 
-            /// Shrinks the plan until no pass makes progress or the budget expires.
-            pub fn run(&mut self) {
-                let anomaly = self.anomaly;
-                self.idle = Some(self.resume(|mut search| {
-                    search.run();
-                    search.with_arguments(&Idle, anomaly, &ignore_plan)
-                }));
-                self.best = freeze(self.idle().best());
-            }
-
-            /// Returns the shrunk plan, ready to be saved, and the reason why the search ended.
-            pub fn into_plan(mut self, anomaly: &Anomaly) -> (Plan, Ended) {
-                let (plan, ended) = self.resume(|search| search.into_plan(anomaly));
-                (freeze(&plan), ended)
-            }
-
             /// The smallest plan so far.
             pub fn best(&self) -> &Plan {
                 &self.best
@@ -161,6 +146,24 @@ macro_rules! search_api {
             /// Whether the search stopped early, because of its budget or an interruption.
             pub fn is_cut_off(&self) -> bool {
                 self.idle().is_cut_off()
+            }
+        }
+
+        impl $($header)+ {
+            /// Shrinks the plan until no pass makes progress or the budget expires.
+            pub fn run(&mut self) {
+                let anomaly = self.anomaly;
+                self.idle = Some(self.resume(|mut search| {
+                    search.run();
+                    search.with_arguments(&Idle, anomaly, &ignore_plan)
+                }));
+                self.best = freeze(self.idle().best());
+            }
+
+            /// Returns the shrunk plan, ready to be saved, and the reason why the search ended.
+            pub fn into_plan(mut self, anomaly: &Anomaly) -> (Plan, Ended) {
+                let (plan, ended) = self.resume(|search| search.into_plan(anomaly));
+                (freeze(&plan), ended)
             }
         }
     };

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
+use hearsay_engine::report::RunReport;
 use hearsay_plan::{Plan, campaign, make_plan};
 use hearsay_sim::simulate;
 use hearsay_workloads::Expectation;

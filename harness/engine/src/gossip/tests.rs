@@ -12,6 +12,10 @@ fn plan() -> Plan {
     make_plan(&campaign::internal::parse("c.yaml", text).unwrap(), 1)
 }
 
+fn judgement(observations: &[Observation], delays: &Delays) -> Judgement {
+    run_verdicts(&plan(), &Case::default(), observations, delays, &Default::default())[0].judgement
+}
+
 /// Returns observations in which n1 still lists n2 after three seconds of a fault.
 fn unnoticed(faults: &str) -> Vec<Observation> {
     let lines = [
@@ -34,25 +38,19 @@ fn an_unnoticed_failure_is_a_violation_unless_the_machine_stalled() {
 
     for faults in [r#"{"down":[2]}"#, r#"{"paused":[2]}"#, r#"{"blocked":[[2,1]]}"#] {
         let observations = unnoticed(faults);
-        let judge = |delays: &Delays| {
-            verdicts_with(&plan().try_into().unwrap(), &Case::default(), &observations, delays)[0].judgement
-        };
+        let judge = |delays: &Delays| judgement(&observations, delays);
         assert_eq!((judge(&Delays::default()), judge(&stall)), (Judgement::Violated, Judgement::Unknown), "{faults}");
 
         let peak = |curve: &Curve| curve.points.iter().map(|(_, count)| *count).max().unwrap();
-        assert_eq!(
-            Vec::from_iter(curves(&plan().try_into().unwrap(), &observations).iter().map(peak)),
-            [1, 0],
-            "{faults}"
-        );
+        assert_eq!(Vec::from_iter(curves::curves(&plan(), &observations).iter().map(peak)), [1, 0], "{faults}");
     }
 }
 
 #[test]
 fn only_a_corrupt_answer_is_the_fault_of_the_node() {
-    for (mark, expected) in [(crate::client::ReplyError::CorruptReply, Judgement::Violated), ("", Judgement::Unknown)] {
+    for (mark, expected) in [(ReplyError::CorruptReply.prefix(), Judgement::Violated), ("", Judgement::Unknown)] {
         let answer = Observation::Invalid { time: 0, node: NodeId(1), reason: format!("{mark}garbage") };
-        assert_eq!(verdicts(&plan().try_into().unwrap(), &Case::default(), &[answer])[0].judgement, expected);
+        assert_eq!(judgement(&[answer], &Delays::default()), expected);
     }
 }
 

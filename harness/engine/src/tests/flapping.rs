@@ -8,7 +8,7 @@ use hearsay_plan::internal::make_plan;
 use super::toy::Toy;
 use super::{CRASH, MILLISECOND};
 use crate::client::encode_value;
-use crate::gossip::{Item, Reply, verdicts};
+use crate::gossip::{Item, Reply, run_verdicts};
 
 const LOAD_MS: u64 = 22_000;
 const PERIOD_MS: u64 = 4_000;
@@ -86,7 +86,11 @@ fn converges(replicas: Replicas) -> bool {
     let toy = Toy { replicas, ..Toy::default() };
     match toy.run(&plan).final_state {
         Some(state) => state.converged_after.is_some(),
-        None => verdicts(&plan.try_into().unwrap(), &case(), &toy.observations.take())[0].judgement == Judgement::Holds,
+        None => {
+            let semantics = crate::semantics::derive_semantics(&plan, &case(), &Default::default());
+            let verdicts = run_verdicts(&plan, &case(), &toy.observations.take(), &Default::default(), &semantics);
+            verdicts[0].judgement == Judgement::Holds
+        }
     }
 }
 

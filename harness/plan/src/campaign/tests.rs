@@ -309,6 +309,8 @@ fn every_cluster_setting_can_be_set() {
         hint_window_ms: 3_600_000,
         hints_bytes_max: 1_000,
         hint_replay_per_s: 50,
+        near_neighbors: 0,
+        broadcast_retention_kib: 4_096,
         speculative_delay_ms: Some(20),
         speculative_percentile: Some(95),
         detection: hearsay_core::internal::Detection::Phi,

@@ -7,13 +7,17 @@ use hearsay_workloads::Expectation;
 use serde_json::Value;
 
 use super::types::Page;
-use super::{OPERATIONS_MAX, PageOperation, Sample, SmallerPlan, render_page};
+use super::{OPERATIONS_MAX, PageOperation, Sample, SmallerPlan};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind};
 
 /// Text that would end a script, a comment or an attribute if it were not escaped.
 const HOSTILE: &str = "</script><script>alert(1)</script><!-- ]]> \" ' & \u{2028} 🦀 \\u003c";
+
+fn render_page(page: &Page<'_>) -> String {
+    super::html::render_page(page, &[], &[])
+}
 
 fn report() -> RunReport {
     RunReport {

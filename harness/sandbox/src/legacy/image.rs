@@ -6,8 +6,8 @@ impl ImageRoot {
     /// Returns the options of `unshare` that run a command in the mounted root, in the image's
     /// working directory and as its user. With `not_root`, `nobody` replaces the root user.
     pub fn unshare_options(&self, not_root: bool) -> Vec<String> {
-        let process = &self.image().process;
-        let mut options = vec![format!("--root={}", self.path().display()), format!("--wd=/{}", process.cwd.display())];
+        let directory = self.working_directory();
+        let mut options = vec![format!("--root={}", self.path().display()), format!("--wd={}", directory.display())];
         if let Some((uid, gid)) = self.user().or(not_root.then_some(NOBODY)) {
             // In a nested user namespace, the process has this ID and still owns all files.
             options.extend(["--user".to_owned(), format!("--map-user={uid}"), format!("--map-group={gid}")]);

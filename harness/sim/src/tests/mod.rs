@@ -13,6 +13,7 @@ mod processes;
 mod ring;
 mod runs;
 mod scale;
+mod settings;
 mod zones;
 
 use hearsay_soak as soak;

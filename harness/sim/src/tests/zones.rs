@@ -93,7 +93,6 @@ fn clients_stay_in_their_zones_in_a_large_cluster_whose_ring_changes() {
     }
     assert_eq!(used, (0..12).map(|client| (client, [client as usize % 3].into())).collect());
     assert_eq!(Plan::from_yaml("plan.yaml".as_ref(), &plan.to_yaml()).unwrap(), plan);
-    assert!(hearsay_plan::Plan::try_from(plan.clone()).unwrap_err().contains("`zones` needs"));
     passes(&plan);
 }
 

@@ -130,7 +130,7 @@ fn choose(args: &RunArgs) -> Result<Vec<Chosen>, String> {
             .iter()
             .filter(|warning| warnings.insert((*warning).clone()))
             .for_each(|warning| warn(warning));
-        let plan = || args.plan_of(&campaign, args.seed.unwrap_or_default());
+        let plan = || args.plan_of(campaign, args.seed.unwrap_or_default());
         // A campaign that has its own process fails without affecting the others.
         let checked = match (is_pooled(args), args.sim) {
             (true, true) => super::check_simulated(&plan()),

@@ -52,11 +52,8 @@ fn validate(arguments: &str) -> Result<(), String> {
     let names: Vec<String> = args.campaign.iter().chain(&args.more).filter_map(locate).collect();
     let chosen = choose_all(&names, Variation::new(&args.set, &args.matrix, args.swarm));
 
-    let mut simulated = chosen
-        .map_err(|error| error.to_string())?
-        .into_iter()
-        .filter_map(|it| it.campaign.as_ref())
-        .filter(|_| args.sim);
+    let mut simulated =
+        chosen.map_err(|error| error.to_string())?.into_iter().filter_map(|it| it.campaign).filter(|_| args.sim);
     simulated.try_for_each(|campaign| super::check_simulated(&args.plan_of(&campaign, 1)))
 }
 

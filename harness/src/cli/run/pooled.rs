@@ -28,7 +28,7 @@ pub(super) fn run(args: &RunArgs, chosen: &[Chosen], outputs: &mut Outputs) -> R
     }
     let campaigns =
         Vec::from_iter(chosen.iter().map(|chosen| chosen.campaign.as_ref().expect("a pool does not run plan files")));
-    let plan_of = |job: &Job| args.plan_of(&campaigns[job.series], job.seed);
+    let plan_of = |job: &Job| args.plan_of(campaigns[job.series], job.seed);
     let store = |job: &Job, plan: &Plan, simulated: &Simulated, report: &mut RunReport| {
         store_run(&each[job.series], plan, simulated, report)
     };

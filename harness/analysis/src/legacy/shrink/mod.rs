@@ -14,7 +14,7 @@ use crate::legacy::search::search_api;
 use crate::shrink::anomaly::{Choice, Found, NothingToShrink};
 use crate::shrink::{Anomaly, PlanSize, RealProcesses, Shrunk, Witness};
 
-search_api!();
+search_api!(impl<'a> Search<'a>);
 
 /// Converts a plan that was derived from a frozen plan.
 fn freeze(plan: &CurrentPlan) -> Plan {

@@ -12,7 +12,7 @@ use crate::legacy::search::search_api;
 use crate::shrink::anomaly::Found;
 use crate::shrink::{Anomaly, Choice, NothingToShrink, PlanSize, RealProcesses, Shrunk, Witness};
 
-search_api!();
+search_api!(impl Search<'_>);
 
 fn freeze(plan: &CurrentPlan) -> Plan {
     Plan::derived(plan.clone())

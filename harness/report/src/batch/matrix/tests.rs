@@ -105,9 +105,9 @@ fn violated_cells_link_to_the_counterexample_with_the_lowest_seed() {
 /// Returns the matrix of one run with this history, as another shard would read it.
 fn measured(history: &str) -> Matrix {
     let case = hearsay_checkers::dsl::case(history).unwrap();
-    let mut report = report(1, &[["staleness", "any", "holds"]]);
-    report.verdicts[0].verdict = hearsay_checkers::measure_staleness(&case, &Default::default());
-    report.verdicts[0].verdict.evidence.insert("measured_only".to_owned(), 1.0);
+    let mut report = report(1, &[]);
+    let measured = hearsay_checkers::measure_staleness(&case, &Default::default());
+    report.staleness = Some(hearsay_engine::internal::StalenessMeasurement::new(measured));
 
     let mut row = Configuration::new("", "", "", []);
     row.record_run(&report, &Operations::of(&case));

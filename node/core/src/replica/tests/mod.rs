@@ -21,6 +21,7 @@ use hearsay_soak as soak;
 mod prelude {
     #[cfg(feature = "planted-bugs")]
     pub(super) use crate::internal::Bug;
+    pub(super) use crate::internal::{Cluster, ClusterConfig, Detection};
     pub(super) use crate::internal::{Input, Output, Planted, Send};
     pub(super) use crate::*;
 }
@@ -28,3 +29,16 @@ mod prelude {
 // Use the same allocator as the binary, because simulated clusters allocate heavily.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Starts an initial member without a planted bug.
+fn boot_member(
+    config: crate::config::ClusterConfig,
+    node: crate::NodeId,
+    incarnation: u64,
+    recovered: crate::RecoveredState,
+    seed: [u8; 32],
+    now: crate::Now,
+) -> Result<(crate::Replica, crate::internal::Output), crate::ConfigError> {
+    let cluster = crate::internal::Cluster::new(config)?;
+    crate::Replica::start(&cluster, None, crate::internal::Planted::NONE, node, incarnation, recovered, seed, now)
+}

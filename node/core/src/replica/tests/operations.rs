@@ -265,13 +265,15 @@ fn changes_of(base: &ClusterConfig) -> Vec<(&'static str, ClusterConfig)> {
         hint_replay_per_s: [10],
         speculative_delay_ms: [Some(1)],
         speculative_percentile: [Some(50)],
-        detection: [Detection::Phi],
+        detection: [Detection::Phi, Detection::Probes],
         phi_threshold: [2],
         conflict: [if base.conflict == Conflict::Dcc { Conflict::Lww } else { Conflict::Dcc }],
         exchange_interval_ms: [0],
         dot_log_max: [1],
         digest_reads: [false],
         reconciliation: [Reconciliation::Rateless],
+        near_neighbors: [0],
+        broadcast_retention_kib: [1],
     }
 }
 

@@ -4,6 +4,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use super::cluster::{TestCluster, config, key};
+use crate::replica::tests::boot_member;
 use crate::replica::tests::prelude::*;
 
 const A: NodeId = NodeId(1);
@@ -84,7 +85,7 @@ fn a_malformed_reply_is_logged_and_counted() {
 
     let now = Now { time: Time(0), wall: WallTime(1) };
     let config = ClusterConfig { reconciliation: Reconciliation::Rateless, ..config(2, 2) };
-    let (mut replica, _) = Replica::boot(config, A, 1, RecoveredState::default(), [0; 32], now).unwrap();
+    let (mut replica, _) = boot_member(config, A, 1, RecoveredState::default(), [0; 32], now).unwrap();
     let inputs = [Input::Link { peer: B, state: Link::Up }, Input::Peer { from: B, message: PeerMessage::Heartbeat }];
     let question = inputs.into_iter().flat_map(|input| replica.step(now, input).send).find_map(|send| {
         if let PeerMessage::Sync(SyncMessage::Nodes { question, .. }) = send.message { Some(question) } else { None }

@@ -7,7 +7,7 @@ use hearsay_faults::internal::FAULT_SPECS;
 use super::*;
 
 /// The number of keys in each released section of `key_history.txt`.
-const RELEASED: &[(&str, usize)] = &[("de60aa7", 482), ("cc3977e", 150)];
+const RELEASED: &[(&str, usize)] = &[("de60aa7", 482), ("cc3977e", 150), ("71eee71", 79)];
 
 fn paths_of(campaign: &str, parameters: &[&str]) -> Paths {
     Paths::of(&Node::parse(campaign).unwrap(), &Vec::from_iter(parameters.iter().map(|name| (*name).to_owned())))

@@ -10,6 +10,7 @@ mod unreachable_replicas;
 use alloc::vec::Vec;
 
 use super::cluster::{TestCluster, config, key};
+use crate::replica::tests::boot_member;
 use crate::replica::tests::prelude::*;
 use crate::storage::disk_format;
 
@@ -190,7 +191,7 @@ fn a_store_of_the_other_policy_is_refused_with_help() {
     let boot = |config: ClusterConfig, entries| {
         let recovered = RecoveredState { entries };
         let now = Now::default();
-        Replica::boot(config, NodeId(1), 1, recovered, [0; 32], now).map(|(_, output)| output.durable.puts)
+        boot_member(config, NodeId(1), 1, recovered, [0; 32], now).map(|(_, output)| output.durable.puts)
     };
     let of_dcc = boot(dcc(3), Vec::new()).expect("an empty store");
     let error = boot(config(3, 3), of_dcc).expect_err("another policy");

@@ -22,6 +22,7 @@ use proptest::prelude::*;
 use super::cluster::key;
 use crate::api::peer::causal::CausalMessage;
 use crate::api::peer::{OperationId, PeerMessage, ReadAnswer, ScanAnswer, SyncMessage};
+use crate::replica::tests::boot_member;
 use crate::replica::tests::prelude::*;
 use crate::storage::disk_format;
 use crate::storage::table::version_digest;
@@ -79,7 +80,7 @@ impl Single {
     fn boot(config: ClusterConfig, entries: Vec<(Vec<u8>, Vec<u8>)>) -> Single {
         let now = Now { time: Time(0), wall: WallTime(WALL) };
         let recovered = RecoveredState { entries };
-        let (replica, _) = Replica::boot(config, NodeId(1), 77, recovered, [3; 32], now).expect("boot");
+        let (replica, _) = boot_member(config, NodeId(1), 77, recovered, [3; 32], now).expect("boot");
         Single::of(replica)
     }
 
@@ -231,7 +232,7 @@ fn an_acknowledgement_for_an_earlier_incarnation_is_ignored() {
     let mut former = Single::new(config(), &[]);
     let id = operation(&former.put(Level::All));
     let now = Now { time: Time(0), wall: WallTime(WALL) };
-    let (replica, _) = Replica::boot(config(), NodeId(1), 78, RecoveredState::default(), [3; 32], now).expect("boot");
+    let (replica, _) = boot_member(config(), NodeId(1), 78, RecoveredState::default(), [3; 32], now).expect("boot");
     let mut node = Single::of(replica);
     node.put(Level::All);
     assert_eq!(answer(&node.ack(A, id)), None);
@@ -502,7 +503,7 @@ fn readiness_requires_the_caught_up_marker_of_the_current_ring() {
 fn a_store_of_another_node_is_refused() {
     let now = Now::default();
     let recovered = RecoveredState { entries: vec![disk_format::identity_entry(A)] };
-    let error = Replica::boot(config(), NodeId(1), 1, recovered, [0; 32], now).expect_err("the store of n2");
+    let error = boot_member(config(), NodeId(1), 1, recovered, [0; 32], now).expect_err("the store of n2");
     assert!(error.0.contains("belongs to n2"), "{error}");
 }
 

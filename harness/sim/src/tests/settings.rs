@@ -1,0 +1,49 @@
+//! Tests that the settings of a campaign take effect in its nodes.
+
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::internal::RunReport;
+use hearsay_plan::campaign;
+use hearsay_plan::internal::make_plan;
+use hearsay_report::internal::render;
+
+use crate::Settings;
+use crate::internal::simulate;
+
+fn run(cluster: &str, workload: &str, fault: &str) -> RunReport {
+    let text = format!(
+        "campaign: settings\ncluster: {{{cluster}}}\nworkload: {{{workload}}}\n\
+         phases: {{warmup: 3s, faults: 10s, healed: 5s}}\nfaults: {{between: 500ms, kinds: [{fault}]}}\n"
+    );
+    let campaign = campaign::internal::parse("settings.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+    let plan = make_plan(&campaign, 1);
+    simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new())
+}
+
+#[test]
+fn a_campaign_can_choose_either_detector_at_any_size() {
+    for (cluster, default, other) in
+        [("nodes: 9", "heartbeats", "probes"), ("nodes: 26, dissemination: {}", "probes", "heartbeats")]
+    {
+        let events = |detection: &str| {
+            let report = run(
+                &format!("{cluster}, detection: {detection}"),
+                "register: {rate: 10}",
+                "crash: {nodes: one, for: 6s}",
+            );
+            assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
+            report.simulation.unwrap().events
+        };
+        let by_size = events("timeout");
+        assert_eq!(events(default), by_size, "{cluster}");
+        assert_eq!(events(other) < by_size, other == "probes", "{cluster}");
+    }
+}
+
+#[test]
+fn a_small_retention_loses_the_broadcasts_of_a_partition() {
+    for (kib, passes) in [(4_096, true), (1, false)] {
+        let cluster = format!("nodes: 5, dissemination: {{}}, broadcast_retention_kib: {kib}");
+        let report = run(&cluster, "broadcast: {clients: 5, rate: 10}", "partition: {shapes: halves, for: 8s}");
+        assert_eq!(report.outcome == Outcome::AsExpected, passes, "{}", render(&report));
+    }
+}
