@@ -6,6 +6,7 @@
 
 pub mod parallel;
 mod plural;
+mod released;
 mod sort;
 mod sorted_map;
 mod sorted_set;

@@ -8,7 +8,7 @@ use hearsay_checkers::import::{Reading, ReadingError};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::RegisterSpec;
+use crate::register::RegisterSpec;
 
 /// The name of the workload, and of the check on the exits of its programs.
 pub const COMMAND: &str = "command";

@@ -7,9 +7,9 @@
 
 use rand::RngExt;
 
-use crate::register::{key_name, key_number};
+use crate::register::{RegisterSpec, key_name, key_number};
 use crate::settings::Setting;
-use crate::{Action, GeneratedOperation, RegisterSpec, stream};
+use crate::{Action, GeneratedOperation, stream};
 
 /// The maximum number of clients in a burst. Larger bursts would mostly test the server's backlog.
 const BURST_CLIENTS_MAX: u32 = 6;

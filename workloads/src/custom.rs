@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::contention::by_time;
-use crate::register::{Weighted, key_name};
-use crate::{Action, CommandSpec, GeneratedOperation, RegisterSpec, stream};
+use crate::register::{RegisterSpec, Weighted, key_name};
+use crate::{Action, CommandSpec, GeneratedOperation, stream};
 
 /// The name of the checker that runs the user's model program.
 pub const MODEL_PROGRAM: &str = "model-program";
@@ -201,10 +201,6 @@ impl CustomSpec {
     /// # Panics
     /// Panics if every weight is zero, and in the same cases as [`RegisterSpec::generate`].
     pub fn generate(&self, nodes: u16, load_ms: u64, seed: u64) -> Vec<GeneratedOperation> {
-        if self.command.is_some() {
-            return Vec::new();
-        }
-
         let kinds = Weighted::new(self.operations.iter().map(|operation| (operation, u64::from(operation.weight))));
         let (random, keys) = (stream(seed, "custom", 0), &self.load.weighted_keys());
         let mut sources = Sources { random, keys, first_key: 0, last_unique: 0 };
@@ -242,7 +238,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::Level;
+    use crate::level::Level;
 
     fn calls(operations: &[(&str, u32, Generator)]) -> Vec<Call> {
         let load = RegisterSpec {

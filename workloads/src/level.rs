@@ -14,6 +14,9 @@ pub const LEVELS_ALLOWED: &str =
 pub const WRITE_LEVELS_ALLOWED: &str =
     "any, one, two, three, quorum, all, local-one, local-quorum, each-quorum, or a number of replicas";
 
+/// The counts that a node would read as levels of zones.
+const RESERVED_COUNTS: std::ops::RangeInclusive<u8> = 241..=243;
+
 /// The number of replicas that must take part in an operation. It is written as `one`, `two`,
 /// `three`, `quorum`, `all`, `local-one`, `local-quorum`, `each-quorum`, a number, or `any` (writes only).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,36 +36,23 @@ pub enum Level {
     Count(u8),
     /// Writes only: one replica, or a hint for one.
     Any,
+    /// A number of replicas in one zone or in every zone.
+    Zoned(ZoneLevel),
 }
 
 impl Level {
-    /// One replica in the coordinator's zone.
-    pub const LOCAL_ONE: Level = Level::Count(241);
-    /// More than half of the replicas in the coordinator's zone.
-    pub const LOCAL_QUORUM: Level = Level::Count(242);
-    /// More than half of the replicas in every zone.
-    pub const EACH_QUORUM: Level = Level::Count(243);
-
-    /// Returns whether the level counts replicas by zone. This enum cannot gain a variant, so it encodes
-    /// these levels as counts that no cluster can meet.
+    /// Returns whether the level counts replicas by zone.
     pub fn counts_zones(self) -> bool {
         self.by_zone().is_some()
     }
 
-    /// Decodes a level that counts replicas by zone.
-    #[doc(hidden)]
+    /// Returns the level if it counts replicas by zone.
     pub fn by_zone(self) -> Option<ZoneLevel> {
-        match self {
-            Level::LOCAL_ONE => Some(ZoneLevel::LocalOne),
-            Level::LOCAL_QUORUM => Some(ZoneLevel::LocalQuorum),
-            Level::EACH_QUORUM => Some(ZoneLevel::EachQuorum),
-            _ => None,
-        }
+        if let Level::Zoned(level) = self { Some(level) } else { None }
     }
 
     /// Returns the number of replicas needed if a key has `replication` of them, or `None` if that
     /// number depends on the zones.
-    #[doc(hidden)]
     pub fn replicas(self, replication: u8) -> Option<u8> {
         match self {
             Level::One | Level::Any => Some(1),
@@ -70,12 +60,12 @@ impl Level {
             Level::Three => Some(3),
             Level::Quorum => Some(majority(replication)),
             Level::All => Some(replication),
-            Level::Count(count) => (!self.counts_zones()).then_some(count),
+            Level::Count(count) => Some(count),
+            Level::Zoned(_) => None,
         }
     }
 
     /// Returns the number of replicas needed if it exceeds `replication`.
-    #[doc(hidden)]
     pub fn exceeds(self, replication: u8) -> Option<u8> {
         self.replicas(replication).filter(|&needed| needed > replication)
     }
@@ -115,9 +105,9 @@ impl fmt::Display for Level {
             Level::Three => f.write_str("three"),
             Level::Quorum => f.write_str("quorum"),
             Level::All => f.write_str("all"),
-            Level::LOCAL_ONE => f.write_str("local-one"),
-            Level::LOCAL_QUORUM => f.write_str("local-quorum"),
-            Level::EACH_QUORUM => f.write_str("each-quorum"),
+            Level::Zoned(ZoneLevel::LocalOne) => f.write_str("local-one"),
+            Level::Zoned(ZoneLevel::LocalQuorum) => f.write_str("local-quorum"),
+            Level::Zoned(ZoneLevel::EachQuorum) => f.write_str("each-quorum"),
             Level::Count(count) => write!(f, "{count}"),
             Level::Any => f.write_str("any"),
         }
@@ -134,11 +124,11 @@ impl FromStr for Level {
             "quorum" => Ok(Level::Quorum),
             "all" => Ok(Level::All),
             "any" => Ok(Level::Any),
-            "local-one" => Ok(Level::LOCAL_ONE),
-            "local-quorum" => Ok(Level::LOCAL_QUORUM),
-            "each-quorum" => Ok(Level::EACH_QUORUM),
+            "local-one" => Ok(Level::Zoned(ZoneLevel::LocalOne)),
+            "local-quorum" => Ok(Level::Zoned(ZoneLevel::LocalQuorum)),
+            "each-quorum" => Ok(Level::Zoned(ZoneLevel::EachQuorum)),
             number => match number.parse() {
-                Ok(count) if count > 0 && !Level::Count(count).counts_zones() => Ok(Level::Count(count)),
+                Ok(count) if count > 0 && !RESERVED_COUNTS.contains(&count) => Ok(Level::Count(count)),
                 _ => Err(format!("invalid consistency level `{text}`; allowed: {WRITE_LEVELS_ALLOWED}")),
             },
         }
@@ -176,7 +166,7 @@ mod tests {
         ] {
             assert_eq!(level.to_string().parse(), Ok(level));
         }
-        for bad in ["", "0", "256", "-1", "Quorum", "qurom"] {
+        for bad in ["", "0", "242", "256", "-1", "Quorum", "qurom"] {
             let message = bad.parse::<Level>().expect_err(bad);
             assert!(message.ends_with(WRITE_LEVELS_ALLOWED), "{message}");
         }
@@ -188,6 +178,6 @@ mod tests {
         assert_eq!(quorums, [1, 2, 2, 3, 3, 4]);
         assert_eq!(Level::All.replicas(5), Some(5));
         assert_eq!(Level::Count(7).replicas(5), Some(7));
-        assert_eq!(Level::LOCAL_QUORUM.replicas(5), None);
+        assert_eq!(Level::Zoned(ZoneLevel::LocalQuorum).replicas(5), None);
     }
 }

@@ -34,21 +34,19 @@ mod workload;
 
 pub use action::{ACTIONS_ALLOWED, Action, KEY_LENGTH_MAX};
 pub use campaigns::{all_campaigns, campaign};
-pub use collections::{CounterSpec, SetSpec};
 pub use command::{ASSERTIONS, COMMAND, CommandSpec, DriverStop};
-pub use custom::{Call, CustomOperation, CustomSpec, Generator, MODEL_PROGRAM};
+pub use custom::{Call, CustomOperation, Generator, MODEL_PROGRAM};
 pub use data::{
-    DEFINITIONS, DataOperation, DataSpec, DataType, Definition, MaelstromSpec, MaelstromWorkload, single_append_steps,
+    DEFINITIONS, DataOperation, DataType, Definition, MaelstromSpec, MaelstromWorkload, single_append_steps,
 };
 pub use expectation::{Expectation, LIMITS, RESTARTS};
 pub use hearsay_checkers::STALENESS;
 #[cfg(not(without_legacy))]
 pub use legacy::*;
-pub use level::{LEVELS_ALLOWED, Level, WRITE_LEVELS_ALLOWED};
-pub use membership::{MEMBERSHIP, MembershipSpec};
-pub use publish::{NEWS, PublishSpec};
-pub use register::{Hot, KeyChoice, Mix, RegisterSpec};
-pub use scan::ScanSpec;
+pub use level::{LEVELS_ALLOWED, WRITE_LEVELS_ALLOWED};
+pub use membership::MEMBERSHIP;
+pub use publish::NEWS;
+pub use register::{Hot, KeyChoice, Mix};
 pub use scripts::scripts;
 pub use settings::Settings;
 pub use stream::stream;
@@ -58,8 +56,15 @@ pub use workload::{DataKind, END_CHECKERS, GeneratedOperation, OPERATIONS_MAX};
 /// The items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::collections::{CounterSpec, SetSpec};
     pub use crate::command::CommandWorkload;
-    pub use crate::level::ZoneLevel;
+    pub use crate::custom::CustomSpec;
+    pub use crate::data::DataSpec;
+    pub use crate::level::{Level, ZoneLevel};
+    pub use crate::membership::MembershipSpec;
+    pub use crate::publish::PublishSpec;
+    pub use crate::register::RegisterSpec;
+    pub use crate::scan::ScanSpec;
     pub use crate::settings::Setting;
     pub use crate::workload::WorkloadSpec;
 }

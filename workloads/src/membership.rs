@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::RegisterSpec;
+use crate::register::RegisterSpec;
 
 /// The name of the checker that compares the nodes' views with the live nodes.
 pub const MEMBERSHIP: &str = "membership";

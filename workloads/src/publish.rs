@@ -13,7 +13,8 @@ use hearsay_checkers::GossipBounds;
 use rand::RngExt;
 use serde::{Deserialize, Serialize};
 
-use crate::{Action, GeneratedOperation, RegisterSpec, stream};
+use crate::register::RegisterSpec;
+use crate::{Action, GeneratedOperation, stream};
 
 /// The key to which published numbers are added.
 pub const NEWS: &str = "news";
@@ -60,7 +61,8 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::{Level, Mix};
+    use crate::Mix;
+    use crate::level::Level;
 
     fn spec(shared_percent: u32) -> PublishSpec {
         let load = RegisterSpec {

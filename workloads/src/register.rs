@@ -12,8 +12,9 @@ use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 
 use crate::contention::{KeyPool, by_time, form_bursts, slot_of};
+use crate::level::Level;
 use crate::settings::Setting;
-use crate::{Action, GeneratedOperation, Level, OPERATIONS_MAX, Settings, stream};
+use crate::{Action, GeneratedOperation, OPERATIONS_MAX, Settings, stream};
 
 /// The shortest gap between a client's operations that microseconds represent to within 2%.
 const PRECISE_GAP_MIN_US: u64 = 100;
@@ -278,7 +279,7 @@ impl RegisterSpec {
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks so")]
-fn is_zero(number: &u64) -> bool {
+pub(crate) fn is_zero(number: &u64) -> bool {
     *number == 0
 }
 

@@ -8,7 +8,8 @@
 use rand::RngExt;
 use serde::{Deserialize, Serialize};
 
-use crate::{Action, GeneratedOperation, RegisterSpec, stream};
+use crate::register::RegisterSpec;
+use crate::{Action, GeneratedOperation, stream};
 
 /// Parameters of the scan workload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::CustomSpec;
 use crate::command::CommandWorkload;
+use crate::custom::CustomSpec;
 use crate::workload::WorkloadSpec;
 
 pub(crate) fn encode_command(command: &CommandWorkload) -> CustomSpec {

@@ -4,11 +4,16 @@
 use hearsay_checkers::{DataOptions, GossipBounds};
 use serde::{Deserialize, Serialize};
 
+use crate::collections::{CounterSpec, SetSpec};
 use crate::command::CommandWorkload;
-use crate::{
-    Action, COMMAND, CommandSpec, CounterSpec, CustomSpec, DEFINITIONS, DataSpec, DataType, Level, MembershipSpec,
-    PublishSpec, RegisterSpec, ScanSpec, SetSpec,
-};
+use crate::custom::CustomSpec;
+use crate::data::DataSpec;
+use crate::level::Level;
+use crate::membership::MembershipSpec;
+use crate::publish::PublishSpec;
+use crate::register::RegisterSpec;
+use crate::scan::ScanSpec;
+use crate::{Action, COMMAND, CommandSpec, DEFINITIONS, DataType};
 
 /// The maximum number of operations in a run, because a plan is held in memory and stored with the
 /// run.

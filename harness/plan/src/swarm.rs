@@ -13,7 +13,8 @@ use std::collections::BTreeSet;
 
 use hearsay_core::{NodeId, ReadRepair, Reconciliation};
 use hearsay_faults::{ActiveFaults, Pair, RingChange};
-use hearsay_workloads::{DataKind, Expectation, Level, Mix, stream};
+use hearsay_workloads::internal::Level;
+use hearsay_workloads::{DataKind, Expectation, Mix, stream};
 use rand::RngExt;
 
 use super::Endpoint;

@@ -10,7 +10,8 @@ use hearsay_faults::PartitionShape;
 use hearsay_workloads::Expectation;
 
 use crate::campaign::internal::{Campaign, parse};
-use crate::promises::{ClientZones, Configuration, Scenario, Standing};
+use crate::promises::internal::{Configuration, Scenario};
+use crate::promises::{ClientZones, Standing};
 
 /// The names and settings of the workloads that check the models of last-write-wins.
 const LWW_WORKLOADS: &[(&str, &str)] = &[

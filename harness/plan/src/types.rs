@@ -12,7 +12,8 @@ use hearsay_core::NodeId;
 use hearsay_core::internal::ClusterConfig;
 use hearsay_core::ring::Ring;
 use hearsay_core::ring::topology::{MemberMap, RingMember, Topology};
-use hearsay_workloads::{ACTIONS_ALLOWED, Level};
+use hearsay_workloads::ACTIONS_ALLOWED;
+use hearsay_workloads::internal::Level;
 use serde::{Deserialize, Serialize};
 
 use crate::campaign::Phases;

@@ -3,7 +3,8 @@
 use hearsay_core::NodeId;
 use hearsay_core::internal::Planted;
 use hearsay_support::internal::{SortedMap, SortedSet};
-use hearsay_workloads::{Level, OPERATIONS_MAX, RESTARTS};
+use hearsay_workloads::internal::Level;
+use hearsay_workloads::{OPERATIONS_MAX, RESTARTS};
 
 use super::Endpoint;
 use super::schedule::exclude_each_other;

@@ -30,8 +30,5 @@ pub use text::{header, render_verdicts, simulated_header};
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::text::render;
-    pub use crate::text::render_brief;
-    pub use crate::text::render_judgement;
-    pub use crate::text::verdict_line;
+    pub use crate::text::{render, render_brief, render_judgement, verdict_line};
 }

@@ -29,6 +29,5 @@ pub use server::serve;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::create::make_directory;
-    pub use crate::reports::stored_report;
-    pub use crate::reports::write_reports;
+    pub use crate::reports::{stored_report, write_reports};
 }

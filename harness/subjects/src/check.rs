@@ -17,7 +17,8 @@ use serde_json::Value;
 use tokio::sync::mpsc::Receiver;
 
 use crate::replies::corruption;
-use crate::{Answer, Cluster, Request};
+use crate::request::Request;
+use crate::{Answer, Cluster};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);

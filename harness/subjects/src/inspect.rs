@@ -8,16 +8,17 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_engine::gossip::{Item, Reply, Topic};
 use hearsay_engine::internal::ReplyError;
-use hearsay_workloads::{Level, NEWS};
+use hearsay_workloads::NEWS;
+use hearsay_workloads::internal::Level;
 use serde_json::Value;
 
+use crate::Answer;
 use crate::client::padding::padded;
 use crate::clients::Session;
 use crate::leader::named_member;
 use crate::operator::SubjectOperator;
 use crate::replies::{corruption, excerpt, is_quoted_integer};
-use crate::request::NOT_A_REPLICA;
-use crate::{Answer, Request};
+use crate::request::{NOT_A_REPLICA, Request};
 
 /// Polls nodes over one session each, which is kept between polls.
 #[derive(Default)]

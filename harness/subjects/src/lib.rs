@@ -45,18 +45,19 @@ mod shared_check;
 mod versions;
 
 pub use check::Trouble;
-pub use clients::{CLIENTS, Session};
 pub use cluster::Cluster;
 pub use endpoints::Endpoints;
 pub use installed::{missing, version};
 #[cfg(not(without_legacy))]
 pub use legacy::*;
-pub use request::{Answer, Request};
+pub use request::Answer;
 
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::check::check;
+    pub use crate::clients::{CLIENTS, Session};
     pub use crate::cluster::execute;
     pub use crate::prepare::prepare;
+    pub use crate::request::Request;
 }

@@ -18,23 +18,23 @@ use hearsay_plan::Subject;
 use hearsay_plan::Zones;
 use hearsay_plan::subject::{IN_IMAGE, LeaderQuery, Place, Ready};
 use hearsay_sandbox::{Nodes, Operator, Sandbox};
-use hearsay_workloads::Level;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::internal::{Level, WorkloadSpec};
 use serde_json::Value;
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
 use crate::client::Probes;
-use crate::clients::Clients;
+use crate::clients::{Clients, Session};
 use crate::group::Group;
 use crate::http::Http;
 use crate::leader;
 use crate::member_lists::MemberLists;
 use crate::node_command::helper_command;
 use crate::replies::corruption;
+use crate::request::Request;
 use crate::shared_check::SharedCheck;
 use crate::versions::{KnownVersions, NodeVersions};
-use crate::{Answer, Endpoints, Request, Session};
+use crate::{Answer, Endpoints};
 
 /// The pause after a failed readiness check.
 pub(crate) const READY_INTERVAL: Duration = Duration::from_millis(100);

@@ -6,8 +6,8 @@ use std::sync::{Mutex, PoisonError};
 use hearsay_checkers::export;
 use hearsay_checkers::record::Datum;
 use hearsay_support::internal::OrderBy;
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{Action, CustomSpec, DataOperation, Level};
+use hearsay_workloads::internal::{CustomSpec, Level, WorkloadSpec};
+use hearsay_workloads::{Action, DataOperation};
 use serde_json::Value;
 
 /// The result of `read-local` at a node that does not store the key.
@@ -50,8 +50,7 @@ pub struct Request {
 
 impl Request {
     /// Converts a planned action of `workload` into a request.
-    #[doc(hidden)]
-    pub fn for_action(action: Action, workload: &WorkloadSpec) -> Request {
+    pub fn of(action: Action, workload: &WorkloadSpec) -> Request {
         let (read_level, write_level) = (workload.read_level(), workload.write_level());
         let data = data_type_name(workload);
         let request = |f, key, value, level| Request { f, data, key, value, level };

@@ -7,7 +7,8 @@ use hearsay_yaml::KeySpec;
 use serde::{Deserialize, Serialize};
 
 use super::{DEFINITIONS, DataType};
-use crate::{Action, Call, GeneratedOperation, RegisterSpec};
+use crate::register::RegisterSpec;
+use crate::{Action, Call, GeneratedOperation};
 
 /// A workload's campaign keys, generator, final reads and models.
 #[derive(Clone, Copy, Debug)]

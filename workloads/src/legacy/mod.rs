@@ -1,12 +1,16 @@
-//! Deprecated aliases that keep programs written for earlier releases compiling.
+//! The released forms of items that have changed. Current code does not use them.
 
 mod campaigns;
+mod level;
+mod specs;
 mod workload;
 
 pub use campaigns::campaigns;
+pub use level::Level;
+pub use specs::*;
 pub use workload::WorkloadSpec;
 
-use crate::{DataKind, PublishSpec};
+use crate::DataKind;
 
 /// The name of [`PublishSpec`] in earlier releases.
 #[deprecated(note = "use `PublishSpec`")]
@@ -24,16 +28,5 @@ impl crate::Settings {
     /// Returns an integer or a duration.
     pub fn number(&self, name: &str) -> Option<u64> {
         self.stored_number(name)
-    }
-}
-
-impl crate::Level {
-    /// Returns the number of replicas needed if a key has `replication` of them. A result above
-    /// `replication` means that the level cannot be met.
-    pub fn needed(self, replication: u8) -> u8 {
-        match self {
-            Self::Count(count) => count,
-            named => named.replicas(replication).expect("only a count encodes a level of zones"),
-        }
     }
 }

@@ -39,15 +39,15 @@ impl From<WorkloadSpec> for current::WorkloadSpec {
     #[inline]
     fn from(released: WorkloadSpec) -> Self {
         match released {
-            WorkloadSpec::Register(spec) => Self::Register(spec),
-            WorkloadSpec::Set(spec) => Self::Set(spec),
-            WorkloadSpec::Counter(spec) => Self::Counter(spec),
-            WorkloadSpec::Scan(spec) => Self::Scan(spec),
-            WorkloadSpec::Broadcast(spec) => Self::Broadcast(spec),
-            WorkloadSpec::Options(spec) => Self::Options(spec),
-            WorkloadSpec::Data(spec) => Self::Data(spec),
-            WorkloadSpec::Membership(spec) => Self::Membership(spec),
-            WorkloadSpec::Custom(spec) => decode_custom(spec),
+            WorkloadSpec::Register(spec) => Self::Register(spec.into()),
+            WorkloadSpec::Set(spec) => Self::Set(spec.into()),
+            WorkloadSpec::Counter(spec) => Self::Counter(spec.into()),
+            WorkloadSpec::Scan(spec) => Self::Scan(spec.into()),
+            WorkloadSpec::Broadcast(spec) => Self::Broadcast(spec.into()),
+            WorkloadSpec::Options(spec) => Self::Options(spec.into()),
+            WorkloadSpec::Data(spec) => Self::Data(spec.into()),
+            WorkloadSpec::Membership(spec) => Self::Membership(spec.into()),
+            WorkloadSpec::Custom(spec) => decode_custom(spec.into()),
         }
     }
 }
@@ -63,16 +63,16 @@ impl From<current::WorkloadSpec> for WorkloadSpec {
     #[inline]
     fn from(workload: current::WorkloadSpec) -> Self {
         match workload {
-            current::WorkloadSpec::Register(spec) => Self::Register(spec),
-            current::WorkloadSpec::Set(spec) => Self::Set(spec),
-            current::WorkloadSpec::Counter(spec) => Self::Counter(spec),
-            current::WorkloadSpec::Scan(spec) => Self::Scan(spec),
-            current::WorkloadSpec::Broadcast(spec) => Self::Broadcast(spec),
-            current::WorkloadSpec::Options(spec) => Self::Options(spec),
-            current::WorkloadSpec::Data(spec) => Self::Data(spec),
-            current::WorkloadSpec::Membership(spec) => Self::Membership(spec),
-            current::WorkloadSpec::Custom(spec) => Self::Custom(spec),
-            current::WorkloadSpec::Command(command) => Self::Custom(encode_command(&command)),
+            current::WorkloadSpec::Register(spec) => Self::Register(spec.into()),
+            current::WorkloadSpec::Set(spec) => Self::Set(spec.into()),
+            current::WorkloadSpec::Counter(spec) => Self::Counter(spec.into()),
+            current::WorkloadSpec::Scan(spec) => Self::Scan(spec.into()),
+            current::WorkloadSpec::Broadcast(spec) => Self::Broadcast(spec.into()),
+            current::WorkloadSpec::Options(spec) => Self::Options(spec.into()),
+            current::WorkloadSpec::Data(spec) => Self::Data(spec.into()),
+            current::WorkloadSpec::Membership(spec) => Self::Membership(spec.into()),
+            current::WorkloadSpec::Custom(spec) => Self::Custom(spec.into()),
+            current::WorkloadSpec::Command(command) => Self::Custom(encode_command(&command).into()),
         }
     }
 }

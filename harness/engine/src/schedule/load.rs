@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use hearsay_checkers::{AvailabilityBounds, ProcessId};
 use hearsay_core::{Conflict, NodeId};
-use hearsay_workloads::{Action, Level};
+use hearsay_workloads::Action;
+use hearsay_workloads::internal::{Level, ZoneLevel};
 
 use crate::client::ClientSettings;
 use hearsay_plan::internal::{Plan, members_at_end};
@@ -146,9 +147,9 @@ fn node_level(level: Level) -> hearsay_core::Level {
         Level::Three => hearsay_core::Level::Three,
         Level::Quorum => hearsay_core::Level::Quorum,
         Level::All => hearsay_core::Level::All,
-        Level::LOCAL_ONE => hearsay_core::Level::LOCAL_ONE,
-        Level::LOCAL_QUORUM => hearsay_core::Level::LOCAL_QUORUM,
-        Level::EACH_QUORUM => hearsay_core::Level::EACH_QUORUM,
+        Level::Zoned(ZoneLevel::LocalOne) => hearsay_core::Level::LOCAL_ONE,
+        Level::Zoned(ZoneLevel::LocalQuorum) => hearsay_core::Level::LOCAL_QUORUM,
+        Level::Zoned(ZoneLevel::EachQuorum) => hearsay_core::Level::EACH_QUORUM,
         Level::Count(count) => hearsay_core::Level::Count(count),
         Level::Any => hearsay_core::Level::Any,
     }

@@ -14,7 +14,8 @@ use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::Problem;
 use hearsay_plan::internal::{Plan, make_plan};
 use hearsay_plan::internal::{PromiseTrial, scenario_trials};
-use hearsay_plan::promises::{Promise, Scenario, Standing};
+use hearsay_plan::promises::internal::Scenario;
+use hearsay_plan::promises::{Promise, Standing};
 use hearsay_sim::Settings;
 use hearsay_sim::internal::simulate;
 use hearsay_workloads::Expectation;
@@ -206,16 +207,16 @@ pub fn shrink(example: &Example, jobs: usize, budget: Budget) -> Plan {
 mod tests {
     use hearsay_core::NodeId;
     use hearsay_core::internal::ClusterConfig;
-    use hearsay_workloads::Level;
+    use hearsay_workloads::internal::Level;
 
-    use hearsay_plan::promises::Configuration;
+    use hearsay_plan::promises::internal::Configuration;
 
     use super::*;
 
     #[test]
     fn only_violated_guarantees_fail_a_measurement() {
         let cluster = ClusterConfig { members: (1..=4).map(NodeId).collect(), ..ClusterConfig::default() };
-        let configuration = Configuration::from_levels(&cluster, Level::One, Level::One);
+        let configuration = Configuration::new(&cluster, Level::One, Level::One);
         let mut measured =
             measure_scenario(&configuration.into(), Some("register"), (1, 1), &|| {}).expect("the scenario runs");
         assert_eq!(measured.outcome(), Outcome::AsExpected, "{measured:?}");

@@ -7,11 +7,10 @@ mod page;
 #[cfg(not(without_legacy))]
 pub use crate::legacy::promises::*;
 pub use measure::Tally;
-pub use page::all_cells;
 
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
     pub use super::measure::{Example, Measured, Measurement, measure_scenario, shrink};
-    pub use super::page::page;
+    pub use super::page::{all_cells, page};
 }

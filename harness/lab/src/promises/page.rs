@@ -5,9 +5,10 @@ use std::fmt::Write;
 
 use hearsay_core::internal::ClusterConfig;
 use hearsay_core::{NodeId, ReadRepair};
-use hearsay_plan::promises::{Configuration, Standing, promises};
+use hearsay_plan::promises::Standing;
+use hearsay_plan::promises::internal::{Configuration, promises};
 use hearsay_support::internal::SortedMap;
-use hearsay_workloads::Level;
+use hearsay_workloads::internal::Level;
 
 use super::measure::Measurement;
 
@@ -37,7 +38,7 @@ fn cells(replication: u8, read_repair: ReadRepair) -> Vec<Configuration> {
     let levels = || (1..=replication).map(Level::Count);
     levels()
         .flat_map(|write| levels().map(move |read| (read, write)))
-        .map(|(read, write)| Configuration::from_levels(&cluster, read, write))
+        .map(|(read, write)| Configuration::new(&cluster, read, write))
         .collect()
 }
 

@@ -12,7 +12,8 @@ use hearsay_workloads::{Expectation, stream};
 
 use super::types::{Campaign, FaultSchedule, Phases};
 use crate::Zones;
-use crate::promises::{ClientZones, Configuration, Promise, Scenario, Standing};
+use crate::promises::internal::{Configuration, Scenario};
+use crate::promises::{ClientZones, Promise, Standing};
 
 /// A checker that runs only on request. It checks the strongest model that remains when reads see
 /// all acknowledged writes but may go backward.
@@ -94,9 +95,9 @@ fn promised(
     faults: Option<&FaultSchedule>,
     phases: &Phases,
 ) -> Vec<Promise> {
-    let configuration = Configuration::from_load(cluster, workload.load());
+    let configuration = Configuration::of_load(cluster, workload.load());
     let mut scenario = match faults {
-        Some(schedule) => with_faults(Scenario::in_cluster(cluster, configuration), schedule, phases),
+        Some(schedule) => with_faults(Scenario::new(cluster, configuration), schedule, phases),
         None => configuration.into(),
     };
     scenario.zones = zones.factors();

@@ -25,7 +25,7 @@ pub(crate) use expectations::expected_in_zones;
 pub(crate) use keys::workload::{is_setting, keys_of_workload};
 pub use keys::{CAMPAIGN_KEYS, SECTIONS};
 pub use load::CampaignError;
-pub use types::{Phases, Swarm};
+pub use types::Phases;
 
 pub use hearsay_faults::kinds::LinkRanges;
 pub use hearsay_faults::reading::{KeyDoc, Mistake, Mistakes, Place, Span};
@@ -39,6 +39,6 @@ pub mod internal {
     pub use super::load::load;
     pub use super::overrides::editor::load_with;
     pub use super::parse::parse;
-    pub use super::types::{Campaign, FaultSchedule};
+    pub use super::types::{Campaign, FaultSchedule, Swarm};
     pub use hearsay_faults::internal::{FAULT_KINDS, FaultKind, Variant};
 }

@@ -1,8 +1,8 @@
 //! Tests of campaign parsing. The golden tests compare the error messages for small edits of a
 //! valid campaign.
 
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{Expectation, Level};
+use hearsay_workloads::Expectation;
+use hearsay_workloads::internal::{Level, WorkloadSpec};
 
 use super::internal::{Variant, load, parse};
 use super::*;

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use hearsay_core::internal::ClusterConfig;
 use hearsay_core::{Hints, ReadRepair, Reconciliation};
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{Expectation, Level};
+use hearsay_workloads::Expectation;
+use hearsay_workloads::internal::{Level, WorkloadSpec};
 use serde::{Deserialize, Serialize};
 
 use crate::subject::Subject;

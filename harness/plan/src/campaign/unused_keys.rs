@@ -7,8 +7,8 @@
 
 use hearsay_core::Conflict;
 use hearsay_faults::reading::{Mistake, Node, Place, Reader, Value};
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{DataSpec, DataType, Expectation, Level, MaelstromWorkload, STALENESS, stream};
+use hearsay_workloads::internal::{DataSpec, Level, WorkloadSpec};
+use hearsay_workloads::{DataType, Expectation, MaelstromWorkload, STALENESS, stream};
 
 use super::capabilities::{Capabilities, Feature};
 use super::types::Campaign;

@@ -2,6 +2,7 @@
 
 pub(crate) mod campaign;
 mod conversions;
-mod methods;
 pub(crate) mod plan;
 pub mod promise_trials;
+pub(crate) mod promises;
+mod zones;

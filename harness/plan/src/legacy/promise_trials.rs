@@ -59,6 +59,6 @@ pub mod v2 {
             campaign: campaign.try_into().expect("a scenario has no new setting"),
             clocks_off,
         };
-        crate::internal::scenario_trials(scenario).into_iter().map(freeze).collect()
+        crate::internal::scenario_trials(&scenario.into()).into_iter().map(freeze).collect()
     }
 }

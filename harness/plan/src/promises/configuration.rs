@@ -7,7 +7,7 @@
 
 use hearsay_core::internal::ClusterConfig;
 use hearsay_core::{Conflict, Hints, ReadRepair};
-use hearsay_workloads::{Level, RegisterSpec};
+use hearsay_workloads::internal::{Level, RegisterSpec};
 
 /// The replication, level and repair settings of a cluster, and the faults that it may suffer.
 /// Partitions, crashes, power cuts and pauses are always assumed. A [`Scenario`](super::Scenario)
@@ -50,8 +50,7 @@ pub struct Configuration {
 impl Configuration {
     /// Returns the configuration for these levels in this cluster. It assumes that no disk is lost
     /// and that no outage exceeds the tombstone grace period.
-    #[doc(hidden)]
-    pub fn from_levels(cluster: &ClusterConfig, read: Level, write: Level) -> Configuration {
+    pub fn new(cluster: &ClusterConfig, read: Level, write: Level) -> Configuration {
         let anti_entropy_interval_ms = match cluster.conflict {
             Conflict::Lww => cluster.merkle_interval_ms,
             Conflict::Dcc => cluster.merkle_interval_ms.max(cluster.exchange_interval_ms),
@@ -77,13 +76,12 @@ impl Configuration {
 
     /// Returns the configuration like [`Configuration::new`], with the levels and stickiness of a
     /// workload's clients.
-    #[doc(hidden)]
-    pub fn from_load(cluster: &ClusterConfig, load: &RegisterSpec) -> Configuration {
+    pub fn of_load(cluster: &ClusterConfig, load: &RegisterSpec) -> Configuration {
         Configuration {
             read_primaries: load.read_primaries,
             write_primaries: load.write_primaries,
             sticky: load.sticky_clients == load.clients,
-            ..Configuration::from_levels(cluster, load.read_level, load.write_level)
+            ..Configuration::new(cluster, load.read_level, load.write_level)
         }
     }
 

@@ -20,8 +20,17 @@ mod scenario;
 mod tests;
 mod zones;
 
-pub use configuration::Configuration;
-pub use models::{Promise, Standing, promises};
-pub use scenario::Scenario;
+pub use models::{Promise, Standing};
 pub use zones::ClientZones;
+
+#[cfg(not(without_legacy))]
+pub use crate::legacy::promises::{Configuration, Scenario, promises};
 pub(crate) use zones::primaries_problem;
+
+/// The current forms of released items, and the items that only Hearsay's own crates may use.
+#[doc(hidden)]
+pub mod internal {
+    pub use super::configuration::Configuration;
+    pub use super::models::promises;
+    pub use super::scenario::Scenario;
+}

@@ -7,7 +7,7 @@ use std::fmt;
 use hearsay_core::Conflict;
 use serde::Serialize;
 
-use super::Configuration;
+use super::configuration::Configuration;
 use super::scenario::{Answer, Scenario};
 use super::zones::Between::{AllClients, OneClient};
 

@@ -4,9 +4,9 @@
 use hearsay_core::internal::ClusterConfig;
 use hearsay_core::{Conflict, Hints, ReadRepair};
 use hearsay_faults::reading::show_ms;
-use hearsay_workloads::Level;
+use hearsay_workloads::internal::Level;
 
-use super::Configuration;
+use super::configuration::Configuration;
 use super::zones::{Between, ClientZones};
 
 /// Everything that determines the guarantees of a cluster.
@@ -56,8 +56,7 @@ impl From<Configuration> for Scenario {
 
 impl Scenario {
     /// Returns the scenario for a configuration of `cluster`, with deletes and no further faults.
-    #[doc(hidden)]
-    pub fn in_cluster(cluster: &ClusterConfig, configuration: Configuration) -> Scenario {
+    pub fn new(cluster: &ClusterConfig, configuration: Configuration) -> Scenario {
         // A replica must be noticed again, and then run anti-entropy with every other node.
         let round_ms = cluster.merkle_interval_ms.saturating_mul(u64::from(configuration.nodes));
         Scenario { catch_up_ms: round_ms.saturating_add(cluster.heartbeat_timeout_ms), ..configuration.into() }

@@ -3,15 +3,17 @@
 
 use hearsay_core::internal::ClusterConfig;
 use hearsay_core::{Conflict, Hints, NodeId, ReadRepair};
-use hearsay_workloads::{Expectation, Level};
+use hearsay_workloads::Expectation;
+use hearsay_workloads::internal::Level;
 
+use super::internal::{Configuration, Scenario, promises};
 use super::*;
 use crate::campaign::internal::{expects_less, load, parse};
 use crate::internal::scenario_trials;
 
 fn configuration(nodes: u16, replication: u8, read: Level, write: Level) -> Configuration {
     let members = (1..=nodes).map(NodeId).collect();
-    Configuration::from_levels(&ClusterConfig { members, replication, ..ClusterConfig::default() }, read, write)
+    Configuration::new(&ClusterConfig { members, replication, ..ClusterConfig::default() }, read, write)
 }
 
 /// Returns one letter per model: `p` if it is guaranteed, `c` if it is guaranteed while clocks
@@ -106,7 +108,7 @@ fn shipped_campaigns_agree_with_the_derived_guarantees() {
         // its disk cannot restore deleted values. After the tombstone grace period, deleted values
         // may reappear. `time-jumps` allows this and requires only that they reappear on all
         // replicas. In `returning-nodes`, every replaced disk returns.
-        let is_exempt = !Configuration::from_load(cluster, workload.load()).compares
+        let is_exempt = !Configuration::of_load(cluster, workload.load()).compares
             || ["hint-grace", "time-jumps", "returning-nodes"].contains(name);
         for (model, promise) in
             crate::campaign::expected_in_zones((cluster, &campaign.zones), workload, faults.as_ref(), phases)

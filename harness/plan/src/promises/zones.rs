@@ -6,9 +6,9 @@
 
 use hearsay_core::ReadRepair;
 use hearsay_core::internal::ClusterConfig;
-use hearsay_workloads::Level;
+use hearsay_workloads::internal::{Level, ZoneLevel};
 
-use super::Configuration;
+use super::configuration::Configuration;
 use super::scenario::{Answer, Scenario};
 
 /// The zones through which clients send their requests.
@@ -92,7 +92,11 @@ impl Scenario {
         self.check_shared(between, (read, read_primaries), (read, read_primaries), "the value of an earlier read")?;
 
         let is_complete = |(zone, _)| {
-            let replicas = if read == Level::EACH_QUORUM { self.configuration.replication } else { self.zones[zone] };
+            let replicas = if read == Level::Zoned(ZoneLevel::EachQuorum) {
+                self.configuration.replication
+            } else {
+                self.zones[zone]
+            };
             self.quorum(read, read_primaries, zone).total == replicas
         };
         if read_repair != ReadRepair::Blocking && (lost_disks || !self.zone_pairs(between).all(is_complete)) {

@@ -38,8 +38,7 @@ mod tests;
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
-    pub use super::data::is_allowed;
-    pub use super::data::violations;
+    pub use super::data::{is_allowed, violations};
     pub use super::html::render_page;
     pub use super::types::Page;
 }

@@ -15,15 +15,17 @@ use hearsay_core::internal::ClusterConfig;
 use hearsay_core::{Conflict, Hints, NodeId, ReadRepair};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::judge::shell_word;
-use hearsay_lab::promises::internal::{Measured, Measurement, measure_scenario, page, shrink};
-use hearsay_lab::promises::{Tally, all_cells};
+use hearsay_lab::promises::Tally;
+use hearsay_lab::promises::internal::{Measured, Measurement, all_cells, measure_scenario, page, shrink};
 use hearsay_node::cli::parse_time;
 use hearsay_plan::internal::Plan;
-use hearsay_plan::promises::{ClientZones, Configuration, Promise, Scenario, Standing};
+use hearsay_plan::promises::internal::{Configuration, Scenario};
+use hearsay_plan::promises::{ClientZones, Promise, Standing};
 use hearsay_runs::internal::make_directory;
 use hearsay_sim::Settings;
 use hearsay_sim::internal::simulate;
-use hearsay_workloads::{LEVELS_ALLOWED, Level};
+use hearsay_workloads::LEVELS_ALLOWED;
+use hearsay_workloads::internal::Level;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -165,10 +167,10 @@ impl PromisesArgs {
             sticky: self.sticky,
             lost_disks: self.lost_disks || self.returning_nodes || !self.backup_age.is_zero(),
             outage_ms: ms(self.outage),
-            ..Configuration::from_levels(&cluster, self.read, self.write)
+            ..Configuration::new(&cluster, self.read, self.write)
         };
 
-        let mut scenario = Scenario::in_cluster(&cluster, configuration);
+        let mut scenario = Scenario::new(&cluster, configuration);
         scenario.zones.clone_from(&self.zones);
         scenario.clients = match self.clients.as_str() {
             "one-zone" => ClientZones::One(0),

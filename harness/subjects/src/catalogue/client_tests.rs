@@ -15,8 +15,10 @@ use serde_json::{Value, json};
 
 use super::history::History;
 use super::run::campaign;
+use crate::Answer;
 use crate::client::ClientFactory;
-use crate::{Answer, Request, Session};
+use crate::clients::Session;
+use crate::request::Request;
 
 /// A system that returns the same result for every request, after a delay.
 struct Constant(Value, Duration);

@@ -12,8 +12,10 @@ use serde_json::{Value, json};
 use super::entries::{SUITES, Suite};
 use super::run::{campaign, run_through};
 use super::store::Connection;
+use crate::Answer;
+use crate::clients::Session;
 use crate::replies::corrupt;
-use crate::{Answer, Request, Session};
+use crate::request::Request;
 
 /// Returns the replacement of a successful result, if the result is suitable.
 type Damage = fn(&Request, Value) -> Option<Answer>;

@@ -20,8 +20,8 @@ use tokio::task::JoinSet;
 
 use super::history::History;
 use super::store::{Connection, Flaw, NODES, Store};
-use crate::Session;
 use crate::client::ClientFactory;
+use crate::clients::Session;
 
 /// The number of seeds that each store runs with.
 pub(super) const SEEDS: u64 = 10;

@@ -14,9 +14,10 @@ use hearsay_workloads::Action;
 use hearsay_workloads::internal::WorkloadSpec;
 use serde_json::Value;
 
+use crate::Answer;
+use crate::clients::Session;
 use crate::replies::excerpt;
-use crate::request::NOT_A_REPLICA;
-use crate::{Answer, Request, Session};
+use crate::request::{NOT_A_REPLICA, Request};
 
 /// A request is repeated this often, because a correct system may refuse it or apply it late.
 const ATTEMPTS: u32 = 10;
@@ -61,7 +62,7 @@ pub(super) async fn probe(
     let key = || "hearsay-delete".to_owned();
     let actions =
         [Action::Write { key: key(), value: VALUE }, Action::Read { key: key() }, Action::Delete { key: key() }];
-    let [write, read, delete] = actions.map(|action| Request::for_action(action, workload));
+    let [write, read, delete] = actions.map(|action| Request::of(action, workload));
     let is_absent = |result: &Value| result.is_null() || result.as_array().is_some_and(Vec::is_empty);
     let is_written = |result: &Value| *result == VALUE || result[0] == VALUE;
 

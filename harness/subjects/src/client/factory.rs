@@ -21,7 +21,8 @@ use super::padding::padded;
 use super::planned::{ExtraTime, PlannedClient};
 use super::results::ResultRules;
 use super::shapes::needs_single_appends;
-use crate::{Request, Session};
+use crate::clients::Session;
+use crate::request::Request;
 
 /// The time that the process of a client gets to start. A timeout kills the process, so without this
 /// time, the clients on a busy machine could spend the entire run starting.
@@ -142,7 +143,7 @@ impl ClientFactory {
         if self.workload.data_type() == Some(DataType::Log) {
             let log = LogSession::new(session, self.logs.clone(), self.workload.name() == "maelstrom");
             if let Some(first) = operations.front().filter(|_| is_final_reader) {
-                let poll = Request::for_action(first.action.clone(), &self.workload);
+                let poll = Request::of(first.action.clone(), &self.workload);
                 return SubjectClient::FinalPolls(Box::new(FinalPoller::new(log, poll, first.node, slot.0)));
             }
             session = Box::new(log);

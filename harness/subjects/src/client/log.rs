@@ -21,9 +21,10 @@ use hearsay_engine::client::Next;
 use hearsay_sandbox::recorder::Line;
 use serde_json::{Map, Value, json};
 
+use crate::Answer;
+use crate::clients::Session;
 use crate::replies::{corruption, malformed};
-use crate::request::datum;
-use crate::{Answer, Request, Session};
+use crate::request::{Request, datum};
 
 /// A final poller gives up after this many consecutive polls without progress. The `log`
 /// model needs three empty polls to conclude that a log has no messages at all.

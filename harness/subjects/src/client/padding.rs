@@ -6,9 +6,10 @@ use hearsay_core::NodeId;
 use hearsay_engine::client::{decode_value, encode_value_of};
 use serde_json::Value;
 
+use crate::Answer;
+use crate::clients::Session;
 use crate::replies::corrupt;
-use crate::request::NOT_A_REPLICA;
-use crate::{Answer, Request, Session};
+use crate::request::{NOT_A_REPLICA, Request};
 
 /// Returns a session that pads the written values to `bytes` bytes, unless `bytes` is 0.
 pub(crate) fn padded(session: Box<dyn Session>, bytes: u64) -> Box<dyn Session> {

@@ -17,10 +17,10 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::results::record_corruption;
+use crate::Answer;
 use crate::clients::Session;
 use crate::replies::corruption;
-use crate::request::datum;
-use crate::{Answer, Request};
+use crate::request::{Request, datum};
 
 /// The times that a client gets in addition to `client_timeout`.
 #[derive(Clone, Copy)]
@@ -90,7 +90,7 @@ impl PlannedClient {
                 let value = elements.swap_remove((operation.at_ms % elements.len() as u64) as usize);
                 Request { f: "remove", data: "set", key, value, level: self.workload.write_level() }
             }
-            (action, _) => Request::for_action(action, &self.workload),
+            (action, _) => Request::of(action, &self.workload),
         }
     }
 

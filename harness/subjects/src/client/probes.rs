@@ -14,9 +14,10 @@ use hearsay_sandbox::recorder::Line;
 
 use super::padding::padded;
 use super::results::ResultRules;
+use crate::Answer;
+use crate::clients::Session;
 use crate::replies::corruption;
-use crate::request::datum;
-use crate::{Answer, Request, Session};
+use crate::request::{Request, datum};
 
 /// The process of a recorded probe. No client reaches this number.
 const PROCESS: Process = Process::Client(1_000_000_000);

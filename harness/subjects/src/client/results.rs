@@ -7,13 +7,14 @@ use hearsay_checkers::EventType;
 use hearsay_checkers::record::{Datum, Record};
 use hearsay_core::NodeId;
 use hearsay_plan::internal::Plan;
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{DataSpec, DataType, MaelstromWorkload};
+use hearsay_workloads::internal::{DataSpec, WorkloadSpec};
+use hearsay_workloads::{DataType, MaelstromWorkload};
 use serde_json::{Value, json};
 
+use crate::Answer;
+use crate::clients::Session;
 use crate::replies::{corrupt, excerpt, is_quoted_integer, malformed};
-use crate::request::{NOT_A_REPLICA, datum};
-use crate::{Answer, Request, Session};
+use crate::request::{NOT_A_REPLICA, Request, datum};
 
 /// The number that the history records for a corrupt value. No client writes it.
 const UNWRITTEN: i64 = i64::MAX;

@@ -10,8 +10,10 @@ use hearsay_core::NodeId;
 use hearsay_workloads::internal::WorkloadSpec;
 use serde_json::{Value, json};
 
+use crate::Answer;
+use crate::clients::Session;
 use crate::replies::corruption;
-use crate::{Answer, Request, Session};
+use crate::request::Request;
 
 /// A shape is unsupported after this many refusals, because a correct system may abort a transaction.
 const ATTEMPTS: u64 = 5;

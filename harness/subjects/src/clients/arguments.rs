@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 
 use super::connections::failed;
-use crate::{Answer, Request};
+use crate::Answer;
+use crate::request::Request;
 
 /// The maximum number of messages that a poll returns for one key.
 pub(super) const POLL_MESSAGES_MAX: u64 = 128;

@@ -17,7 +17,8 @@ use serde_json::Value;
 
 use super::Session;
 use crate::replies::corrupt;
-use crate::{Answer, Endpoints, Request};
+use crate::request::Request;
+use crate::{Answer, Endpoints};
 
 /// The lifetime of a lock if the campaign sets no `lease`. It exceeds a run, because a holder would
 /// not notice that its lock had expired.
@@ -132,7 +133,7 @@ pub(super) mod mock {
     use serde_json::Value;
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 
-    use crate::Request;
+    use crate::request::Request;
 
     /// Returns a stream whose peer answers each message with the next response, then disconnects.
     pub(crate) fn server(responses: Vec<Vec<u8>>) -> DuplexStream {
@@ -149,6 +150,6 @@ pub(super) mod mock {
     }
 
     pub(crate) fn request(f: &'static str, data: &'static str, value: Value) -> Request {
-        Request { f, data, key: "k1".to_owned(), value, level: hearsay_workloads::Level::Quorum }
+        Request { f, data, key: "k1".to_owned(), value, level: hearsay_workloads::internal::Level::Quorum }
     }
 }

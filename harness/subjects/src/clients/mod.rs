@@ -23,7 +23,8 @@ use hearsay_plan::subject::{Client, Place};
 
 use self::connections::Connections;
 use self::redacted::RedactedSession;
-use crate::{Answer, Endpoints, Request};
+use crate::request::Request;
+use crate::{Answer, Endpoints};
 
 /// The connections of one client, which sends one request at a time.
 pub trait Session: Send {

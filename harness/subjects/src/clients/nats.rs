@@ -28,7 +28,8 @@ use tokio::sync::watch;
 use super::arguments::{POLL_MESSAGES_MAX, positions};
 use super::connections::{Connection, failed, parse_stored, unknown, unsupported};
 use crate::replies::corrupt;
-use crate::{Answer, Endpoints, Request};
+use crate::request::Request;
+use crate::{Answer, Endpoints};
 
 const DEFAULT_PORT: u16 = 4222;
 const STREAM: &str = "HEARSAY";

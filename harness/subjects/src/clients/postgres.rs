@@ -22,7 +22,8 @@ use super::arguments::{Access, POLL_MESSAGES_MAX, Step, positions, steps};
 use super::connections::{Connection, failed, mismatch, parse_stored, strings, unknown, unsupported};
 use crate::endpoints::Task;
 use crate::replies::{corrupt, malformed};
-use crate::{Answer, Endpoints, Request};
+use crate::request::Request;
+use crate::{Answer, Endpoints};
 
 const DEFAULT_PORT: u16 = 5432;
 const DEFAULT_USER: &str = "postgres";

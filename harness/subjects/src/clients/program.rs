@@ -31,7 +31,8 @@ use super::program_process::{Process, Response};
 use super::{Clients, Session};
 use crate::node_command::command;
 use crate::replies::{excerpt, malformed};
-use crate::{Answer, Endpoints, Request};
+use crate::request::Request;
+use crate::{Answer, Endpoints};
 
 /// The configuration of a client program.
 pub(super) struct Program {

@@ -6,7 +6,8 @@ use hearsay_core::NodeId;
 use hearsay_plan::subject::Password;
 
 use super::Session;
-use crate::{Answer, Request};
+use crate::Answer;
+use crate::request::Request;
 
 /// A session whose errors do not contain the password.
 pub(super) struct RedactedSession {

@@ -21,7 +21,8 @@ use super::arguments::{Access, POLL_MESSAGES_MAX, positions, steps};
 use super::connections::{Connection, DEFAULT_LEASE, failed, mismatch, parse_stored, strings, unknown, unsupported};
 use crate::endpoints::Task;
 use crate::replies::corrupt;
-use crate::{Answer, Endpoints, Request};
+use crate::request::Request;
+use crate::{Answer, Endpoints};
 
 const DEFAULT_PORT: u16 = 6379;
 const DEFAULT_SENTINEL_PORT: u16 = 26379;

@@ -18,7 +18,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use zookeeper_client::{Acls, Client, CreateMode, Error, SessionState};
 
 use super::connections::{Connection, DEFAULT_LEASE, failed, mismatch, parse_stored, unknown, unsupported};
-use crate::{Answer, Endpoints, Request};
+use crate::request::Request;
+use crate::{Answer, Endpoints};
 
 const DEFAULT_PORT: u16 = 2181;
 /// The driver reconnects after this much silence, and pings more than twice as often. It shortens

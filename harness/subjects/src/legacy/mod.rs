@@ -1,7 +1,10 @@
 //! The released functions and methods that take a frozen plan. They convert it and call their
 //! successors.
 
+pub(crate) mod clients;
 pub mod v2;
+
+pub use clients::{CLIENTS, Request, Session};
 
 use std::time::Duration;
 

@@ -8,10 +8,9 @@ use hearsay_plan::v2::Plan;
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::{FirewallKind, NodeDied, Sandbox};
-use hearsay_workloads::{Action, WorkloadSpec};
 use tokio::sync::mpsc;
 
-use crate::{Cluster, Request, Trouble};
+use crate::{Cluster, Trouble};
 
 /// Starts the subject of a plan, writes a value through the first node that accepts it, reads it
 /// through every node, and stops the subject. Returns how long the nodes took to become ready, which must be at
@@ -67,13 +66,5 @@ impl Cluster {
         disks: DiskKind,
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
         Self::spawn(&plan.into(), directory, sandbox, disks)
-    }
-}
-
-impl Request {
-    /// Converts a planned action of `workload` into a request.
-    #[inline]
-    pub fn of(action: Action, workload: &WorkloadSpec) -> Request {
-        Self::for_action(action, &workload.into())
     }
 }

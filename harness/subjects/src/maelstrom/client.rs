@@ -7,8 +7,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_checkers::record::Refusal;
 use hearsay_core::NodeId;
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{Action, DataSpec, DataType, MaelstromWorkload};
+use hearsay_workloads::internal::{DataSpec, WorkloadSpec};
+use hearsay_workloads::{Action, DataType, MaelstromWorkload};
 use serde_json::{Value, json};
 
 use super::kafka;
@@ -16,9 +16,10 @@ use super::net::HARNESS;
 use super::replies::Expected;
 use super::router::Router;
 use super::rpc::{Caller, Failure};
+use crate::Answer;
 use crate::clients::Session;
 use crate::replies::corrupt;
-use crate::{Answer, Request};
+use crate::request::Request;
 
 /// The minimum timeout of the requests that the harness sends for its own purposes.
 const PROBE_TIMEOUT_MIN: Duration = Duration::from_secs(2);
@@ -162,7 +163,7 @@ pub(super) async fn read_state(
 ) -> Result<Option<Value>, String> {
     let (body, expected) = match kind_of(workload) {
         MaelstromWorkload::Kafka => (json!({ "type": "list_committed_offsets", "keys": ["0"] }), Expected::Offsets),
-        kind => request_body(kind, &Request::for_action(Action::Read { key: "k0".to_owned() }, workload)),
+        kind => request_body(kind, &Request::of(Action::Read { key: "k0".to_owned() }, workload)),
     };
     let timeout = PROBE_TIMEOUT_MIN.max(Duration::from_millis(workload.client_timeout_ms()));
     let reply = tokio::time::timeout(timeout, router.request(HARNESS, node, body.clone())).await;

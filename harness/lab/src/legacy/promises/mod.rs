@@ -89,7 +89,7 @@ impl Measurement {
 /// Returns the reference page of the guarantees, with the measurements of these configurations.
 pub fn page(measured: &[(Configuration, Measurement)], seeds: u64) -> String {
     let current =
-        measured.iter().map(|(configuration, measurement)| (configuration.clone(), measurement.to_v2().into()));
+        measured.iter().map(|(configuration, measurement)| (configuration.into(), measurement.to_v2().into()));
     crate::promises::internal::page(&Vec::from_iter(current), seeds)
 }
 
@@ -123,4 +123,10 @@ pub fn measure_scenario(
 /// The released form of [`v2::shrink`].
 pub fn shrink(example: &Example, jobs: usize, budget: Budget) -> Plan {
     v2::shrink(&example.clone().into(), jobs, budget).try_into().expect("shrinking adds no kind of fault")
+}
+
+/// Every configuration on the page.
+#[inline]
+pub fn all_cells() -> Vec<Configuration> {
+    crate::promises::internal::all_cells().into_iter().map(Into::into).collect()
 }

@@ -5,6 +5,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::Problem;
 use hearsay_plan::promises::{Promise, Scenario};
 use hearsay_plan::v2::Plan;
+use hearsay_support::convert_released;
 use serde::Serialize;
 
 use crate::promises::{Tally, internal as current};
@@ -53,21 +54,11 @@ pub struct Measured {
     pub example: Option<Example>,
 }
 
-impl From<Measured> for current::Measured {
-    #[inline]
-    fn from(value: Measured) -> Self {
-        let Measured { promise, clocks_agree, clocks_off, example } = value;
-        current::Measured { promise, clocks_agree, clocks_off, example: example.map(Into::into) }
-    }
-}
-
-impl From<current::Measured> for Measured {
-    #[inline]
-    fn from(value: current::Measured) -> Self {
-        let current::Measured { promise, clocks_agree, clocks_off, example } = value;
-        Measured { promise, clocks_agree, clocks_off, example: example.map(Into::into) }
-    }
-}
+convert_released!(
+    Measured, current::Measured,
+    same [promise, clocks_agree, clocks_off],
+    example: example.map(Into::into),
+);
 
 /// The measurements of a configuration.
 #[derive(Clone, Debug, Serialize)]
@@ -79,33 +70,23 @@ pub struct Measurement {
     pub problems: Vec<Problem>,
 }
 
-impl From<Measurement> for current::Measurement {
-    #[inline]
-    fn from(value: Measurement) -> Self {
-        let Measurement { models, problems } = value;
-        current::Measurement { models: models.into_iter().map(Into::into).collect(), problems }
-    }
-}
-
-impl From<current::Measurement> for Measurement {
-    #[inline]
-    fn from(value: current::Measurement) -> Self {
-        let current::Measurement { models, problems } = value;
-        Measurement { models: models.into_iter().map(Into::into).collect(), problems }
-    }
-}
+convert_released!(
+    Measurement, current::Measurement,
+    same [problems],
+    models: models.into_iter().map(Into::into).collect(),
+);
 
 impl Measured {
     /// Whether any run checked this model.
     #[inline]
     pub fn is_judged(&self) -> bool {
-        current::Measured::from(self.clone()).is_judged()
+        current::Measured::from(self).is_judged()
     }
 
     /// Whether the model was violated although it is guaranteed.
     #[inline]
     pub fn is_broken(&self) -> bool {
-        current::Measured::from(self.clone()).is_broken()
+        current::Measured::from(self).is_broken()
     }
 }
 
@@ -114,7 +95,7 @@ impl Measurement {
     /// checked guarantee held in no run.
     #[inline]
     pub fn outcome(&self) -> Outcome {
-        current::Measurement::from(self.clone()).outcome()
+        current::Measurement::from(self).outcome()
     }
 }
 
@@ -130,7 +111,7 @@ pub fn measure_scenario(
     (first, count): (u64, u64),
     on_run: &(dyn Fn() + Sync),
 ) -> Result<Measurement, String> {
-    current::measure_scenario(scenario, workload, (first, count), on_run).map(Into::into)
+    current::measure_scenario(&scenario.into(), workload, (first, count), on_run).map(Into::into)
 }
 
 /// Shrinks the example's plan. The result expects the violation, so a run of it passes.

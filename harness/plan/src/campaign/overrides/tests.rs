@@ -1,6 +1,7 @@
 //! Tests how overrides are parsed, resolved and reported.
 
-use hearsay_workloads::{Expectation, Level};
+use hearsay_workloads::Expectation;
+use hearsay_workloads::internal::Level;
 
 use super::*;
 use crate::campaign::internal::{Campaign, load_with};

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use hearsay_core::internal::ClusterConfig;
 use hearsay_faults::reading::{Key, Mistake, Node, Reader, Value};
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{CustomOperation, CustomSpec, Generator};
+use hearsay_workloads::internal::{CustomSpec, WorkloadSpec};
+use hearsay_workloads::{CustomOperation, Generator};
 
 use super::workload::{ParsedWorkload, read_load};
 use crate::campaign::keys::workload::{CUSTOM_KEYS, OPERATION_KEYS};

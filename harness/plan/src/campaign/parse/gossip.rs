@@ -4,8 +4,8 @@
 use hearsay_checkers::GossipBounds;
 use hearsay_core::dissemination::DisseminationConfig;
 use hearsay_core::internal::ClusterConfig;
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{Level, MembershipSpec, Mix, PublishSpec, RegisterSpec};
+use hearsay_workloads::Mix;
+use hearsay_workloads::internal::{Level, MembershipSpec, PublishSpec, RegisterSpec, WorkloadSpec};
 
 use super::workload::ParsedWorkload;
 use crate::campaign::keys::cluster::DISSEMINATION_KEYS;

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use hearsay_core::internal::ClusterConfig;
-use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_workloads::internal::{
+    CounterSpec, DataSpec, Level, RegisterSpec, ScanSpec, SetSpec, Setting, WorkloadSpec,
+};
 use hearsay_workloads::{
-    CounterSpec, DataSpec, DataType, Hot, KeyChoice, LEVELS_ALLOWED, Level, MaelstromSpec, MaelstromWorkload, Mix,
-    RegisterSpec, ScanSpec, SetSpec, WRITE_LEVELS_ALLOWED,
+    DataType, Hot, KeyChoice, LEVELS_ALLOWED, MaelstromSpec, MaelstromWorkload, Mix, WRITE_LEVELS_ALLOWED,
 };
 
 use super::command::read_command_workload;

@@ -1,7 +1,10 @@
 //! The frozen [`Campaign`] and the functions that use it. They convert their arguments and call their
 //! successors in [`v2`].
 
+mod swarm;
 pub mod v2;
+
+pub use swarm::Swarm;
 
 use std::collections::BTreeMap;
 
@@ -11,9 +14,9 @@ use hearsay_faults::reading::{Mistake, Mistakes, Place, Span};
 use hearsay_workloads::{Expectation, WorkloadSpec};
 
 use super::conversions::conversions;
+use crate::campaign::Phases;
 use crate::campaign::load::{CampaignError, find};
 use crate::campaign::overrides::{Override, OverrideError};
-use crate::campaign::{Phases, Swarm};
 use crate::promises::Promise;
 use crate::subject::Subject;
 

@@ -109,7 +109,8 @@ its alias.
     text += &table(["Placeholder", "Value"], PLACEHOLDERS.iter().map(placeholder));
     text += "## Built-in clients\n\nFor any other system, write a client program \
         that follows the [client protocol](client-protocol.md).\n\n";
-    let clients = hearsay_subjects::CLIENTS.iter().map(|(name, about, _)| [format!("`{name}`"), (*about).to_owned()]);
+    let clients =
+        hearsay_subjects::internal::CLIENTS.iter().map(|(name, about, _)| [format!("`{name}`"), (*about).to_owned()]);
     text + &table(["Client", "Connects to"], clients)
 }
 

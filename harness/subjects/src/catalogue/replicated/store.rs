@@ -15,7 +15,9 @@ use hearsay_support::internal::SortedMap;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::{Answer, Request, Session};
+use crate::Answer;
+use crate::clients::Session;
+use crate::request::Request;
 
 const SYNC_INTERVAL_MS: u64 = 500;
 /// The time after which the client abandons a paused node.

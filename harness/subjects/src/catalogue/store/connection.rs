@@ -10,7 +10,9 @@ use serde_json::Value;
 use super::node::Node;
 use super::streams::Consumer;
 use super::{Flaw, NODES, Store, delay, objects, streams, transactions};
-use crate::{Answer, Request, Session};
+use crate::Answer;
+use crate::clients::Session;
+use crate::request::Request;
 
 const RETRY_DELAY_MS: u64 = 20;
 /// One in this many lost messages ends in a timeout. The others end in a connection reset.

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::node::{Node, Reply, SKEW_MS};
 use super::storage::{appended, integer, items};
 use super::{Flaw, NODES, delay};
-use crate::Request;
+use crate::request::Request;
 
 const PAGE_BYTES: usize = 1024;
 /// The time that synchronous replication takes to reach each further node.

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::Flaw;
 use super::node::{Node, Reply};
 use super::storage::{Version, appended, items};
-use crate::Request;
+use crate::request::Request;
 
 /// The time that a node takes to dispatch an event.
 const DISPATCH_MS: u64 = 2;

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::node::{Node, Reply};
 use super::storage::{Version, appended, integer, items};
 use super::{Flaw, LAG_MS};
-use crate::Request;
+use crate::request::Request;
 
 /// Executes a transaction over lists or registers.
 pub(super) async fn txn(node: Node<'_>, request: &Request) -> Reply {

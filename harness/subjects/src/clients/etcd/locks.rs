@@ -11,9 +11,10 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{Etcd, committed, encode, store_revision};
+use crate::Answer;
 use crate::clients::connections::DEFAULT_LEASE;
 use crate::endpoints::Task;
-use crate::{Answer, Request};
+use crate::request::Request;
 
 /// The number of renewals in each lifetime of a lease, as in etcd's own client.
 const RENEWALS_PER_LEASE: u32 = 3;

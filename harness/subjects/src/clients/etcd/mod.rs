@@ -30,7 +30,8 @@ use super::connections::{mismatch, parse_exact, parse_stored, strings, unsupport
 use crate::endpoints::Task;
 use crate::http::Http;
 use crate::replies::corrupt;
-use crate::{Answer, Endpoints, Request};
+use crate::request::Request;
+use crate::{Answer, Endpoints};
 
 const DEFAULT_PORT: u16 = 2379;
 /// The key that is written to generate an ID.
