@@ -111,7 +111,7 @@ impl Zones {
 
     /// Moves `near_neighbors` from its place in release 0.1.1 to the settings of the cluster.
     pub(crate) fn move_near_neighbors(&mut self, config: &mut ClusterConfig) {
-        if self.near_neighbors > 0 {
+        if self.near_neighbors > 0 && !self.is_empty() {
             config.near_neighbors = std::mem::take(&mut self.near_neighbors);
         }
     }

@@ -62,6 +62,7 @@ impl Request {
         match (action, workload) {
             (Action::Call(call), _) => Request::custom(&call.name, call.key, call.value, workload),
             (Action::Read { key }, WorkloadSpec::Custom(custom)) => Request::custom_read(custom, &key, workload),
+            (Action::Read { key }, WorkloadSpec::Command(_)) => Request::probe(workload, &key, None),
             (Action::Add { key, value }, WorkloadSpec::Broadcast(_)) => {
                 request("publish", key, value.into(), write_level)
             }

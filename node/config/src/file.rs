@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
-use hearsay_core::internal::Cluster;
+use hearsay_core::internal::{Cluster, ClusterConfig};
 use hearsay_core::{ConfigError, Joining, NodeId, ZoneReplication};
 use serde::{Deserialize, Serialize};
 
@@ -172,6 +172,10 @@ impl NodeConfig {
             ));
         }
 
+        let default_retention_kib = ClusterConfig::default().broadcast_retention_kib;
+        if self.settings.dissemination.is_none() && self.settings.broadcast_retention_kib != default_retention_kib {
+            return Err("settings: `broadcast_retention_kib` needs `dissemination`\nhelp: remove it".into());
+        }
         self.settings.validate().map_err(|error| format!("settings: {error}"))
     }
 

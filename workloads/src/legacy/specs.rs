@@ -117,7 +117,7 @@ pub struct ScanSpec {
 
 convert_released!(ScanSpec, current::ScanSpec, same [scans_percent, groups, limit_max], load: load.into());
 
-/// Parameters of both workloads.
+/// Parameters of the broadcast and options workloads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PublishSpec {

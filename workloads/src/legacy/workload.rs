@@ -78,7 +78,7 @@ impl From<current::WorkloadSpec> for WorkloadSpec {
 }
 
 impl WorkloadSpec {
-    /// The name and description of each workload of release 0.1.1 whose operations Hearsay generates.
+    /// The name and description of each workload whose operations Hearsay generates.
     pub const ALL: &'static [(&'static str, &'static str)] = current::WorkloadSpec::ALL;
 
     /// Returns the entries of `WorkloadSpec::ALL` and that of the command workload.

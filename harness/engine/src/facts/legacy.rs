@@ -28,7 +28,7 @@ impl Facts {
         Facts { unfired_triggers: unfired.collect(), ..Facts::from_old_results(&report.verdicts, &report.problems) }
     }
 
-    /// Recovers the exits and incidents like [`Facts::infer_from`].
+    /// Recovers the exits and incidents like [`Facts::from_old_report`].
     pub fn from_old_results(verdicts: &[JudgedVerdict], problems: &[Problem]) -> Facts {
         let of_kind = |kind| problems.iter().filter(move |it| it.kind == kind).map(|it| it.message.as_str());
         let verdicts = verdicts.iter().map(|judged| &judged.verdict);

@@ -210,5 +210,6 @@ impl JudgedVerdict {
 
 /// Returns the worst outcome among the verdicts and problems.
 pub fn outcome_of(verdicts: &[JudgedVerdict], problems: &[Problem]) -> Outcome {
-    Results::from(verdicts.to_vec()).outcome(problems)
+    let checks = Vec::from_iter(verdicts.iter().filter(|judged| !judged.is_measurement()).cloned());
+    current::outcome_of(&checks, problems)
 }

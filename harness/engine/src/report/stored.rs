@@ -48,12 +48,12 @@ impl From<Vec<JudgedVerdict>> for Results {
             if is_measurement(&entry) {
                 entry.verdict.evidence.remove(MEASURED_ONLY);
                 results.staleness = Some(StalenessMeasurement::new(entry.verdict));
-            } else if entry.verdict.checker == FAULT_INJECTION {
+            } else if entry.verdict.checker == FAULT_INJECTION && !entry.verdict.kinds.is_empty() {
                 let pairs = entry.verdict.kinds.into_iter().zip(entry.verdict.explanation);
                 let kinds =
                     pairs.map(|(KindCount { kind, count }, explanation)| UnavailableFault { kind, count, explanation });
                 results.unavailable =
-                    UnavailableFaults { kinds: kinds.collect(), are_required: entry.expectation == Expectation::Holds };
+                    UnavailableFaults { kinds: kinds.collect(), are_required: entry.outcome != Outcome::AsExpected };
             } else {
                 results.verdicts.push(entry);
             }

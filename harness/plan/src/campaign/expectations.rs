@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::dissemination::log::HELD_MAX;
 use hearsay_core::internal::ClusterConfig;
 use hearsay_faults::RingChange;
 use hearsay_faults::internal::{Fault, Variant};
@@ -112,7 +111,7 @@ fn promised(
         // The digest exchange repairs only the broadcasts that the nodes still retain.
         let count = phases.load_ms() * u64::from(workload.rate_per_s()) / 1000;
         let exchanges = cluster.dissemination.as_ref().is_some_and(|layer| layer.exchange.interval_ms > 0);
-        scenario.configuration.compares &= exchanges && count < HELD_MAX as u64;
+        scenario.configuration.compares &= exchanges && count < u64::from(cluster.broadcast_retention_kib);
     }
     scenario.promises().into_iter().filter(|promise| promise.standing != Standing::NotPromised).collect()
 }

@@ -168,6 +168,13 @@ impl Audit<'_> {
 
     /// Checks the keys that have no effect with, or in, the campaign's zones.
     fn check_zone_keys(&mut self) {
+        if find_key(self.root, &["cluster", "near_neighbors"]).is_some() {
+            self.refuse(
+                &["zones", "near_neighbors"],
+                "`near_neighbors` is set twice",
+                "keep only the key in `cluster`",
+            );
+        }
         let Campaign { zones, cluster, workload, subject, faults, .. } = self.campaign;
         if zones.is_empty() {
             return;

@@ -1,5 +1,6 @@
 //! Tests that the settings of a campaign take effect in its nodes.
 
+use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
 use hearsay_plan::campaign;
@@ -22,7 +23,7 @@ fn run(cluster: &str, workload: &str, fault: &str) -> RunReport {
 #[test]
 fn a_campaign_can_choose_either_detector_at_any_size() {
     for (cluster, default, other) in
-        [("nodes: 9", "heartbeats", "probes"), ("nodes: 26, dissemination: {}", "probes", "heartbeats")]
+        [("nodes: 16", "heartbeats", "probes"), ("nodes: 26, dissemination: {}", "probes", "heartbeats")]
     {
         let events = |detection: &str| {
             let report = run(
@@ -41,9 +42,12 @@ fn a_campaign_can_choose_either_detector_at_any_size() {
 
 #[test]
 fn a_small_retention_loses_the_broadcasts_of_a_partition() {
-    for (kib, passes) in [(4_096, true), (1, false)] {
+    for (kib, loses) in [(4_096, false), (1, true)] {
         let cluster = format!("nodes: 5, dissemination: {{}}, broadcast_retention_kib: {kib}");
         let report = run(&cluster, "broadcast: {clients: 5, rate: 10}", "partition: {shapes: halves, for: 8s}");
-        assert_eq!(report.outcome == Outcome::AsExpected, passes, "{}", render(&report));
+        let is_lost = report.verdicts.iter().any(|judged| judged.verdict.judgement == Judgement::Violated);
+        assert_eq!(is_lost, loses, "{}", render(&report));
+        // The default expectations allow for the retention.
+        assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
     }
 }

@@ -222,7 +222,7 @@ impl World {
         connection.answered = true;
         connection.end(Side::Dialler).heard = now;
         self.queue.push(
-            now + keep_alive_interval(connection, self.keep_alive_ms),
+            now + keep_alive_interval(connection, self.link_keep_alive_ms),
             Event::At(ConnectionEvent::KeepAlive { connection: id }),
         );
         match connection.party(Side::Dialler) {
@@ -408,7 +408,7 @@ impl World {
     /// Schedules a check at the earliest time at which the idle timeout can expire.
     fn watch_idle(&mut self, id: ConnectionId, side: Side) {
         let Some(connection) = self.connections.get_mut(id) else { return };
-        let at = connection.ends[side as usize].heard + idle_timeout(connection, self.idle_timeout_ms);
+        let at = connection.ends[side as usize].heard + idle_timeout(connection, self.link_idle_timeout_ms);
         self.queue.push(at, Event::At(ConnectionEvent::Idle { connection: id, side }));
     }
 
@@ -420,7 +420,7 @@ impl World {
         if !end.open {
             return;
         }
-        if end.heard + idle_timeout(connection, self.idle_timeout_ms) <= now {
+        if end.heard + idle_timeout(connection, self.link_idle_timeout_ms) <= now {
             self.lost(id, side, "timed out", false);
         } else {
             self.watch_idle(id, side);
@@ -435,7 +435,7 @@ impl World {
         if !end.open {
             return;
         }
-        let quiet_at = end.heard + keep_alive_interval(connection, self.keep_alive_ms);
+        let quiet_at = end.heard + keep_alive_interval(connection, self.link_keep_alive_ms);
         let next_at = if quiet_at > now {
             connection.pings = 0;
             quiet_at

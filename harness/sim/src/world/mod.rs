@@ -65,8 +65,8 @@ pub(crate) struct World {
     /// The configuration and ring that all nodes share.
     pub(crate) cluster: Cluster,
     request_timeout_ms: u64,
-    idle_timeout_ms: u64,
-    keep_alive_ms: u64,
+    link_idle_timeout_ms: u64,
+    link_keep_alive_ms: u64,
     pub(crate) planted: Planted,
     /// The join configuration of each node that is not an initial member.
     pub(crate) joining: BTreeMap<NodeId, Joining>,
@@ -142,8 +142,8 @@ impl World {
             seed,
             settings,
             request_timeout_ms: config.request_timeout_ms,
-            idle_timeout_ms: hearsay_core::links::limits::idle_timeout_ms(config),
-            keep_alive_ms: hearsay_core::links::limits::keep_alive_ms(config),
+            link_idle_timeout_ms: hearsay_core::links::limits::idle_timeout_ms(config),
+            link_keep_alive_ms: hearsay_core::links::limits::keep_alive_ms(config),
             cluster,
             planted: Planted::default(),
             joining: BTreeMap::new(),

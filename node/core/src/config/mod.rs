@@ -37,7 +37,7 @@ impl ClusterConfig {
 
     /// The largest cluster in which every node watches every other node and keeps all links open.
     const FULL_MESH_MAX: usize = 50;
-    /// The largest cluster in which probes do not rotate even with `hyparview`.
+    /// The largest cluster in which `detection: timeout` selects heartbeats even with `hyparview`.
     const REGULAR_HEARTBEATS_MAX: usize = 25;
     /// With `hyparview`, the number of peers that can each receive a heartbeat every
     /// `heartbeat_interval_ms`.

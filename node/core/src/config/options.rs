@@ -39,7 +39,9 @@ impl ClusterConfig {
             return Err(unknown_option(name, &Vec::from_iter(options().map(|setting| setting.name))));
         };
         let mut config = self.clone();
-        setting.set(&mut config, value)?;
+        // Release 0.1.1 stored this one option even with a sign or leading zeros.
+        let number = value.parse::<u32>().ok().filter(|_| name == "broadcast_retention_kib");
+        setting.set(&mut config, &number.map_or_else(|| value.into(), |number| format!("{number}")))?;
         config.validate()?;
         Ok(config)
     }
@@ -78,6 +80,10 @@ mod tests {
             let changed = config().with_option(name, value).expect(name);
             assert_ne!(changed, config(), "{name}");
             for bad in ["-1", "x", "+7", "007", "99999999999999999999"] {
+                if name == "broadcast_retention_kib" && bad.ends_with('7') {
+                    assert_eq!(config().with_option(name, bad), config().with_option(name, "7"));
+                    continue;
+                }
                 let ConfigError(message) = config().with_option(name, bad).expect_err(name);
                 assert!(message.contains(name) && message.contains("allowed"), "{message}");
             }

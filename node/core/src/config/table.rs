@@ -88,7 +88,7 @@ settings! {
         campaign "merkle_bytes_per_s" = Value("0"), campaign_values: Some(Integer(0, 1_000_000_000_000));
 
     /// The age on the wall clock at which the tombstone of a deleted key is removed. It must be at
-    /// least the request timeout.
+    /// least the request timeout. The default is 10 days.
     tombstone_grace_ms: u64 = Value("864000000"), POSITIVE_MS,
         campaign "tombstone_grace" = Value("10d"), campaign_values: Some(UP_TO_A_YEAR);
 
@@ -106,6 +106,7 @@ settings! {
         campaign "sloppy" = Value("false");
 
     /// No new hints are stored for a node that has been unreachable for longer than this, on the wall clock.
+    /// The default is 3 hours.
     hint_window_ms: u64 = Value("10800000"), ANY_MS,
         campaign "hint_window" = Value("3h"), campaign_values: Some(UP_TO_A_YEAR), is_option: true;
 
@@ -117,7 +118,8 @@ settings! {
     hint_replay_per_s: u32 = Value("40000"), POSITIVE_U32,
         campaign "hint_replay" = Value("40000"), campaign_values: Some(Integer(1, 1_000_000)), is_option: true;
 
-    /// How long a read waits for a replica before it also asks another one.
+    /// How long a read waits for a replica before it also asks another one. An empty cluster option
+    /// removes the value.
     speculative_delay_ms: Option<u64> = Unset("the value of `repair_timeout_ms`"), POSITIVE_MS,
         campaign "speculative_delay" = Unset("the value of `repair_timeout`"), is_option: true;
 

@@ -160,7 +160,7 @@ fn measure(options: &Options, quorums: Quorums) -> Result<Curve, String> {
         let mut plan = plan_trials(quorums, *seed)?;
         plan.planted.clone_from(&options.plant);
         let report = simulate(&plan, settings).build_report(&plan, String::new(), String::new());
-        let figures = report.verdicts.iter().find_map(|judged| Staleness::of(&judged.verdict));
+        let figures = report.staleness.and_then(|measurement| measurement.figures.ok());
         figures.ok_or_else(|| format!("the run with seed {seed} measured no read"))
     });
 

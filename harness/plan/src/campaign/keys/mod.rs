@@ -98,8 +98,8 @@ pub(super) const ZONES_KEYS: &[KeySpec] = &[
         unset "`cluster.replication` applies, and ignores the zones",
         "The number of replicas of each key in each zone, at most 9 in total. The levels `local-one`, \
          `local-quorum` and `each-quorum` need it. Not for a subject."),
-    key!("near_neighbors", Shape::Integer(0, 64), default "0",
-        "An alias of `cluster.near_neighbors`."),
+    key!("near_neighbors", *shape_of("near_neighbors"), default "0",
+        "An alias of `cluster.near_neighbors`. Not for a subject."),
 ];
 
 const PHASE: Shape = Shape::Duration(0, crate::bounds::PHASE_MAX_MS);

@@ -47,7 +47,7 @@ pub fn load_with(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> 
         if path[0].name == "expect" {
             editor.write_derived_expectations(index)?;
         }
-        editor.apply(index, &path)?;
+        editor.apply(index, &editor.spelled_as_in_file(path))?;
     }
     editor.parse()
 }
@@ -94,6 +94,17 @@ impl Editor<'_> {
             path.map(|path| (index, path)).map_err(|message| self.error(index, &message))
         };
         indexes.iter().map(resolve).collect()
+    }
+
+    /// `near_neighbors` has a key in two sections. An override of either replaces the key that the file has.
+    fn spelled_as_in_file(&self, path: Vec<Step>) -> Vec<Step> {
+        const KEY: &str = "cluster.near_neighbors";
+        const ALIAS: &str = "zones.near_neighbors";
+        if !matches!(dotted(&path).as_str(), KEY | ALIAS) {
+            return path;
+        }
+        let has_alias = entry(&self.root, "zones").is_some_and(|zones| entry(zones, "near_neighbors").is_some());
+        Paths::of(&self.root, &[]).resolve(if has_alias { ALIAS } else { KEY }, false).unwrap_or(path)
     }
 
     fn apply(&mut self, index: usize, path: &[Step]) -> Result<(), OverrideError> {

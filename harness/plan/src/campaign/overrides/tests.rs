@@ -146,3 +146,19 @@ fn a_matrix_has_every_combination_up_to_a_limit() {
     assert_eq!(expand(&["a=1,2"; 8]).unwrap().len(), COMBINATIONS_MAX);
     assert!(expand(&["a=1,2"; 100]).unwrap_err().contains("the limit is 256"));
 }
+
+#[test]
+fn every_name_of_near_neighbors_overrides_either_key() {
+    let text = |cluster: &str, zones: &str| {
+        format!(
+            "campaign: c\ncluster: {{nodes: 4, dissemination: {{}}, {cluster}}}\nworkload: {{register: {{}}}}\n{zones}"
+        ) + "\nphases: {warmup: 1s}"
+    };
+    let alias = "zones: {names: [east, west], near_neighbors: 2}";
+    for text in [text("", ""), text("near_neighbors: 2", ""), text("", alias)] {
+        for setting in ["near_neighbors=1", "cluster.near_neighbors=1", "zones.near_neighbors=1"] {
+            assert_eq!(load_text(&text, &[setting], false).unwrap().cluster.near_neighbors, 1, "{setting} in {text}");
+        }
+    }
+    assert!(load_text(&text("near_neighbors: 0", alias), &[], false).unwrap_err().contains("set twice"));
+}

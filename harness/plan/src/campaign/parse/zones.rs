@@ -40,13 +40,7 @@ pub(super) fn read_zones(
         failover_ms: fields.optional_number("failover", reader)?,
         ..Zones::default()
     };
-    if let Some(alias) = fields.get("near_neighbors") {
-        if config.near_neighbors > 0 {
-            let error = Mistake::new(alias.place, "`near_neighbors` is set twice");
-            reader.note(error.help("keep only `cluster.near_neighbors`"));
-        }
-        config.near_neighbors = fields.number("near_neighbors", reader)?;
-    }
+    config.near_neighbors = fields.number_or("near_neighbors", config.near_neighbors, reader)?;
 
     let checked = zones.replication().and_then(|placement| {
         if !placement.is_empty() {

@@ -189,7 +189,7 @@ pub fn load(name_or_path: &str) -> Result<Campaign, CampaignError> {
     })
 }
 
-/// Loads a campaign like `load`), and applies the overrides. `is_swarm` states
+/// Loads a campaign like `load`, and applies the overrides. `is_swarm` states
 /// whether plans will be generated with `make_swarm_plan`.
 ///
 /// The order of the overrides does not matter: a section is replaced before the keys in it.

@@ -125,7 +125,7 @@ impl Task {
     fn load(&mut self, variation: Variation<'_>, plan_of: impl Fn(&Campaign) -> Plan) -> Result<(), String> {
         self.batch.chosen = choose_all(&self.batch.campaigns, variation).map_err(|error| error.to_string())?;
         let mut warnings = std::collections::BTreeSet::new();
-        for campaign in &Vec::from_iter(self.batch.chosen.iter().filter_map(|chosen| chosen.campaign.as_ref())) {
+        for campaign in self.batch.chosen.iter().filter_map(|chosen| chosen.campaign.as_ref()) {
             campaign
                 .warnings
                 .iter()

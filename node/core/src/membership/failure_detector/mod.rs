@@ -40,7 +40,7 @@
 //! The transport cannot distinguish such a quiet link from a broken
 //! link for many seconds, so the detector closes the link to a peer that it has marked down.
 //!
-//! The tolerated silence is either fixed (`detection: timeout`) or derived from earlier heartbeats
+//! The tolerated silence is either fixed or derived from earlier heartbeats
 //! (`detection: phi`, see [`phi`]). Phi accrual needs regular heartbeats, so it never rotates.
 //!
 //! This module does not publish its conclusions. Each node uses its own.
@@ -218,7 +218,7 @@ impl FailureDetector {
         FailureDetector { phi_threshold: Some(threshold), ..self }
     }
 
-    /// Switches a detector that watches its neighbors to rotating probes.
+    /// Switches the detector to rotating probes.
     pub(crate) fn with_rotation(self) -> FailureDetector {
         FailureDetector { rotates_probes: true, ..self }
     }
