@@ -66,7 +66,7 @@ fn crates_depend_only_on_the_allowed_crates() {
         // The checkers share no code with the system that they check.
         ("checkers", &["support"]),
         ("support", &[]),
-        ("workloads", &["checkers", "yaml"]),
+        ("workloads", &["checkers", "support", "yaml"]),
         ("node/core", &[]),
         ("node/config", &["core"]),
         ("node", &["commit", "core", "node-config"]),

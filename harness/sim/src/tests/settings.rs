@@ -3,20 +3,23 @@
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
-use hearsay_plan::campaign;
+use hearsay_plan::campaign::internal::{Campaign, expects_less, parse};
 use hearsay_plan::internal::make_plan;
 use hearsay_report::internal::render;
 
 use crate::Settings;
 use crate::internal::simulate;
 
-fn run(cluster: &str, workload: &str, fault: &str) -> RunReport {
+fn campaign(cluster: &str, workload: &str, fault: &str) -> Campaign {
     let text = format!(
-        "campaign: settings\ncluster: {{{cluster}}}\nworkload: {{{workload}}}\n\
+        "campaign: settings\ncluster: {{{cluster}}}\nworkload: {workload}\n\
          phases: {{warmup: 3s, faults: 10s, healed: 5s}}\nfaults: {{between: 500ms, kinds: [{fault}]}}\n"
     );
-    let campaign = campaign::internal::parse("settings.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
-    let plan = make_plan(&campaign, 1);
+    parse("settings.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+}
+
+fn run(campaign: &Campaign) -> RunReport {
+    let plan = make_plan(campaign, 1);
     simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new())
 }
 
@@ -26,11 +29,8 @@ fn a_campaign_can_choose_either_detector_at_any_size() {
         [("nodes: 16", "heartbeats", "probes"), ("nodes: 26, dissemination: {}", "probes", "heartbeats")]
     {
         let events = |detection: &str| {
-            let report = run(
-                &format!("{cluster}, detection: {detection}"),
-                "register: {rate: 10}",
-                "crash: {nodes: one, for: 6s}",
-            );
+            let cluster = format!("{cluster}, detection: {detection}");
+            let report = run(&campaign(&cluster, "{register: {rate: 10}}", "crash: {nodes: one, for: 6s}"));
             assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
             report.simulation.unwrap().events
         };
@@ -44,10 +44,11 @@ fn a_campaign_can_choose_either_detector_at_any_size() {
 fn a_small_retention_loses_the_broadcasts_of_a_partition() {
     for (kib, loses) in [(4_096, false), (1, true)] {
         let cluster = format!("nodes: 5, dissemination: {{}}, broadcast_retention_kib: {kib}");
-        let report = run(&cluster, "broadcast: {clients: 5, rate: 10}", "partition: {shapes: halves, for: 8s}");
+        let workload = "{broadcast: {clients: 5, rate: 10}}\nexpect: {broadcast: any}";
+        let campaign = campaign(&cluster, workload, "partition: {shapes: halves, for: 8s}");
+        let report = run(&campaign);
         let is_lost = report.verdicts.iter().any(|judged| judged.verdict.judgement == Judgement::Violated);
         assert_eq!(is_lost, loses, "{}", render(&report));
-        // The default expectations allow for the retention.
-        assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
+        assert_eq!(expects_less(&campaign).is_empty(), loses, "the guarantees must follow the retention");
     }
 }

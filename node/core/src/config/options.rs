@@ -117,7 +117,7 @@ mod tests {
         assert_eq!(changed.request_timeout_ms, config().request_timeout_ms);
         assert_eq!(
             errors,
-            vec![String::from("request_timeout_ms is 0, which is out of range\nhelp: choose a number of at least 1")]
+            vec![String::from("request_timeout_ms is 0, which is out of range\nhelp: choose at least 1")]
         );
     }
 }

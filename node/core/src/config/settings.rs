@@ -118,7 +118,7 @@ impl fmt::Display for SettingValues {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self::Boolean => f.write_str("true or false"),
-            Self::Integer(min, u64::MAX) | Self::Milliseconds(min, u64::MAX) => write!(f, "a number of at least {min}"),
+            Self::Integer(min, u64::MAX) | Self::Milliseconds(min, u64::MAX) => write!(f, "at least {min}"),
             Self::Integer(min, max) | Self::Milliseconds(min, max) => write!(f, "a number from {min} to {max}"),
             Self::Word(words) => {
                 let (last, others) = words.split_last().expect("a setting has a value");

@@ -55,12 +55,11 @@ settings! {
         campaign "requests_max" = Value("4096"), campaign_values: Some(Integer(1, 1_000_000));
 
     /// The interval between heartbeats to each connected peer. With HyParView, the interval grows in
-    /// proportion once a node may have more than 8 peers.
+    /// proportion once a node may have more than 8 peers. In a campaign with 50 nodes or more, the default is
+    /// 250ms for every 25 nodes, up to 2500ms. With HyParView, it is 750ms from 125 to 250 nodes and
+    /// otherwise 250ms.
     heartbeat_interval_ms: u64 = Value("250"), POSITIVE_MS,
-        campaign "heartbeat_interval" = Derived(
-            "250ms for every 25 nodes, from 250ms to 2500ms; with HyParView, 250ms, or 750ms for 125 to 250 nodes"
-        ),
-        campaign_values: Some(FROM_10_MS);
+        campaign "heartbeat_interval" = Derived("250ms"), campaign_values: Some(FROM_10_MS);
 
     /// How long a peer may be silent before it is marked down. It must be at least twice the heartbeat
     /// interval.

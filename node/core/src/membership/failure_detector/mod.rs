@@ -317,10 +317,11 @@ impl FailureDetector {
     }
 
     /// Returns whether to answer a heartbeat from `peer` immediately, in place of the next
-    /// scheduled heartbeat. This happens only in large clusters.
+    /// scheduled heartbeat. This happens only in large clusters and with rotating probes.
     pub(crate) fn answers_heartbeat(&mut self, peer: NodeId, now: Time) -> bool {
         let half_ms = self.interval_ms / 2;
-        let Some(peer) = self.peers.get_mut(&peer).filter(|peer| self.forgets_idle_peers && peer.linked) else {
+        let answers = self.forgets_idle_peers || self.rotates_probes;
+        let Some(peer) = self.peers.get_mut(&peer).filter(|peer| answers && peer.linked) else {
             return false;
         };
         let due = peer.heartbeat_sent.is_none_or(|at| now.since_ms(at) >= half_ms);
@@ -461,7 +462,7 @@ impl FailureDetector {
                 }
 
                 // This node recently answered the peer's heartbeat.
-                if self.forgets_idle_peers
+                if (self.forgets_idle_peers || self.rotates_probes)
                     && peer.heartbeat_sent.is_some_and(|at| now.since_ms(at) < self.interval_ms * 3 / 4)
                 {
                     continue;
