@@ -6,6 +6,7 @@
 //! [`KeySpec`]s describe the keys of each map; the reference pages and JSON Schemas are generated
 //! from them.
 
+mod erased;
 mod input;
 #[cfg(not(without_legacy))]
 mod legacy;
@@ -21,3 +22,9 @@ pub use reader::{DURATION_MAX_MS, join, show_ms};
 pub use reader::{Fields, KeyDoc, Reader, Span};
 pub use spec::{KeySpec, Omitted, Shape};
 pub use tree::{Key, Node, Value};
+
+/// Items for Hearsay's own crates. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::erased::deserialize;
+}
