@@ -72,7 +72,7 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("node", &["commit", "core", "node-config"]),
         ("harness/yaml", &[]),
         ("harness/faults", &["core", "workloads", "yaml"]),
-        ("harness/plan", &["checkers", "core", "faults", "workloads"]),
+        ("harness/plan", &["checkers", "core", "faults", "workloads", "yaml"]),
         ("harness/engine", &["checkers", "commit", "core", "faults", "plan", "workloads"]),
         ("harness/sandbox", &["checkers", "core", "engine", "faults", "node", "plan", "signals", "workloads"]),
         ("harness/subjects", &["checkers", "core", "engine", "faults", "plan", "sandbox", "workloads"]),

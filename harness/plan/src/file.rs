@@ -90,7 +90,7 @@ impl Plan {
     ///
     /// Returns an error if the plan has a different format version, or is malformed or invalid.
     pub fn from_yaml(path: &Path, text: &str) -> Result<Plan, PlanError> {
-        let plan = serde_yaml::from_str_with_options::<Plan>(text, yaml_options()).map_err(|error| {
+        let plan = hearsay_yaml::internal::deserialize::<Plan>(text, yaml_options()).map_err(|error| {
             // A plan in another format may fail to parse in any way, so report the format as the
             // cause.
             match detect_other_format(text) {
@@ -128,7 +128,7 @@ fn detect_other_format(text: &str) -> Option<u64> {
     struct Head {
         format: u64,
     }
-    let head: Head = serde_yaml::from_str_with_options(text, yaml_options()).ok()?;
+    let head: Head = hearsay_yaml::internal::deserialize(text, yaml_options()).ok()?;
     (head.format != u64::from(FORMAT)).then_some(head.format)
 }
 

@@ -111,7 +111,7 @@ impl LocalCluster {
                 settings: settings.clone(),
                 log: "warn".to_string(),
             };
-            std::fs::write(config_path(&directory, member.0), serde_yaml::to_string(&config)?)?;
+            std::fs::write(config_path(&directory, member.0), config.to_yaml().map_err(anyhow::Error::msg)?)?;
             processes.push(spawn(&directory, member.0)?);
         }
 

@@ -79,7 +79,7 @@ fn parse(file: &str, text: &str) -> Result<Subject, SubjectError> {
         file: file.to_owned(),
         message: without_source_lines(&message, text),
     };
-    let mut subject: Subject = serde_yaml::from_str(text).map_err(|error| {
+    let mut subject: Subject = hearsay_yaml::internal::deserialize(text, Default::default()).map_err(|error| {
         malformed(key_errors(file, text).unwrap_or_else(|| {
             let message = error.to_string();
             cut_lines(message.strip_prefix("error: ").unwrap_or(&message))

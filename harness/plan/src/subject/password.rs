@@ -293,7 +293,8 @@ fn read_password_from(file: &Path) -> Option<Password> {
     struct ClientKeys {
         password: Password,
     }
-    let subject: SubjectFile = serde_yaml::from_str(&crate::inputs::read(file, FILE_SIZE_MAX).ok()?).ok()?;
+    let text = crate::inputs::read(file, FILE_SIZE_MAX).ok()?;
+    let subject: SubjectFile = hearsay_yaml::internal::deserialize(&text, Default::default()).ok()?;
     Some(subject.client.password)
 }
 
