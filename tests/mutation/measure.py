@@ -173,7 +173,7 @@ def measure(options: argparse.Namespace, pool: ThreadPoolExecutor, processes: Pr
     results = Results(options, sample)
     if not results.missing():
         return results
-    tests = [program("test", "--no-run", "--package", package.name, target) for target in package.test_targets]
+    tests = [program("test", "--no-run", *target.split()) for target in package.test_targets]
     hearsay = program("build", "--package", "hearsay", "--bin", "hearsay") if options.campaigns_for else None
     trials = Trials(tests, hearsay, TOP / "workloads" / "campaigns", processes, options.quick)
     trials.try_without(lambda each, items: list(pool.map(each, items)), say)

@@ -25,7 +25,7 @@ const FILES: &[(&str, &[&str])] = &[
 
 #[test]
 fn imported_histories_get_their_expected_verdicts() {
-    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/foreign");
+    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("foreign");
     for (name, models) in FILES {
         let bytes = std::fs::read(directory.join(name)).unwrap();
         let recording = read_recording(bytes.as_slice(), &ImportOptions::default()).unwrap();
@@ -44,7 +44,7 @@ fn imported_histories_get_their_expected_verdicts() {
 /// only if the user declares it keyed.
 #[test]
 fn partly_keyed_history_depends_on_the_keyed_option() {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/foreign/bad-set-full.edn");
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("foreign/bad-set-full.edn");
     let bytes = std::fs::read(path).unwrap();
     for (keyed, expected) in [(None, Judgement::Violated), (Some(true), Judgement::Holds)] {
         let recording = read_recording(bytes.as_slice(), &ImportOptions { keyed, format: None }).unwrap();

@@ -33,7 +33,7 @@ fn values(recording: &Recording) -> Vec<String> {
 
 #[test]
 fn all_samples_are_read() {
-    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/foreign");
+    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("foreign");
     let mut formats = Vec::new();
     for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();

@@ -94,7 +94,7 @@ impl Snapshot {
         }
 
         let file = format!("{name}.txt");
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/generated/snapshots").join(&file);
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("generated/snapshots").join(&file);
         if let Some(transcript) = &self.transcript {
             let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("generated");
             fs::create_dir_all(&directory).unwrap();

@@ -11,7 +11,7 @@ const VARIATIONS_PER_MODEL: u64 = 100;
 
 /// Returns the cases of a golden file, without their comments and expectations.
 fn golden_inputs(model: &str) -> Vec<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/golden/{model}.txt"));
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/{model}.txt"));
     let input = |case: &str| {
         let lines = case.lines().take_while(|line| !line.starts_with("=>"));
         lines.filter(|line| !line.starts_with('#')).collect::<Vec<_>>().join("\n")

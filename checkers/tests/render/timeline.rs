@@ -124,7 +124,7 @@ fn transactions_have_their_cycle_above_their_timeline() {
 #[test]
 fn imported_histories_are_rendered() {
     for name in ["good-etcd_002.log", "bad-etcd_000.log", "bad-set-full.edn", "good-counter.edn", "bad-kv-c01.txt"] {
-        let file = format!("{}/tests/foreign/{name}", env!("CARGO_MANIFEST_DIR"));
+        let file = format!("{}/foreign/{name}", env!("CARGO_MANIFEST_DIR"));
         let case = recorded(&std::fs::read_to_string(&file).expect("the file exists"));
         let models = hearsay_checkers::models_of(&case);
         let (_, svg) = check_and_render(name, &case, &models);

@@ -324,7 +324,7 @@ fn too_many_indeterminate_operations_never_give_a_wrong_verdict() {
 
 #[test]
 fn external_histories_get_their_labeled_verdicts() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/foreign");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("foreign");
     let mut checked = 0;
     for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();

@@ -50,7 +50,7 @@ fn every_required_model_and_golden_file_has_a_checker() {
     for model in MODELS.split_whitespace() {
         assert!(known.contains(&model), "{model} has no checker");
     }
-    for entry in std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden")).unwrap() {
+    for entry in std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("golden")).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap();
         assert!(known.contains(&name), "{} belongs to no checker", path.display());
@@ -63,7 +63,7 @@ fn every_required_model_and_golden_file_has_a_checker() {
 
 #[test]
 fn every_checker_matches_its_golden_file() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("golden");
     for checker in checkers() {
         let is_sentence = |text: &str| text.len() > 20 && text.ends_with('.');
         let is_source = |text: &str| text.contains("Jepsen") || text.contains("19") || text.contains("20");
