@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::{Token, TokenRange};
+use crate::common::collect::heapsort;
 
 /// A set of tokens.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,7 +51,7 @@ impl From<Vec<(u64, u64)>> for TokenSet {
     /// Builds a normalized set from inclusive intervals in any order.
     fn from(mut intervals: Vec<(u64, u64)>) -> TokenSet {
         intervals.retain(|(first, last)| first <= last);
-        intervals.sort_unstable();
+        heapsort(&mut intervals);
         let mut set: Vec<(u64, u64)> = Vec::new();
         for (first, last) in intervals {
             match set.last_mut() {

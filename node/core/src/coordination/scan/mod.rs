@@ -45,7 +45,7 @@ use crate::api::client::ClientResponse;
 use crate::api::consistency::{Consistency, ReadLevels};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::peer::{OperationId, ScanAnswer};
-use crate::common::collect::sorted_distinct;
+use crate::common::collect::{sort_nodes_by, sorted_distinct};
 use crate::common::coverage::CoverageProbe;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId};
@@ -185,7 +185,7 @@ impl Coordinator {
     fn scan_candidates(&mut self, cx: &mut Context<'_>) -> Vec<NodeId> {
         let mut candidates = reachable_peers(cx);
         candidates.shuffle(&mut self.read_order);
-        candidates.sort_by_key(|node| (cx.is_remote(*node), cx.membership.liveness(*node, cx.node.now.time)));
+        sort_nodes_by(&mut candidates, |node| (cx.is_remote(*node), cx.membership.liveness(*node, cx.node.now.time)));
         if cx.membership.is_ready() {
             // Scanning this node needs no messages.
             candidates.insert(0, cx.node.identity);

@@ -14,7 +14,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use crate::api::peer::ScanAnswer;
-use crate::common::collect::{by_insertion, sorted_distinct};
+use crate::common::collect::{by_insertion, heapsort, sorted_distinct};
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, NodeMap};
 use crate::coordination::read::digests::{Difference, difference};
@@ -150,7 +150,7 @@ impl<V: Joinable> ScanPages<V> {
         let coverage_of_list = |(list, needed): &(Vec<NodeId>, usize)| {
             let answers = list.iter().filter_map(|node| self.nodes.get(node)).filter(|pages| !pages.catching_up);
             let mut covered: Vec<&Covered> = answers.map(|pages| &pages.covered).collect();
-            covered.sort_unstable();
+            heapsort(&mut covered);
             // At least R nodes of the list cover the range up to the R-th highest bound.
             let index = covered.len().checked_sub(*needed);
             index.map_or(self.decided.clone(), |index| covered[index].clone())

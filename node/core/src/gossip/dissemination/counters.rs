@@ -10,12 +10,13 @@
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 
+use crate::common::collect::by_insertion;
 use crate::common::counters::counters;
 
 impl DisseminationCounters {
     /// Returns every counter by name.
     pub fn by_name(&self) -> BTreeMap<String, u64> {
-        self.named().map(|(name, count)| (name.into(), count)).into()
+        by_insertion(self.named().map(|(name, count)| (name.into(), count)))
     }
 }
 

@@ -23,6 +23,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::exchange::BYTES_MAX;
 use crate::api::peer::metadata::MetadataMessage;
+use crate::common::collect::by_insertion;
 use crate::common::counters::counters;
 use crate::common::paging::split;
 use crate::common::types::{NodeId, Time};
@@ -374,7 +375,7 @@ impl Plane {
 
     /// Schedules the removal of the details of each changed member that has left.
     fn note_left(&mut self, changed: &[Name], now: Time) {
-        let waiting: BTreeMap<NodeId, Time> = self.to_collect.iter().map(|(at, node)| (*node, *at)).collect();
+        let waiting: BTreeMap<NodeId, Time> = by_insertion(self.to_collect.iter().map(|(at, node)| (*node, *at)));
         for name in changed {
             if let Name::Member(node) = name
                 && self.map.member(*node).is_some_and(has_left)

@@ -52,6 +52,7 @@ pub(crate) use self::rateless::RatelessCounters;
 use self::rateless::{Malformed, UNCONFIRMED_SESSIONS_MAX};
 use self::session::{Next, Session};
 use crate::api::peer::SyncMessage;
+use crate::common::collect::{node_map, sort_nodes_by};
 use crate::common::counters::counters;
 use crate::common::coverage::CoverageProbe;
 use crate::common::hash::first_number;
@@ -234,7 +235,7 @@ impl AntiEntropy {
         self.requested.clear();
         self.finished.clear();
         let ranges = |peer| ring.shared_ranges(identity, peer).into_iter().map(RangeId).collect();
-        self.shared = ring.neighbours(identity).into_iter().map(|peer| (peer, ranges(peer))).collect();
+        self.shared = node_map(ring.neighbours(identity).into_iter().map(|peer| (peer, ranges(peer))));
         self.changed.on_ring(&self.shared);
         self.rateless.unconfirmed.retain(|peer, _| self.shared.contains_key(peer));
         self.scheduled_at = match self.scheduled_at {
@@ -428,7 +429,7 @@ impl AntiEntropy {
     fn start_requested(&mut self, now: Time, host: &mut impl SyncHost) {
         let mut due: Vec<NodeId> =
             self.requested.iter().filter(|&(_, &time)| time <= now).map(|(&peer, _)| peer).collect();
-        due.sort_by_key(|peer| self.requested[peer].plus_ms(REQUEST_OVERDUE_MS).min(now));
+        sort_nodes_by(&mut due, |peer| self.requested[peer].plus_ms(REQUEST_OVERDUE_MS).min(now));
         for peer in due {
             if self.sessions.len() >= SESSIONS_MAX {
                 self.counters.marks.hit(CoverageProbe::RequestOverLimit);

@@ -31,6 +31,7 @@ use super::rateless::{Malformed, RatelessCounters, Statistics};
 use super::values::{digest_if_stored, take_wanted_values};
 use super::{SessionReport, SyncCounters, SyncHost};
 use crate::api::peer::{LeafEntry, LeafPage, Resume, SyncMessage, TreeNode};
+use crate::common::collect::by_insertion;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, Time};
 use crate::planted;
@@ -387,7 +388,7 @@ fn is_valid_reply<V: Record>(
     table: &Table<V>,
 ) -> bool {
     let by_leaf: BTreeMap<(RangeId, u32), &LeafSpan> =
-        spans.iter().map(|span| ((span.range, span.leaf), span)).collect();
+        by_insertion(spans.iter().map(|span| ((span.range, span.leaf), span)));
     let was_asked = |key: &Key| {
         let span = table.leaf_of(key).and_then(|leaf| by_leaf.get(&leaf));
         span.is_some_and(|span| span.contains(table, key))

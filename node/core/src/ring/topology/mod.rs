@@ -78,7 +78,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::{RangeId, Ring, Token, TokenRange};
-use crate::common::collect::sorted_distinct;
+use crate::common::collect::{by_insertion, sorted_distinct};
 use crate::common::hash::first_bytes;
 use crate::common::types::{Key, NodeId};
 use crate::config::zones::ZoneReplication;
@@ -254,7 +254,7 @@ struct Change {
 impl Topology {
     /// Returns the topology of the configured members, whose ring is already built.
     pub fn of_founders(founders: &[NodeId], ring: Arc<Ring>) -> Topology {
-        let members: MemberMap = founders.iter().map(|node| (*node, RingMember::founder())).collect();
+        let members: MemberMap = by_insertion(founders.iter().map(|node| (*node, RingMember::founder())));
         Topology {
             phases: phases_of(&members),
             members: Arc::new(members),

@@ -37,6 +37,7 @@ use serde::{Deserialize, Serialize};
 
 use super::store::{CausalStore, Update};
 use super::{ActorId, Container, Dot, NodeClock, RangeClocks, VersionVector};
+use crate::common::collect::heapsort;
 use crate::common::hash::first_number;
 use crate::common::types::{Key, NodeId, NodeMap, Time};
 use crate::planted;
@@ -481,7 +482,7 @@ impl CausalStore {
         let mut keys: Vec<_> = keys
             .filter(|(token, key)| after.is_none_or(|dot| *token > dot.counter) && self.ring.is_replica(peer, key))
             .collect();
-        keys.sort_unstable();
+        heapsort(&mut keys);
 
         let (mut updates, mut bytes, mut last) = (Vec::new(), 0, None);
         for (token, key) in keys.into_iter().take(DOTS_MAX) {

@@ -31,6 +31,7 @@ use core::ops::Bound;
 
 use super::merkle::{EMPTY, Hash, MerkleTree};
 use super::symbols::SymbolPrefix;
+use crate::common::collect::by_insertion;
 pub use crate::common::hash::Digest;
 use crate::common::hash::first_bytes;
 use crate::common::key_range::KeyRange;
@@ -550,7 +551,7 @@ impl Table {
 fn empty_ranges(owned: &[TokenRange], depth: u8) -> BTreeMap<u64, OwnedRange> {
     let range =
         |&tokens: &TokenRange| (tokens.until, OwnedRange { tokens, tree: MerkleTree::new(depth), symbols: None });
-    owned.iter().map(range).collect()
+    by_insertion(owned.iter().map(range))
 }
 
 /// Returns the owned range that contains `token`.

@@ -13,6 +13,7 @@ use super::transfer::Transfer;
 use super::{Malformed, SKETCH_SYMBOLS, Statistics, opening, ranges_of};
 use crate::api::peer::SyncMessage;
 use crate::api::peer::rateless::{RangeGroup, RatelessReply, RatelessRequest};
+use crate::common::collect::heapsort;
 use crate::planted;
 use crate::repair::merkle_exchange::SyncHost;
 use crate::ring::RangeId;
@@ -171,7 +172,7 @@ impl RatelessSession {
         }
         let mut ranges: Vec<RangeId> =
             self.fallbacks.iter().flat_map(|&group| own_ranges(&self.shared, group)).copied().collect();
-        ranges.sort_unstable();
+        heapsort(&mut ranges);
         statistics.report.ranges_compared += (self.shared.len() - ranges.len()) as u64;
         (ranges, self.unconfirmed.is_empty())
     }

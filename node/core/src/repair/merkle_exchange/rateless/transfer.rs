@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 
 use super::{Malformed, Statistics, age_code};
 use crate::api::peer::rateless::{DifferingBucket, RatelessRequest};
+use crate::common::collect::by_insertion;
 use crate::common::hash::Digest;
 use crate::common::types::Key;
 use crate::repair::merkle_exchange::SyncHost;
@@ -55,7 +56,7 @@ impl Transfer {
         if entries.is_empty() && self.listed == 0 {
             return None;
         }
-        self.sent = entries.iter().filter(|_| H::JOINS).map(|(key, _)| key.clone()).collect();
+        self.sent = by_insertion(entries.iter().filter(|_| H::JOINS).map(|(key, _)| key.clone()));
         statistics.report.keys_sent += entries.len() as u64;
         statistics.sync.keys_sent += entries.len() as u64;
         *statistics.bytes_moved += entries.iter().map(|(key, record)| version_size(key, record) as u64).sum::<u64>();
@@ -103,7 +104,7 @@ impl Transfer {
         }
 
         let theirs: BTreeMap<Key, Digest> =
-            push.iter().map(|(key, record)| (key.clone(), digest_if_stored(key, record))).collect();
+            by_insertion(push.iter().map(|(key, record)| (key.clone(), digest_if_stored(key, record))));
         for (key, record) in push.into_iter().chain(deleted) {
             statistics.report.keys_received += 1;
             statistics.sync.keys_received += 1;

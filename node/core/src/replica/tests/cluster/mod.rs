@@ -462,6 +462,11 @@ impl TestCluster {
 
     /// Runs until `condition` holds.
     pub(super) fn run_until(&mut self, description: &str, limit_ms: u64, condition: impl Fn(&TestCluster) -> bool) {
+        self.step_until(description, limit_ms, &condition);
+    }
+
+    /// The body of `run_until`, which is not compiled again for each condition.
+    fn step_until(&mut self, description: &str, limit_ms: u64, condition: &dyn Fn(&TestCluster) -> bool) {
         let until = self.now + limit_ms * MS;
         while !condition(self) {
             if self.now >= until {

@@ -38,6 +38,7 @@ use rand_chacha::ChaCha8Rng;
 use self::round_trips::{RoundTrip, RoundTrips};
 use super::{HyParView, PeerSamplerContext};
 use crate::api::peer::proximity::{Cost, Costs, ProximityMessage as Message, TradeId};
+use crate::common::collect::sort_nodes_by;
 use crate::common::types::{NodeId, NodeMap, Time};
 use crate::config::dissemination::HyParViewConfig;
 use crate::gossip::dissemination::random;
@@ -315,7 +316,7 @@ impl Proximity {
     fn tradable(&self, overlay: &HyParView, new_cost: Cost) -> Vec<(NodeId, Cost)> {
         let mut random: Vec<NodeId> =
             self.neighbors.iter().filter(|(_, neighbor)| !neighbor.is_traded).map(|(peer, _)| *peer).collect();
-        random.sort_unstable_by_key(|peer| link_rank(self.identity, *peer));
+        sort_nodes_by(&mut random, |peer| link_rank(self.identity, *peer));
         random.truncate(self.random_slots);
 
         let measured = || self.neighbors.iter().filter_map(|(peer, neighbor)| Some((*peer, neighbor.cost?)));
