@@ -7,6 +7,7 @@
 mod pool;
 
 use std::net::{SocketAddr, UdpSocket};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -251,6 +252,21 @@ impl ClientConnection {
     /// Returns an error if no valid response arrives. A [`ClientResponse::Failed`] response is
     /// returned as `Ok`.
     pub async fn request(&self, request: &ClientRequest, timeout: Duration) -> Result<ClientResponse, RequestError> {
+        self.boxed_request(request, timeout).await
+    }
+
+    /// An `async fn` is compiled in each crate that awaits it, which may be less optimized than this
+    /// one. A trait object is compiled only here.
+    #[inline(never)]
+    fn boxed_request<'a>(
+        &'a self,
+        request: &'a ClientRequest,
+        timeout: Duration,
+    ) -> Pin<Box<dyn Future<Output = Result<ClientResponse, RequestError>> + Send + Sync + 'a>> {
+        Box::pin(self.timed_request(request, timeout))
+    }
+
+    async fn timed_request(&self, request: &ClientRequest, timeout: Duration) -> Result<ClientResponse, RequestError> {
         check_lengths(request)?;
         let frame = codec::encode(request);
         // `sent` records whether the node may have the complete request, which decides how a
