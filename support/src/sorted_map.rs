@@ -108,6 +108,7 @@ impl<K, V> SortedMap<K, V> {
     }
 
     /// Returns the value of a key.
+    #[inline]
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -117,6 +118,7 @@ impl<K, V> SortedMap<K, V> {
     }
 
     /// Returns the mutable value of a key.
+    #[inline]
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -126,6 +128,7 @@ impl<K, V> SortedMap<K, V> {
     }
 
     /// Returns true if the map has an entry for the key.
+    #[inline]
     pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -166,6 +169,7 @@ impl<K, V> SortedMap<K, V> {
         }
     }
 
+    #[inline]
     fn at_mut(&mut self, at: Position) -> &mut (K, V) {
         &mut self.blocks[at.block][at.offset]
     }
@@ -222,6 +226,7 @@ impl<K: Ord, V> SortedMap<K, V> {
 }
 
 /// A binary search. The standard one avoids branches, which is slower for keys behind a pointer.
+#[inline]
 fn bisect<T>(items: &[T], compare: impl Fn(&T) -> Ordering) -> Result<usize, usize> {
     let mut low = 0;
     let mut high = items.len();

@@ -121,7 +121,7 @@ pub(crate) fn find_lost_changes(key: &KeyHistory<'_>, stored: &[Option<u64>], or
     let mut acknowledged: Vec<(u32, u64)> =
         writes.chain(deletes).filter(|(change, _)| key.operation(*change).acknowledged().is_some()).collect();
     // Positions are in the order of invocation.
-    acknowledged.sort_unstable_by_key(|(change, _)| std::cmp::Reverse(*change));
+    acknowledged.order_by_key(|(change, _)| std::cmp::Reverse(*change));
     let latest_start = acknowledged.iter().map(|(change, _)| key.operation(*change).invoked).max().unwrap_or_default();
 
     let sources: Option<Vec<_>> = stored.iter().rev().map(|value| order.sources(key, &visibility, *value)).collect();

@@ -220,11 +220,8 @@ pub(crate) fn parse_line(text: &[u8]) -> Option<(Line<'_>, &[u8])> {
     rest.literal(b",\"value\":")?;
     let value = if rest.literal(b"null").is_some() { None } else { Some(rest.number()?) };
 
-    let mut text = |name: &[u8]| -> Option<Option<&str>> {
-        if rest.literal(name).is_some() { Some(Some(rest.string()?)) } else { Some(None) }
-    };
-    let node = text(b",\"node\":")?;
-    let error = text(b",\"error\":")?;
+    let node = if rest.literal(b",\"node\":").is_some() { Some(rest.string()?) } else { None };
+    let error = if rest.literal(b",\"error\":").is_some() { Some(rest.string()?) } else { None };
     let version = if rest.literal(b",\"reported_version\":").is_some() { Some(rest.number()?) } else { None };
     rest.literal(b"}")?;
     Some((Line { index, time, kind, process, f, key, value, node, error, version }, rest.0))
@@ -235,15 +232,17 @@ struct Cursor<'a>(&'a [u8]);
 
 impl<'a> Cursor<'a> {
     /// Consumes the given bytes, or returns `None` if the input does not start with them.
-    fn literal(&mut self, literal: &[u8]) -> Option<()> {
-        self.0 = self.0.strip_prefix(literal)?;
-        Some(())
+    #[inline]
+    fn literal<const N: usize>(&mut self, literal: &[u8; N]) -> Option<()> {
+        let (start, rest) = self.0.split_first_chunk::<N>()?;
+        (start == literal).then(|| self.0 = rest)
     }
 
     /// Consumes an unsigned integer.
+    #[inline]
     fn number(&mut self) -> Option<u64> {
         let end = self.0.iter().position(|byte| !byte.is_ascii_digit()).unwrap_or(self.0.len());
-        let (digits, rest) = self.0.split_at(end);
+        let digits = &self.0[..end];
         // JSON forbids leading zeros. Let serde_json report the error.
         if digits.is_empty() || (digits[0] == b'0' && digits.len() > 1) {
             return None;
@@ -252,13 +251,14 @@ impl<'a> Cursor<'a> {
         for digit in digits {
             number = number.checked_mul(10)?.checked_add(u64::from(digit - b'0'))?;
         }
-        self.0 = rest;
+        self.0 = &self.0[end..];
         Some(number)
     }
 
     /// Consumes a quoted string. Returns `None` if the string contains an escape sequence.
+    #[inline]
     fn string(&mut self) -> Option<&'a str> {
-        let text = self.0.strip_prefix(b"\"")?;
+        let [b'"', text @ ..] = self.0 else { return None };
         let end = text.iter().position(|byte| !is_plain(*byte))?;
         if text[end] != b'"' {
             return None;

@@ -11,6 +11,7 @@ use super::recording::{Process, Record, Recording};
 use super::registers::from_recording::register_function;
 
 /// Whether a read returned nil.
+#[inline]
 pub(crate) fn is_nil_read(record: &Record) -> bool {
     record.kind == EventType::Ok
         && record.value.is_nil()

@@ -255,9 +255,13 @@ impl<'h> KnownOrder<'h> {
     pub(crate) fn inversions_by_key(&self, guarantee: Guarantee) -> Vec<Inversion> {
         // The binding operation with the highest version, by session, key and absence of a value. The
         // session `None` stands for all completed operations.
-        let mut floors: SortedMap<(Option<u32>, u32, bool), u32> = SortedMap::new();
+        // One number compares faster than a tuple.
+        let slot = |session: Option<u32>, key: u32, absent: bool| {
+            u128::from(session.map_or(u64::MAX, u64::from)) << 64 | u128::from(key) << 1 | u128::from(absent)
+        };
+        let mut floors: SortedMap<u128, u32> = SortedMap::new();
         let raise = |floors: &mut SortedMap<_, u32>, session, at: u32| {
-            let floor = floors.entry((session, self.graph.op(at).key, self.graph.op(at).absent)).or_insert(at);
+            let floor = floors.entry(slot(session, self.graph.op(at).key, self.graph.op(at).absent)).or_insert(at);
             *floor = std::cmp::max_by_key(*floor, at, |node| self.bounds[*node as usize].version.0);
         };
         let (mut in_flight, mut found) = (BTreeMap::<(u64, u32), u32>::new(), Vec::new());
@@ -269,7 +273,8 @@ impl<'h> KnownOrder<'h> {
             if node.is_read {
                 let keys =
                     [Some(node.session), None].map(|session| [false, true].map(|absent| (session, node.key, absent)));
-                found.extend(self.inversion(keys.as_flattened().iter().filter_map(|key| floors.get(key).copied()), at));
+                let slots = keys.as_flattened().iter().map(|&(session, key, absent)| slot(session, key, absent));
+                found.extend(self.inversion(slots.filter_map(|slot| floors.get(&slot).copied()), at));
             }
             if guarantee.session.binds(node.is_read) && op.completed != OPEN {
                 raise(&mut floors, Some(node.session), at);

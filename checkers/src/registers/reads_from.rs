@@ -150,6 +150,7 @@ impl<'h> Graph<'h> {
     }
 
     /// Returns the operation of a node.
+    #[inline]
     pub(crate) fn op(&self, node: u32) -> &'h RegisterOp {
         &self.registers.ops[self.nodes[node as usize].op as usize]
     }

@@ -21,6 +21,7 @@ impl Table {
     /// Returns the position that `matches` accepts. If there is none, inserts and returns `new`.
     ///
     /// `hash_of` must return the hash of any stored position. It is called when the table grows.
+    #[inline]
     pub(crate) fn find_or_insert(
         &mut self,
         hash: u64,
@@ -40,6 +41,7 @@ impl Table {
     }
 
     /// Returns the position that `matches` accepts.
+    #[inline]
     pub(crate) fn find(&self, hash: u64, matches: impl Fn(u32) -> bool) -> Option<u32> {
         self.0.find(spread(hash), |index| matches(*index)).copied()
     }
@@ -141,6 +143,7 @@ pub(crate) struct PairInterner {
 
 impl PairInterner {
     /// Returns the number of a pair, or `None` if it has not been interned.
+    #[inline]
     pub(crate) fn find(&self, first: u64, second: u64) -> Option<u32> {
         self.table.find(hash_pair(first, second), |index| self.pairs[index as usize] == (first, second))
     }

@@ -19,7 +19,7 @@
 mod deletes;
 mod stalls;
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use crate::checker::case::Case;
 use crate::checker::per_key::{self, operation_label};
@@ -513,7 +513,7 @@ impl<'o, 'r> Changes<'o, 'r> {
 
     /// Finds pairs of runs that cannot be ordered, because a write of one falls inside the other.
     fn find_interleaved_runs(&self, runs: &mut [Run]) -> Vec<Violation<'o, 'r>> {
-        runs.sort_unstable_by_key(|run| std::cmp::Reverse(run.began));
+        runs.order_by_key(|run| std::cmp::Reverse(run.began));
         // For each prefix of the runs, sorted by latest start, the two runs that ended first.
         let mut earliest_ending: Vec<[Option<usize>; 2]> = Vec::with_capacity(runs.len());
         let mut earliest_two = [None, None];

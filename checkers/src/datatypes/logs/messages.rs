@@ -119,6 +119,7 @@ pub(super) fn poll_has_offsets(result: &Datum) -> bool {
 }
 
 /// The micro-operations of a value, if it is a list of sends and polls.
+#[inline]
 pub(crate) fn micro_operations(value: &Datum) -> Option<&[Datum]> {
     let all = value.as_list()?;
     let is_one = |item: &Datum| matches!(item.as_list()?.first()?.as_name()?, "send" | "poll").then_some(());
@@ -173,6 +174,7 @@ impl Messages {
     }
 
     /// Returns the messages that a step sent or polled.
+    #[inline]
     pub(super) fn occurrences_of(&self, step: &Step) -> &[Occurrence] {
         &self.occurrences[step.occurrences.clone()]
     }

@@ -95,6 +95,7 @@ impl Order {
     }
 
     /// Returns the first slot, the last slot and the number of slots of a message.
+    #[inline]
     pub(super) fn slots_of(&self, message: u32) -> Option<(&Slot, &Slot, u32)> {
         let (first, last, count) = self.ranges[message as usize];
         (count > 0).then(|| (&self.slots[first as usize], &self.slots[last as usize], count))

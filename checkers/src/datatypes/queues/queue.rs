@@ -119,7 +119,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             _ => {}
         }
     }
-    events.order_by_key(|(position, is_dequeue, _)| (u64::from(*position), u64::from(*is_dequeue)));
+    events.order_by_number(|(position, is_dequeue, _)| 2 * u64::from(*position) + u64::from(*is_dequeue));
 
     let mut queued: SortedMap<&Datum, u64> = SortedMap::new();
     let mut last_dequeues: SortedMap<&Datum, &RecordedOperation<'_>> = SortedMap::new();

@@ -14,6 +14,7 @@ use crate::history::recording::summary::OperationSummary;
 const UNASSIGNED: u32 = u32::MAX;
 
 /// Whether an operation adds an element. Writes count, because reads return all written values.
+#[inline]
 pub(crate) fn is_add(operation: &RecordedOperation<'_>) -> bool {
     matches!(operation.f(), "add" | "broadcast" | "write" | "w" | "put" | "append" | "insert")
 }
@@ -101,6 +102,7 @@ impl SetHistory {
     }
 
     /// Returns the element with this number.
+    #[inline]
     pub(super) fn element(&self, number: u32) -> &Datum {
         &self.elements[self.indices[number as usize] as usize]
     }

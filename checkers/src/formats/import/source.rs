@@ -277,6 +277,7 @@ fn parsed_bytes(bytes: usize, items: usize) -> u64 {
     bytes as u64 * 4 + items as u64 * ITEM_BYTES
 }
 
+#[inline]
 fn advance(bytes: &[u8], line: &mut u64, column: &mut usize) {
     // Most forms fit on one line, and a single line end separates them.
     if bytes == b"\n" {

@@ -43,6 +43,7 @@ impl Clients {
     }
 
     /// Returns true if the process is a client.
+    #[inline]
     pub(crate) fn has(&self, process: &Process) -> bool {
         match process {
             Process::Client(_) | Process::Unnamed => true,
@@ -65,11 +66,17 @@ impl<'r> LazyClients<'r> {
     }
 
     /// See [`Clients::has`].
+    #[inline]
     pub(crate) fn has(&self, process: &Process) -> bool {
         match process {
             Process::Client(_) | Process::Unnamed => true,
-            Process::Named(name) => !is_nemesis(name) && self.names.get_or_init(|| names(self.records)).has(process),
+            Process::Named(name) => self.has_name(name),
         }
+    }
+
+    #[inline(never)]
+    fn has_name(&self, name: &Text) -> bool {
+        !is_nemesis(name) && self.names.get_or_init(|| names(self.records)).0.contains(name)
     }
 
     /// Returns the clients that were found, and ends the borrow of the records. Call `has` for
@@ -130,6 +137,7 @@ impl<'r, T: Default> ByProcess<'r, T> {
     }
 
     /// Like [`ByProcess::of`], for a caller that does not keep the records.
+    #[inline]
     pub(crate) fn of_number(&mut self, number: u64) -> &mut T {
         if number >= DENSE_MAX {
             return self.others.entry(Cow::Owned(Process::Client(number))).or_default();

@@ -179,8 +179,12 @@ impl PartialOrd for Datum {
 }
 
 impl PartialEq for Datum {
+    #[inline]
     fn eq(&self, other: &Datum) -> bool {
-        self.cmp(other) == Ordering::Equal
+        match (self, other) {
+            (Datum::Int(number), Datum::Int(other)) => number == other,
+            _ => self.cmp(other) == Ordering::Equal,
+        }
     }
 }
 

@@ -69,6 +69,7 @@ impl<'r> RecordedOperation<'r> {
     }
 
     /// Completes the operation with the record at `position`.
+    #[inline]
     pub(crate) fn complete(&mut self, record: &'r Record, position: u32) {
         self.completion = Some(record);
         (self.outcome, self.ended) = match record.kind {
@@ -229,6 +230,7 @@ impl<'r> Pairing<'r> {
     }
 
     /// Starts an operation. If it has no invocation, `record` is its completion.
+    #[inline]
     fn begin(&mut self, record: &'r Record, began: u32, code: u32) -> u32 {
         self.all.push(RecordedOperation::begun(record, began, code));
         self.all.len() as u32 - 1

@@ -33,6 +33,7 @@ fn text_bytes(text: &Text) -> usize {
     if Text::strong_count(text) <= 3 { text.len() + 16 } else { 0 }
 }
 
+#[inline(never)]
 fn allocated_bytes(value: &Datum) -> usize {
     match value {
         Datum::List(items) | Datum::Set(items) => {

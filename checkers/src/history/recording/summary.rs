@@ -23,6 +23,7 @@ pub(crate) struct OperationSummary {
 }
 
 impl OperationSummary {
+    #[inline]
     pub(crate) fn of(operation: &RecordedOperation<'_>) -> OperationSummary {
         OperationSummary {
             process: operation.process().clone(),

@@ -102,6 +102,7 @@ impl Registers {
 }
 
 /// Whether the values of an operation are nil or non-negative integers, which need no interning.
+#[inline]
 pub(crate) fn has_plain_value(operation: &RecordedOperation<'_>) -> bool {
     let is_plain = |value: &Datum| matches!(value, Datum::Nil | Datum::Int(0..));
     // A write stores its argument, which its result need not repeat.

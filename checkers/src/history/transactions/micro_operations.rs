@@ -11,6 +11,7 @@ pub(crate) fn list_items(value: &Datum) -> &[Datum] {
 }
 
 /// Whether a value is a list that contains a micro-operation, in any form that is understood here.
+#[inline]
 pub(crate) fn has_micro_operations(value: &Datum) -> bool {
     list_items(value).iter().any(|micro| parse_micro_operation(micro).is_some())
 }
@@ -33,6 +34,7 @@ const FUNCTIONS: [(&str, Function); 5] = [
 ];
 
 /// Returns the function, key and value of a micro-operation, or `None` if the datum is not one.
+#[inline]
 pub(crate) fn parse_micro_operation(micro: &Datum) -> Option<(Function, &Datum, &Datum)> {
     let (f, key, value) = match micro.untagged() {
         Datum::List(items) => match items.as_slice() {

@@ -231,7 +231,7 @@ impl<'k> VersionGraph<'k> {
         let mut node_of_delete: Vec<(u32, u32)> = Vec::with_capacity(history.deletes.len());
         node_of_delete
             .extend(history.deletes.iter().zip(self.first_delete_node()..).map(|(delete, node)| (*delete, node)));
-        node_of_delete.sort_unstable();
+        node_of_delete.order_by(Ord::cmp);
         let deletes = Deletes::new(history, self.semantics);
 
         let mut previous_session = None;

@@ -66,7 +66,7 @@ fn steps(key: &KeyHistory<'_>) -> Option<Vec<Step>> {
 
     let zones = steps.extract_if(.., |step| step.deadline < step.begin);
     let mut zones: Vec<(u128, u128)> = zones.map(|write| (write.deadline, write.begin)).collect();
-    zones.sort_unstable();
+    zones.order_by(Ord::cmp);
     for step in &mut steps {
         let earlier = &zones[..zones.partition_point(|(from, _)| *from <= step.deadline)];
         if let Some((from, _)) = earlier.last().filter(|(_, until)| step.deadline < *until) {
@@ -78,7 +78,7 @@ fn steps(key: &KeyHistory<'_>) -> Option<Vec<Step>> {
     }
 
     steps.extend(zones.iter().map(|&(from, _)| Step { deadline: from, kind: Kind::Zone, begin: from }));
-    steps.sort_unstable();
+    steps.order_by(Ord::cmp);
     Some(steps)
 }
 

@@ -20,7 +20,7 @@
 //! are also ignored if they seem unrelated to the values: mostly equal, or wrong more often than
 //! right.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::known_order::{Decided, Placed, contradiction};
 use crate::search::frontier::Called;
@@ -81,7 +81,7 @@ pub(crate) fn decide(register: Register<'_>) -> Decided {
     let with_version =
         versions.iter().enumerate().filter_map(|(call, version)| Some(Versioned { version: (*version)?, call }));
     let mut sorted: Vec<Versioned> = with_version.collect();
-    sorted.sort_unstable_by_key(|at| (at.version, is_read(calls[at.call].call), calls[at.call].began, at.call));
+    sorted.order_by_key(|at| (at.version, is_read(calls[at.call].call), calls[at.call].began, at.call));
     match check_version_values(register, &sorted) {
         Ok(()) => {}
         Err(decided) => return decided,

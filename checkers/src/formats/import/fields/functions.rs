@@ -80,7 +80,7 @@ pub(crate) const TO_TOTAL: [&str; 2] = ["increment-to", "decrement-to"];
 pub(crate) fn base(meaning: &str) -> &str {
     match meaning {
         PUT_IF_ABSENT | PUT_IF_PRESENT | UPDATE => "put",
-        _ if TO_TOTAL.contains(&meaning) => meaning.trim_end_matches("-to"),
+        _ if meaning == TO_TOTAL[0] || meaning == TO_TOTAL[1] => meaning.trim_end_matches("-to"),
         _ => meaning,
     }
 }
@@ -116,11 +116,13 @@ pub(crate) fn is_function(name: &str) -> bool {
 }
 
 /// Whether the function reads one key.
+#[inline]
 pub(crate) fn is_read(f: &str) -> bool {
     matches!(f, "read" | "r" | "get")
 }
 
 /// Whether the value of the function is a result, which is not known when the operation starts.
+#[inline]
 pub(crate) fn returns_value(f: &str) -> bool {
     is_read(f)
         || matches!(f, "fetch" | "scan" | "dequeue" | "pop" | "poll" | "take" | "peek" | "top" | "drain" | "generate")
@@ -144,11 +146,13 @@ pub(crate) fn counter_step(f: &str) -> Option<i64> {
     }
 }
 
+#[inline]
 pub(crate) fn is_cas(f: &str) -> bool {
     matches!(f, "cas" | "compare-and-set")
 }
 
 /// Whether the function is meaningless without an argument.
+#[inline]
 pub(crate) fn needs_value(f: &str) -> bool {
     is_write(f) || is_cas(f) || matches!(f, "add" | "append" | "enqueue" | "push" | "insert" | "transfer" | "txn")
 }

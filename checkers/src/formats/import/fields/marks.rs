@@ -41,6 +41,7 @@ impl Mark {
         operation.completion.into_iter().chain([operation.invocation]).find_map(|record| self.on(record))
     }
 
+    #[inline]
     pub(crate) fn on(self, record: &Record) -> Option<&Datum> {
         let entries = record.details.as_deref()?.entries()?;
         entries.iter().find(|(key, _)| *key == Datum::Int(self as i64)).map(|(_, value)| value)
@@ -50,6 +51,7 @@ impl Mark {
         record.set_detail(Datum::Int(self as i64), value);
     }
 
+    #[inline]
     pub(crate) fn remove_all(record: &mut Record) {
         record.retain_details(|key| key.as_int().is_none());
     }

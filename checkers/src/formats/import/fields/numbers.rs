@@ -211,6 +211,7 @@ fn two_spellings(records: &[Record], role: &str, get: fn(&Record) -> Option<&Dat
 }
 
 /// Parses a decimal integer that fits in 64 bits.
+#[inline]
 pub(crate) fn parse_integer(token: &[u8]) -> Option<i64> {
     let (negative, digits) = match token {
         [b'-', digits @ ..] => (true, digits),

@@ -234,6 +234,9 @@ pub(crate) fn flag(value: &Datum) -> Option<bool> {
 pub(crate) fn of_status(value: &Datum) -> Option<Signal> {
     match value {
         Datum::Int(code) => of_http_status(*code),
+        // Nearly all records have one of these words.
+        _ if value.as_name() == Some("invoke") => Some(Signal::Invoked),
+        _ if value.as_name() == Some("ok") => Some(Signal::Ok),
         _ => value.as_name().and_then(|text| {
             // The text may start with a code, as in `200 OK`.
             let code = text.split_once(' ').and_then(|(code, _)| code.parse().ok()).and_then(of_http_status);

@@ -117,6 +117,7 @@ impl Fields {
     /// start with that name. The result is `None` for a long name and near the end of `bytes`.
     ///
     /// This spares the readers from parsing and validating the same names in every record.
+    #[inline]
     pub(crate) fn predicted(&self, position: usize, bytes: &[u8]) -> Option<(usize, usize)> {
         let field = *self.previous.get(position)?;
         let (pattern, mask) = self.all[field].pattern?;

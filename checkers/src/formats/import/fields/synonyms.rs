@@ -96,6 +96,7 @@ pub(crate) struct Synonyms {
 }
 
 impl Synonyms {
+    #[inline]
     pub(crate) fn applies_to(&self, name: &str) -> bool {
         self.is_enabled && !self.ignored.iter().any(|ignored| ignored == name)
     }
@@ -119,6 +120,7 @@ impl Synonyms {
     }
 
     /// Returns the most specific of the stated meanings of a function.
+    #[inline]
     fn stated_name(&self, name: &str) -> Option<&str> {
         self.stated.function(name)?.1.iter().map(String::as_str).max_by_key(|meaning| meaning.len())
     }

@@ -25,6 +25,7 @@ pub(super) fn stored<'r>(operation: &RecordedOperation<'r>) -> Option<&'r Datum>
 }
 
 /// Returns the result of a successful read.
+#[inline]
 pub(super) fn observed<'r>(operation: &RecordedOperation<'r>) -> Option<&'r Datum> {
     operation.result().filter(|_| register_name(operation) == Some("get"))
 }
@@ -32,6 +33,11 @@ pub(super) fn observed<'r>(operation: &RecordedOperation<'r>) -> Option<&'r Datu
 /// Replaces results such as `<NA>` with nil, unless a client wrote them.
 pub(super) fn spelled_out<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
     edits.note("A result such as `missing` that no client wrote means that there was no value.");
+    let reads = operations.iter().filter(|operation| functions::returns_value(operation.f()));
+    if !reads.filter_map(RecordedOperation::result).any(numbers::may_mean_absent) {
+        return;
+    }
+
     let arguments = operations.iter().filter(|operation| !functions::returns_value(operation.f()));
     let written: SortedSet<&Datum> =
         arguments.map(|operation| stored(operation).unwrap_or(operation.argument())).collect();

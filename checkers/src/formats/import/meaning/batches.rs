@@ -8,6 +8,13 @@ use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 
 pub(super) fn doubt<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    let has_list = |it: &RecordedOperation<'_>| {
+        it.key().and_then(Datum::items).is_some() || (it.f() == "add" && it.argument().items().is_some())
+    };
+    if !operations.iter().any(has_list) {
+        return;
+    }
+
     let keys: SortedSet<&Datum> = operations.iter().filter_map(RecordedOperation::key).collect();
     let elements: SortedSet<&Datum> = operations.iter().filter_map(|it| observed(it)?.items()).flatten().collect();
     let has_part = |list: &Datum, all: &SortedSet<&Datum>| {

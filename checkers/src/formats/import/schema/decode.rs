@@ -224,13 +224,15 @@ impl Decoder {
     /// Returns the name of the row's function in the file, and its name in the records.
     fn function(&mut self, slots: &mut Slots<'_>, fields: &mut Fields) -> Parsed<(Text, Text)> {
         let field = slots.cell(Role::Function).map(|cell| cell.field);
+        let mut is_listed = false;
         let (name, f) = match slots.take(Role::Function) {
             (Datum::Keyword(name) | Datum::Symbol(name) | Datum::Str(name), _) => {
-                let f =
-                    self.functions.get(&name).cloned().unwrap_or_else(|| match self.mapping.synonyms.decode(&name) {
-                        same if std::ptr::eq(same, &*name) => name.clone(),
-                        other => fields.names.get(other),
-                    });
+                let listed = self.functions.get(&name);
+                is_listed = listed.is_some();
+                let f = listed.cloned().unwrap_or_else(|| match self.mapping.synonyms.decode(&name) {
+                    same if std::ptr::eq(same, &*name) => name.clone(),
+                    other => fields.names.get(other),
+                });
                 // Redis replies with the number of new elements, and 0 is a success too.
                 let is_count = || slots.cell(Role::Result).and_then(|cell| outcome::effect(&cell.value)).is_some();
                 if &*f == "add" && !name.eq_ignore_ascii_case("add") && is_count() {
@@ -274,7 +276,8 @@ impl Decoder {
                 (fields.names.get(&code.to_string()), fields.names.get(f))
             }
         };
-        if self.is_textual && self.functions.len() < FUNCTIONS_MAX && !self.functions.contains_key(&name) {
+        if self.is_textual && !is_listed && self.functions.len() < FUNCTIONS_MAX && !self.functions.contains_key(&name)
+        {
             self.functions.insert(name.clone(), f.clone());
         }
         Ok((name, f))

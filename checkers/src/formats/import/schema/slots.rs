@@ -52,6 +52,7 @@ impl Slots<'_> {
         self.slots[role as usize].is_some()
     }
 
+    #[inline]
     pub(crate) fn cell(&self, role: Role) -> Option<&Cell> {
         self.slots[role as usize].map(|slot| &self.row.cells[usize::from(slot.cell)])
     }

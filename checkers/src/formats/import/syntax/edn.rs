@@ -474,11 +474,16 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Appends an item that is built in its final place. `push` builds it on the stack and copies it,
-/// which stalls the CPU for longer than parsing a number takes.
-#[inline]
+/// Appends an item that is built in its final place. A plain `push` builds it on the stack and copies
+/// it, which stalls the CPU for longer than parsing a number takes.
+#[inline(always)]
 pub(super) fn push_with<T>(items: &mut Vec<T>, build: impl FnOnce() -> T) {
-    items.extend(std::iter::once_with(build));
+    // With spare capacity, `push` cannot unwind, so the compiler needs no copy to drop.
+    if items.len() < items.capacity() {
+        items.push(build());
+    } else {
+        items.extend(std::iter::once_with(build));
+    }
 }
 
 /// Sorts the elements of a set. Large sets usually hold integers, which sort faster on their own.

@@ -5,7 +5,7 @@
 //! does not keep the spelling of numbers. The rows `json-parsers/any fields` of `benches/import.rs`
 //! compare the speed of the two.
 
-use super::edn::{Cursor, DEPTH_MAX, describe_byte, escape, is_delimiter, too_deep};
+use super::edn::{Cursor, DEPTH_MAX, describe_byte, escape, is_delimiter, push_with, too_deep};
 use super::jepsen_edn::Piece;
 use crate::formats::import::fields::numbers::{self, parse_integer};
 use crate::formats::import::fields::row::{Cell, Fields, Row};
@@ -84,6 +84,7 @@ pub(crate) fn piece(
     }
 }
 
+#[inline]
 fn skip(window: &[u8], from: usize) -> usize {
     let blank = window[from..].iter().take_while(|byte| matches!(byte, b' ' | b'\n' | b'\r' | b'\t'));
     from + blank.count()
@@ -106,8 +107,12 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
         };
         colon(cursor)?;
         let at = skip(cursor.bytes, cursor.at);
+        cursor.at = at;
+        if let Some(number) = cursor.short_integer() {
+            push_with(&mut row.cells, || Cell { field, at, value: Datum::Int(number) });
+            return Ok(());
+        }
         let value = if cursor.bytes.get(at) == Some(&b'"') && fields.repeats(field) {
-            cursor.at = at;
             let mut escaped = String::new();
             let text = string(cursor, &mut escaped)?;
             Datum::Str(fields.names.get(text.unwrap_or(&escaped)))
@@ -120,6 +125,7 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
 }
 
 /// Skips the colon after a name.
+#[inline]
 fn colon(cursor: &mut Cursor<'_>) -> Parsed<()> {
     cursor.at = skip(cursor.bytes, cursor.at);
     if cursor.peek()? != b':' {
@@ -202,7 +208,14 @@ pub(crate) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
                         );
                     }
                 }
-                items.push(datum(cursor, names, depth + 1)?);
+                cursor.at = skip(cursor.bytes, cursor.at);
+                if depth < DEPTH_MAX
+                    && let Some(number) = cursor.short_integer()
+                {
+                    push_with(&mut items, || Datum::Int(number));
+                } else {
+                    items.push(datum(cursor, names, depth + 1)?);
+                }
             }
         }
         b'{' => {
@@ -236,6 +249,7 @@ pub(crate) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
     }
 }
 
+#[inline]
 fn token<'a>(cursor: &mut Cursor<'a>) -> Parsed<&'a [u8]> {
     let rest = &cursor.bytes[cursor.at..];
     let end = match rest.iter().position(|byte| is_delimiter(*byte) || *byte == b':') {
@@ -249,7 +263,7 @@ fn token<'a>(cursor: &mut Cursor<'a>) -> Parsed<&'a [u8]> {
 
 fn number(cursor: &mut Cursor<'_>, start: usize) -> Parsed<Datum> {
     let token = token(cursor)?;
-    let digits = token.strip_prefix(b"-").unwrap_or(token);
+    let digits = if let [b'-', digits @ ..] = token { digits } else { token };
     let leading_zero = matches!(digits, [b'0', b'0'..=b'9', ..]);
     if !leading_zero && let Some(number) = parse_integer(token) {
         return Ok(Datum::Int(number));

@@ -1,5 +1,7 @@
 //! Measures the staleness of a case, and describes the result.
 
+use hearsay_support::internal::OrderBy;
+
 use super::CHECKER;
 use super::figures::{ReadCounts, Staleness};
 use super::reads::{Reads, Sample, Siblings, classify};
@@ -87,7 +89,7 @@ impl<'h> Measurement<'h> {
 
 /// Records percentiles of all reads, among which a read that is not stale counts as 0.
 fn record_percentiles(verdict: &mut Verdict, name: &str, mut values: Vec<u64>, unit: f64) {
-    values.sort_unstable();
+    values.order_by(Ord::cmp);
     for (suffix, percentile) in [("p50", 50), ("p99", 99), ("max", 100)] {
         if let Some(value) = values[..(values.len() * percentile).div_ceil(100)].last() {
             verdict.measure(format!("{name}_{suffix}"), *value as f64 / unit);

@@ -5,6 +5,8 @@
 
 use std::borrow::Cow;
 
+use hearsay_support::internal::OrderBy;
+
 use super::CHECKER;
 use crate::checker::case::Case;
 use crate::checker::clock_error::widen_registers;
@@ -101,7 +103,7 @@ fn function_and_value<'r>(operation: &RecordedOperation<'r>) -> Result<(Function
 fn keep_overlaps(ops: &mut [RegisterOp], recorded: &[RecordedOperation<'_>]) -> Result<(), Inconclusive> {
     let started = recorded.iter().zip(&*ops).filter(|(_, op)| op.outcome != Outcome::Fail);
     let mut starts: Vec<(u32, u64)> = started.map(|(recorded, op)| (recorded.began, op.invoked)).collect();
-    starts.sort_unstable();
+    starts.order_by(Ord::cmp);
     for at in 1..starts.len() {
         starts[at].1 = starts[at].1.max(starts[at - 1].1);
     }
