@@ -126,7 +126,7 @@ impl Ring {
     /// Builds a ring from the end token and preference list of each range.
     fn from_lists(lists: Vec<(u64, Vec<NodeId>)>, copies: usize) -> Ring {
         assert!(!lists.is_empty(), "a ring needs at least one range");
-        debug_assert!(lists.is_sorted_by(|a, b| a.0 < b.0), "the ranges are in ascending order");
+        assert!(lists.is_sorted_by(|a, b| a.0 < b.0), "the ranges are in ascending order");
         let mut ring =
             Ring { ends: Vec::new(), preference: Vec::new(), starts: alloc::vec![0], copies, owned: BTreeMap::new() };
         for (end, nodes) in lists {
