@@ -39,7 +39,7 @@ fn a_required_fault_makes_a_batch_and_its_stored_runs_unknown() {
         .expect_output("--require-faults --seed 7");
     expect_junit(&place, "error");
 
-    place.run(&["check", "latest"]).expect_code(2).expect_output(UNKNOWN);
+    place.run(&["check", "latest"]).expect_code(2).expect_output(UNKNOWN).expect_output("it used --require-faults");
 }
 
 #[test]

@@ -353,7 +353,7 @@ impl ReportWriter {
         self.add_verdict_table(&results.verdicts);
         if !results.unavailable.kinds.is_empty() {
             self.add_section(crate::unavailable::HEADING);
-            results.unavailable.kinds.iter().for_each(|fault| self.item(&fault.explanation));
+            crate::unavailable::sentences(&results.unavailable).for_each(|sentence| self.item(sentence));
         }
     }
 

@@ -133,6 +133,16 @@ impl Audit<'_> {
             let message = "the bound on staleness can be `unknown`, because a delete may leave an older sibling";
             self.warnings.extend(self.diagnostic(&["cluster", "conflict"], message, "remove `delete` from `mix`"));
         }
+        let broadcasts = self.campaign.phases.load_ms() * u64::from(load.rate_per_s) / 1_000;
+        let retained = u64::from(self.campaign.cluster.broadcast_retention_kib);
+        if self.campaign.expect.get("broadcast") == Some(&Expectation::Holds)
+            && self.campaign.faults.is_some()
+            && broadcasts >= retained
+        {
+            let message = format!("nodes retain {retained} of about {broadcasts} broadcasts, so a fault can lose some");
+            let help = "raise `broadcast_retention_kib`, or change the expectation of `broadcast`";
+            self.warnings.extend(self.diagnostic(&["cluster", "broadcast_retention_kib"], &message, help));
+        }
         if load.hot.is_some() {
             self.warn("key_choice", "`hot` determines the distribution of the keys");
         }

@@ -57,7 +57,7 @@ pub fn render_page(page: &Page<'_>, curves: &[Curve], logs: &[LogExcerpt]) -> St
             @if !report.unavailable.kinds.is_empty() {
                 section {
                     h2 { (crate::unavailable::HEADING) }
-                    ul { @for fault in &report.unavailable.kinds { li { (fault.explanation) } } }
+                    ul { @for sentence in crate::unavailable::sentences(&report.unavailable) { li { (sentence) } } }
                 }
             }
             (render_gossip_figures(report))

@@ -44,9 +44,10 @@ fn a_campaign_can_choose_either_detector_at_any_size() {
 fn a_small_retention_loses_the_broadcasts_of_a_partition() {
     for (kib, loses) in [(4_096, false), (1, true)] {
         let cluster = format!("nodes: 5, dissemination: {{}}, broadcast_retention_kib: {kib}");
-        let workload = "{broadcast: {clients: 5, rate: 10}}\nexpect: {broadcast: any}";
+        let workload = "{broadcast: {clients: 5, rate: 10}}\nexpect: {broadcast: holds}";
         let campaign = campaign(&cluster, workload, "partition: {shapes: halves, for: 8s}");
         let report = run(&campaign);
+        assert_eq!(campaign.warnings.concat().contains("a fault can lose some"), loses);
         let is_lost = report.verdicts.iter().any(|judged| judged.verdict.judgement == Judgement::Violated);
         assert_eq!(is_lost, loses, "{}", render(&report));
         assert_eq!(expects_less(&campaign).is_empty(), loses, "the guarantees must follow the retention");

@@ -179,6 +179,12 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
         problems.extend(stored.into_iter().find(reports_data_loss));
     }
     let mut notes = case.history.notes.clone();
+    if plan.is_none() && run.verdict().exists() {
+        notes
+            .push("The run has no plan.yaml, so this check does not know its workload or its expectations.".to_owned());
+    } else if records.facts.is_none() && plan.as_ref().is_some_and(|plan| plan.workload.command().is_some()) {
+        notes.push("The run has no facts.json, so this check does not know how its programs ended.".to_owned());
+    }
     if args.model.iter().any(|model| model == RESTARTS) {
         let (stored, results) = stored_results(path)?;
         problems.extend(stored.into_iter().filter(|problem| problem.kind == ProblemKind::NodeDied));
