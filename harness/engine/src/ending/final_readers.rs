@@ -37,7 +37,8 @@ pub fn needs_final_read(f: Function, has_succeeded: bool) -> bool {
 /// Returns the final readers of a run. `needed` holds the keys that [`needs_final_read`] selects. It is ignored
 /// for a subject.
 pub fn final_readers(plan: &Plan, needed: &BTreeSet<String>) -> Vec<FinalReader> {
-    let (load, planned) = (Load::from_plan(plan), keys_of(plan));
+    let load = Load::from_plan(plan);
+    let planned = keys_of(plan);
     if !is_scanned(plan) {
         return load.readers().map(|(node, slot)| FinalReader { node, slot, keys: planned.clone() }).collect();
     }

@@ -70,7 +70,8 @@ fn lost_state(client: &Client, step: &Step<'_>, is_old_run: bool) -> Ends {
 
 /// Numbers each session like its first process, unless an earlier session has that number.
 fn group(plan: &Plan, case: &Case, per_node: bool, ends: impl Fn(&Step<'_>) -> Ends) -> BTreeMap<OpIndex, ProcessId> {
-    let (steps, slots) = (steps(case), Load::from_plan(plan).slots());
+    let steps = steps(case);
+    let slots = Load::from_plan(plan).slots();
     let mut highest = steps.iter().map(|step| step.process).max().unwrap_or(0);
     let mut open = SortedMap::new();
     let mut used = SortedSet::new();
