@@ -1,11 +1,12 @@
 //! Loops that run campaigns with many seeds.
 //!
 //! [`pool`] runs real processes and matrices. [`simulated`] runs one campaign in the simulator, and
-//! also reports coverage and a hash of all runs.
+//! also reports coverage and a hash of all runs. Both use one scheduler.
 
 mod findings;
 pub(crate) mod jobs;
 pub mod pool;
+mod scheduler;
 pub mod series;
 pub mod simulated;
 mod stop_on;

@@ -5,8 +5,6 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::mpsc;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::Outcome;
@@ -14,11 +12,9 @@ use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::RunDirectory;
 
 use super::jobs::{Executor, Job, JobResult};
+use super::scheduler::{self, Capacity, Coordinator};
 use super::series::Series;
 use crate::BatchError;
-
-/// The longest time between two calls of the observer.
-const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The options of the loop.
 #[derive(Clone, Copy, Debug)]
@@ -84,51 +80,16 @@ impl Pool {
         executor: &dyn Executor,
         observe: &mut dyn FnMut(Progress<'_>),
     ) -> Result<(), BatchError> {
-        let mut schedule =
-            Schedule { began: Instant::now(), round: 0, next: 0, completes_rounds: self.completes_rounds };
-        let (sender, results) = mpsc::channel();
-        let (mut running, mut first_error) = (0, None);
-        thread::scope(|scope| {
-            loop {
-                while running < self.jobs && first_error.is_none() && !executor.is_interrupted() {
-                    let Some(job) = schedule.next_job(series) else { break };
-                    let sender = sender.clone();
-                    scope.spawn(move || {
-                        let began = Instant::now();
-                        let send =
-                            |event| sender.send((job.clone(), event)).expect("the receiver outlives the threads");
-                        let attempts = self.attempt(executor, &job, |result| send(Event::Ran(result.clone())));
-                        send(Event::Done(began.elapsed(), attempts));
-                    });
-                    running += 1;
-                }
-                if running == 0 {
-                    break;
-                }
-
-                let mut finished = None;
-                match results.recv_timeout(PROGRESS_INTERVAL) {
-                    Ok((job, Event::Ran(result))) => series[job.series].count(job.seed, &result),
-                    Ok((job, Event::Done(elapsed, Ok((result, replays))))) => {
-                        running -= 1;
-                        let recorded = series[job.series].record(job.seed, elapsed, result, &replays);
-                        finished = recorded.map(|(outcome, description)| FinishedRun {
-                            series: job.series,
-                            outcome,
-                            description,
-                        });
-                    }
-                    Ok((_, Event::Done(_, Err(error)))) => {
-                        running -= 1;
-                        first_error.get_or_insert(error);
-                    }
-                    Err(_) => {}
-                }
-                observe(Progress { series, running, interrupted: executor.is_interrupted(), finished });
-            }
+        let schedule = Schedule { began: Instant::now(), round: 0, next: 0, completes_rounds: self.completes_rounds };
+        let mut batch = Batch { series, schedule, executor, observe, first_error: None };
+        scheduler::run(&mut batch, Capacity { threads: self.jobs, queued: 0 }, |job, send| {
+            let began = Instant::now();
+            let attempts = self.attempt(executor, &job, |result| send((job.clone(), Event::Ran(result.clone()))));
+            (job, Event::Done(began.elapsed(), attempts))
         });
-        series.iter_mut().for_each(|series| series.finish(executor.is_interrupted()));
-        first_error.map_or(Ok(()), Err)
+
+        batch.series.iter_mut().for_each(|series| series.finish(executor.is_interrupted()));
+        batch.first_error.map_or(Ok(()), Err)
     }
 
     /// Executes a job, passes its result to `on_result`, and replays its plan if it fails. A signal
@@ -161,6 +122,44 @@ impl Pool {
             }
         }
         Ok((result, replays))
+    }
+}
+
+/// The state of a running pool.
+struct Batch<'a> {
+    series: &'a mut [Series],
+    schedule: Schedule,
+    executor: &'a dyn Executor,
+    observe: &'a mut dyn FnMut(Progress<'_>),
+    first_error: Option<BatchError>,
+}
+
+impl Coordinator for Batch<'_> {
+    type Job = Job;
+    type Message = (Job, Event);
+
+    fn next_job(&mut self) -> Option<Job> {
+        if self.first_error.is_some() || self.executor.is_interrupted() {
+            return None;
+        }
+        self.schedule.next_job(self.series)
+    }
+
+    fn receive(&mut self, message: Option<(Job, Event)>, running: usize) {
+        let mut finished = None;
+        match message {
+            Some((job, Event::Ran(result))) => self.series[job.series].count(job.seed, &result),
+            Some((job, Event::Done(elapsed, Ok((result, replays))))) => {
+                let recorded = self.series[job.series].record(job.seed, elapsed, result, &replays);
+                finished =
+                    recorded.map(|(outcome, description)| FinishedRun { series: job.series, outcome, description });
+            }
+            Some((_, Event::Done(_, Err(error)))) => _ = self.first_error.get_or_insert(error),
+            None => {}
+        }
+
+        let interrupted = self.executor.is_interrupted();
+        (self.observe)(Progress { series: self.series, running, interrupted, finished });
     }
 }
 

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, mpsc};
-use std::thread;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::Outcome;
@@ -17,11 +16,9 @@ use hearsay_sim::{Settings, Simulated};
 use serde::Serialize;
 
 use super::findings::{Findings, Shortest};
+use super::scheduler::{self, Capacity, Coordinator};
 use super::{SeedLoop, failure_reason};
 use crate::{BatchError, Recorder, watch_signals};
-
-/// The interval at which unsaved runs are looked for while no run finishes.
-const SAVE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The summary of all runs, as `--json` prints it.
 #[derive(Debug, Serialize)]
@@ -122,63 +119,35 @@ impl Workers {
         on_run: impl Fn(&Progress),
     ) -> Result<Summary, E> {
         let began = Instant::now();
-        let next = AtomicU64::new(0);
-        let (sender, done) = mpsc::sync_channel(2 * self.jobs);
-        let work = |sender: mpsc::SyncSender<SeedResult>| {
-            while !self.stop.load(Ordering::Relaxed) && seed_loop.expired(began).is_none() {
-                let Some(seed) = seed_loop.seeds.get(next.fetch_add(1, Ordering::Relaxed)) else { return };
-                if sender.send(self.run_seed(plan_of(seed), format!("{} {seed}", seed_loop.replay))).is_err() {
-                    return;
-                }
-            }
+        let mut batch = Batch {
+            workers: &self,
+            seed_loop,
+            recorder,
+            store: &store,
+            on_run: &on_run,
+            began,
+            chosen_seeds: 0,
+            totals: Totals::default(),
+            error: None,
         };
+        // The queued seeds keep the threads busy while a run is stored.
+        scheduler::run(&mut batch, Capacity { threads: self.jobs, queued: 2 * self.jobs }, |seed, _| {
+            let run = || self.run_seed(plan_of(seed), format!("{} {seed}", seed_loop.replay));
+            self.may_start_run(seed_loop, began).then(run)
+        });
+        let Batch { mut totals, error, .. } = batch;
+        error.map_or(Ok(()), Err)?;
 
-        let mut totals = thread::scope(|scope| {
-            for _ in 0..self.jobs {
-                let sender = sender.clone();
-                scope.spawn(move || work(sender));
-            }
-            drop(sender);
-
-            let mut totals = Totals::default();
-            // Dropping the receiver after an error releases the workers that wait to send.
-            let results = done;
-            while let Some(SeedResult { mut report, mut shortest, to_store }) = next_result(&results, recorder) {
-                let stored = to_store.map_or(Ok(()), |to_store| store(&to_store.0, &to_store.1, &mut report));
-                recorder.record(&report);
-                stored.inspect_err(|_| self.stop.store(true, Ordering::Relaxed))?;
-
-                shortest.directory.clone_from(&report.directory);
-                let matches_stop_on = totals.add(&report, &shortest, seed_loop.stop_on.as_deref());
-                let unexpected = totals.failing.len();
-                if let Some(reason) = seed_loop.reason_to_stop(report.seed, matches_stop_on, unexpected) {
-                    totals.stopped.get_or_insert(reason);
-                    self.stop.store(true, Ordering::Relaxed);
-                }
-
-                let failure = (report.outcome != Outcome::AsExpected).then(|| {
-                    format!(
-                        "seed {}: {}  {}{}\n",
-                        report.seed,
-                        report.outcome.words(),
-                        report.directory,
-                        failure_reason(&report)
-                    )
-                });
-                on_run(&Progress { runs: totals.hashes.len(), unexpected, elapsed: began.elapsed(), failure });
-            }
-            Ok(totals)
-        })?;
-
-        totals.too_few = recorder.too_few_runs_reason(self.interrupted.load(Ordering::Relaxed));
+        let interrupted = self.interrupted.load(Ordering::Relaxed);
+        totals.too_few = recorder.too_few_runs_reason(interrupted);
         if (totals.hashes.len() as u64) < seed_loop.seeds.count() {
             totals.stopped = totals.stopped.or_else(|| seed_loop.expired(began));
         }
-        Ok(totals.summary(
-            (&seed_loop.campaign, self.planted),
-            (self.interrupted.load(Ordering::Relaxed), self.require_coverage),
-            began.elapsed().as_secs_f64(),
-        ))
+        Ok(totals.summary(&seed_loop.campaign, &self, interrupted, began.elapsed()))
+    }
+
+    fn may_start_run(&self, seed_loop: &SeedLoop, began: Instant) -> bool {
+        !self.stop.load(Ordering::Relaxed) && seed_loop.expired(began).is_none()
     }
 
     fn run_seed(&self, plan: Plan, replay: String) -> SeedResult {
@@ -190,13 +159,64 @@ impl Workers {
     }
 }
 
-/// Waits for the next run, and saves the earlier ones meanwhile. Returns `None` after the last run.
-fn next_result(results: &mpsc::Receiver<SeedResult>, recorder: &mut Recorder) -> Option<SeedResult> {
-    loop {
-        match results.recv_timeout(SAVE_INTERVAL) {
-            Err(mpsc::RecvTimeoutError::Timeout) => recorder.save_if_due(),
-            result => return result.ok(),
+/// Writes a run to the store, and records its directory in the report.
+type Store<'a, E> = &'a dyn Fn(&Plan, &Simulated, &mut RunReport) -> Result<(), E>;
+
+/// The state of the loop.
+struct Batch<'a, E> {
+    workers: &'a Workers,
+    seed_loop: &'a SeedLoop,
+    recorder: &'a mut Recorder,
+    store: Store<'a, E>,
+    on_run: &'a dyn Fn(&Progress),
+    began: Instant,
+    chosen_seeds: u64,
+    totals: Totals,
+    error: Option<E>,
+}
+
+impl<E> Coordinator for Batch<'_, E> {
+    type Job = u64;
+    /// `None` if the loop stopped while the seed was queued.
+    type Message = Option<SeedResult>;
+
+    fn next_job(&mut self) -> Option<u64> {
+        let may_start = self.workers.may_start_run(self.seed_loop, self.began);
+        let seed = self.seed_loop.seeds.get(self.chosen_seeds).filter(|_| may_start)?;
+        self.chosen_seeds += 1;
+        Some(seed)
+    }
+
+    fn receive(&mut self, message: Option<Option<SeedResult>>, _: usize) {
+        match message.flatten().filter(|_| self.error.is_none()) {
+            Some(result) => self.error = self.record(result).err(),
+            None => self.recorder.save_if_due(),
         }
+        if self.error.is_some() || self.totals.stopped.is_some() {
+            self.workers.stop.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
+impl<E> Batch<'_, E> {
+    /// Stores a run if necessary, counts it, and reports the progress.
+    fn record(&mut self, result: SeedResult) -> Result<(), E> {
+        let SeedResult { mut report, mut shortest, to_store } = result;
+        let stored = to_store.map_or(Ok(()), |to_store| (self.store)(&to_store.0, &to_store.1, &mut report));
+        self.recorder.record(&report);
+        stored?;
+
+        shortest.directory.clone_from(&report.directory);
+        let matches_stop_on = self.totals.add(&report, &shortest, self.seed_loop.stop_on.as_deref());
+        let unexpected = self.totals.failing.len();
+        let reason = self.seed_loop.reason_to_stop(report.seed, matches_stop_on, unexpected);
+        self.totals.stopped = self.totals.stopped.take().or(reason);
+
+        let RunReport { seed, outcome, directory, .. } = &report;
+        let failure = (*outcome != Outcome::AsExpected)
+            .then(|| format!("seed {seed}: {}  {directory}{}\n", outcome.words(), failure_reason(&report)));
+        (self.on_run)(&Progress { runs: self.totals.hashes.len(), unexpected, elapsed: self.began.elapsed(), failure });
+        Ok(())
     }
 }
 
@@ -230,24 +250,19 @@ impl Totals {
         }
         let matches_stop_on = self.findings.add(report, shortest, stop_on);
         if report.outcome != Outcome::AsExpected {
-            let (outcome, directory) = (report.outcome, report.directory.clone());
-            self.failing
-                .insert(seed, FailedRun { seed, outcome, directory, why: failure_reason(report).trim().to_owned() });
+            let why = failure_reason(report).trim().to_owned();
+            let failed = FailedRun { seed, outcome: report.outcome, directory: report.directory.clone(), why };
+            self.failing.insert(seed, failed);
         }
         matches_stop_on
     }
 
-    /// Builds the final summary. `real_s` is the wall-clock duration in seconds.
-    fn summary(
-        self,
-        (campaign, planted): (&str, Option<String>),
-        (interrupted, require_coverage): (bool, bool),
-        real_s: f64,
-    ) -> Summary {
+    /// Builds the final summary.
+    fn summary(self, campaign: &str, workers: &Workers, interrupted: bool, elapsed: Duration) -> Summary {
         // Without any run, `too_few` or `interrupted` determines the outcome.
         let worst = self.by_outcome.keys().max().copied().unwrap_or(Outcome::Unknown);
         // After an interruption, not all requested runs finished.
-        let is_incomplete = interrupted || (require_coverage && !never_hit(&self.marks).is_empty());
+        let is_incomplete = interrupted || (workers.require_coverage && !never_hit(&self.marks).is_empty());
         let outcome = if is_incomplete { worst.max(Outcome::Unknown) } else { worst };
         let outcome = if self.too_few.is_some() { outcome.max(Outcome::NothingRan) } else { outcome };
 
@@ -259,7 +274,7 @@ impl Totals {
 
         Summary {
             campaign: campaign.to_owned(),
-            planted,
+            planted: workers.planted.clone(),
             outcome,
             exit_code: outcome.exit_code(),
             interrupted,
@@ -274,7 +289,7 @@ impl Totals {
             hash_of_all: hasher.finalize().to_hex().to_string(),
             events: self.events,
             virtual_s: self.virtual_ns as f64 / 1e9,
-            real_s,
+            real_s: elapsed.as_secs_f64(),
         }
     }
 }
