@@ -326,7 +326,8 @@ pub(crate) fn validate_near_neighbors(config: Option<&DisseminationConfig>, coun
         ))),
         Some(active_max) if usize::from(count) >= active_max => Err(ConfigError(format!(
             "near_neighbors is {count}, which leaves no random neighbor to keep the overlay connected\n\
-             help: choose less than dissemination.hyparview.active_max, which is {active_max}"
+             help: choose less than {active_max}, or enlarge the active view with dissemination.active_view in a \
+             campaign or dissemination.hyparview.active_max in a node's file"
         ))),
         _ => Ok(()),
     }
