@@ -42,12 +42,14 @@ pub mod svg {
     }
 
     /// Stacks the panels vertically and returns the text of an SVG file.
+    #[inline]
     pub fn picture(title: &str, panels: &[Panel]) -> String {
         let convert = |Panel { width, height, body }| svg::Panel { width, height, body };
         svg::picture(title, &panels.iter().cloned().map(convert).collect::<Vec<_>>())
     }
 
     /// Returns a panel with a title and wrapped sentences below it.
+    #[inline]
     pub fn heading(title: &str, sentences: &[String]) -> Panel {
         let svg::Panel { width, height, body } = svg::heading(title, sentences);
         Panel { width, height, body }
@@ -60,11 +62,13 @@ pub mod svg {
     }
 
     /// Rounds a coordinate to a tenth of a pixel.
+    #[inline]
     pub fn px(pixels: f64) -> f64 {
         svg::px(pixels)
     }
 
     /// Truncates a text to `letters_max` characters, and appends an ellipsis if it was longer.
+    #[inline]
     pub fn shortened(text: &str, letters_max: usize) -> String {
         svg::shortened(text, letters_max)
     }

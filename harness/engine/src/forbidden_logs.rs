@@ -35,7 +35,7 @@ const ESCAPE: char = '\x1b';
 #[derive(Debug)]
 pub struct LogChecker {
     logs: SortedMap<NodeId, Log>,
-    findings: Findings,
+    pub(crate) findings: Findings,
 }
 
 /// The position in one node's log.
@@ -50,7 +50,7 @@ struct Log {
 }
 
 #[derive(Debug, Default)]
-struct Findings {
+pub(crate) struct Findings {
     password: Option<Password>,
     patterns: BTreeSet<String>,
     lines_checked: u64,
@@ -116,11 +116,6 @@ impl LogChecker {
         }
     }
 
-    /// Records that part of a node's log cannot be checked. `reason` follows "The log of n1".
-    pub fn note_gap(&mut self, node: NodeId, reason: &str) {
-        self.findings.gaps.entry(node).or_insert_with(|| reason.to_owned());
-    }
-
     /// Makes the next bytes of a node's log count as its first line, after the file was truncated.
     pub fn rewind(&mut self, node: NodeId) {
         let Some(log) = self.logs.get_mut(&node) else { return };
@@ -152,13 +147,18 @@ impl LogChecker {
 }
 
 impl Findings {
+    /// Records that part of a node's log cannot be checked. `reason` follows "The log of n1".
+    pub(crate) fn add_gap(&mut self, node: NodeId, reason: String) {
+        self.gaps.entry(node).or_insert(reason);
+    }
+
     /// Checks the current line of a log, if there is one, and moves to the next line.
     fn end_line(&mut self, node: NodeId, log: &mut Log) {
         let Some(time) = log.line_began.take() else { return };
         let number = log.line_number;
         if log.line.len() > LINE_BYTES_MAX {
             let reason = format!("has a line of more than {} MiB (line {number})", LINE_BYTES_MAX >> 20);
-            self.gaps.entry(node).or_insert(reason);
+            self.add_gap(node, reason);
         } else {
             self.lines_checked += 1;
             let line = String::from_utf8_lossy(&log.line);

@@ -42,11 +42,13 @@ mod with_sandbox {
             use crate::faults::{Evidence, Fault};
 
             /// [`Fault::effect_summary`].
+            #[inline]
             pub fn bit_text(fault: &Fault, inject: &Evidence, heal: Option<&Evidence>) -> String {
                 fault.effect_summary(inject, heal)
             }
 
             /// [`Fault::heal_summary`].
+            #[inline]
             pub fn heal_text(fault: &Fault, heal: &Evidence) -> String {
                 fault.heal_summary(heal)
             }
@@ -67,6 +69,7 @@ mod with_sandbox {
         /// The titles of faults.
         pub mod nemesis {
             /// [`Fault::title`](crate::faults::Fault::title).
+            #[inline]
             pub fn name(fault: &crate::faults::Fault) -> String {
                 fault.title()
             }
@@ -91,16 +94,19 @@ mod with_sandbox {
             use crate::faults::{Evidence, Fault, RingChange};
 
             /// [`crate::faults::phases_after`], of a fault that changes the ring.
+            #[inline]
             pub fn phases_after(fault: &Fault) -> BTreeMap<NodeId, Phase> {
                 fault.ring_change().map(crate::faults::phases_after).unwrap_or_default()
             }
 
             /// The member that a fault retires permanently.
+            #[inline]
             pub fn told_to_leave(fault: &Fault) -> Option<NodeId> {
                 fault.ring_change().filter(|change| change.joining_node().is_none()).and_then(RingChange::leaving_node)
             }
 
             /// [`RingChange::note_phases`], of a fault that changes the ring.
+            #[inline]
             pub fn note_phases(evidence: &mut Evidence, fault: &Fault, rings: &Rings) -> bool {
                 fault.ring_change().is_some_and(|change| change.note_phases(evidence, rings))
             }
@@ -111,6 +117,7 @@ mod with_sandbox {
             pub use crate::sandbox::stop::*;
 
             /// Whether the run must stop before its plan is complete.
+            #[inline]
             pub fn ended_early(stop: &tokio::sync::watch::Receiver<Option<Stop>>) -> bool {
                 stop.borrow().as_ref().is_some_and(|reason| *reason != Stop::LoadEnded)
             }
@@ -131,6 +138,7 @@ mod with_sandbox {
             }
 
             /// [`Fault::require`], of nodes that had these incarnations before the fault.
+            #[inline]
             pub fn proof_of_healing(fault: &Fault, former: BTreeMap<NodeId, u64>) -> Requirements {
                 let mut required = Requirements { restarted_from: former, ..Requirements::default() };
                 fault.require(&mut required);

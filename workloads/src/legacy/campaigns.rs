@@ -24,6 +24,7 @@ const NAMES: &str = "\
     zookeeper-empty-log zookeeper-power zookeeper-unsynced-log";
 
 /// Returns the entries of [`all_campaigns`](crate::all_campaigns) that the released `campaign::load` accepts.
+#[inline]
 pub fn campaigns() -> &'static [(&'static str, &'static str)] {
     static CAMPAIGNS: LazyLock<Vec<(&str, &str)>> = LazyLock::new(|| {
         NAMES

@@ -37,12 +37,14 @@ impl Level {
     pub const EACH_QUORUM: Level = Level::Count(243);
 
     /// Returns whether the level counts replicas by zone.
+    #[inline]
     pub fn counts_zones(self) -> bool {
         current::Level::from(self).counts_zones()
     }
 
     /// Returns the number of replicas needed if a key has `replication` of them. A result above
     /// `replication` means that the level cannot be met.
+    #[inline]
     pub fn needed(self, replication: u8) -> u8 {
         match self {
             Self::Count(count) => count,
@@ -52,6 +54,7 @@ impl Level {
 }
 
 impl From<Level> for current::Level {
+    #[inline]
     fn from(level: Level) -> Self {
         match level {
             Level::One => Self::One,
@@ -69,6 +72,7 @@ impl From<Level> for current::Level {
 }
 
 impl From<current::Level> for Level {
+    #[inline]
     fn from(level: current::Level) -> Self {
         match level {
             current::Level::One => Self::One,
@@ -86,6 +90,7 @@ impl From<current::Level> for Level {
 }
 
 impl fmt::Display for Level {
+    #[inline]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         current::Level::from(*self).fmt(f)
     }
@@ -93,12 +98,14 @@ impl fmt::Display for Level {
 
 impl FromStr for Level {
     type Err = String;
+    #[inline]
     fn from_str(text: &str) -> Result<Level, String> {
         text.parse::<current::Level>().map(Into::into)
     }
 }
 
 impl From<Level> for String {
+    #[inline]
     fn from(level: Level) -> String {
         level.to_string()
     }
@@ -106,6 +113,7 @@ impl From<Level> for String {
 
 impl TryFrom<String> for Level {
     type Error = String;
+    #[inline]
     fn try_from(text: String) -> Result<Level, String> {
         text.parse()
     }

@@ -19,6 +19,7 @@ pub type NewsSpec = PublishSpec;
 impl DataKind {
     /// The former name of [`DataKind::is_fully_replicated`].
     #[deprecated(note = "use `is_fully_replicated`")]
+    #[inline]
     pub fn is_news(self) -> bool {
         self.is_fully_replicated()
     }
@@ -26,6 +27,7 @@ impl DataKind {
 
 impl crate::Settings {
     /// Returns an integer or a duration.
+    #[inline]
     pub fn number(&self, name: &str) -> Option<u64> {
         self.stored_number(name)
     }

@@ -17,6 +17,7 @@ macro_rules! search_api {
             fn shows(&self, plan: &Plan, anomaly: &Anomaly) -> Option<Witness>;
 
             /// The maximum useful number of variations of a candidate.
+            #[inline]
             fn variations_max(&self) -> u64 {
                 u64::MAX
             }
@@ -26,10 +27,12 @@ macro_rules! search_api {
         struct Adapter<'a>(&'a dyn Trial);
 
         impl current::Trial for Adapter<'_> {
+            #[inline]
             fn shows(&self, plan: &CurrentPlan, anomaly: &Anomaly) -> Option<Witness> {
                 self.0.shows(&freeze(plan), anomaly)
             }
 
+            #[inline]
             fn variations_max(&self) -> u64 {
                 self.0.variations_max()
             }
@@ -39,28 +42,34 @@ macro_rules! search_api {
         struct Idle;
 
         impl current::Trial for Idle {
+            #[inline]
             fn shows(&self, _plan: &CurrentPlan, _anomaly: &Anomaly) -> Option<Witness> {
                 unreachable!("an idle search tries no plan")
             }
         }
 
+        #[inline]
         fn ignore_plan(_plan: &CurrentPlan, _tried: u64) {}
 
         impl Trial for Simulator {
+            #[inline]
             fn shows(&self, plan: &Plan, anomaly: &Anomaly) -> Option<Witness> {
                 current::Trial::shows(self, &plan.into(), anomaly)
             }
 
+            #[inline]
             fn variations_max(&self) -> u64 {
                 current::Trial::variations_max(self)
             }
         }
 
         impl Trial for RealProcesses {
+            #[inline]
             fn shows(&self, plan: &Plan, anomaly: &Anomaly) -> Option<Witness> {
                 current::Trial::shows(self, &plan.into(), anomaly)
             }
 
+            #[inline]
             fn variations_max(&self) -> u64 {
                 current::Trial::variations_max(self)
             }
@@ -85,6 +94,7 @@ macro_rules! search_api {
             /// plans tried so far.
             ///
             /// Returns `None` if the plan does not reproduce the anomaly.
+            #[inline]
             pub fn begin(
                 trial: &'a dyn Trial,
                 anomaly: &'a Anomaly,
@@ -114,36 +124,43 @@ macro_rules! search_api {
                 work(idle.with_arguments(&Adapter(self.trial), self.anomaly, &report))
             }
 
+            #[inline]
             fn idle(&self) -> &current::Search<'a> {
                 self.idle.as_ref().expect(NO_PANIC)
             }
 
             /// The smallest plan so far.
+            #[inline]
             pub fn best(&self) -> &Plan {
                 &self.best
             }
 
             /// Makes the search stop once `stop` is set.
+            #[inline]
             pub fn end_on(&mut self, stop: Arc<AtomicBool>) {
                 self.idle.as_mut().expect(NO_PANIC).end_on(stop);
             }
 
             /// Whether the search was interrupted.
+            #[inline]
             pub fn is_interrupted(&self) -> bool {
                 self.idle().is_interrupted()
             }
 
             /// Plans tried so far.
+            #[inline]
             pub fn tried(&self) -> u64 {
                 self.idle().tried()
             }
 
             /// Plans kept so far.
+            #[inline]
             pub fn kept(&self) -> u64 {
                 self.idle().kept()
             }
 
             /// Whether the search stopped early, because of its budget or an interruption.
+            #[inline]
             pub fn is_cut_off(&self) -> bool {
                 self.idle().is_cut_off()
             }
@@ -151,6 +168,7 @@ macro_rules! search_api {
 
         impl $($header)+ {
             /// Shrinks the plan until no pass makes progress or the budget expires.
+            #[inline]
             pub fn run(&mut self) {
                 let anomaly = self.anomaly;
                 self.idle = Some(self.resume(|mut search| {
@@ -161,6 +179,7 @@ macro_rules! search_api {
             }
 
             /// Returns the shrunk plan, ready to be saved, and the reason why the search ended.
+            #[inline]
             pub fn into_plan(mut self, anomaly: &Anomaly) -> (Plan, Ended) {
                 let (plan, ended) = self.resume(|search| search.into_plan(anomaly));
                 (freeze(&plan), ended)

@@ -81,6 +81,7 @@ pub fn check_process_count(plan: &hearsay_plan::v2::Plan) -> Result<(), BatchErr
 }
 
 /// The released form of [`check_process_count`].
+#[inline]
 pub fn fits_processes(plan: &Plan) -> Result<(), BatchError> {
     check_process_count(&plan.into())
 }

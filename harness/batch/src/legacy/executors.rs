@@ -25,6 +25,7 @@ pub enum JobResult {
 }
 
 impl From<JobResult> for current::JobResult {
+    #[inline]
     fn from(result: JobResult) -> Self {
         match result {
             JobResult::Reported(report, operations) => Self::Reported(Box::new((*report).into()), operations),
@@ -35,6 +36,7 @@ impl From<JobResult> for current::JobResult {
 }
 
 impl From<current::JobResult> for JobResult {
+    #[inline]
     fn from(result: current::JobResult) -> Self {
         match result {
             current::JobResult::Reported(report, operations) => Self::Reported(Box::new((*report).into()), operations),
@@ -57,20 +59,24 @@ pub trait Executor: Sync {
 pub(super) struct Adapter<'a>(pub(super) &'a dyn Executor);
 
 impl current::Executor for Adapter<'_> {
+    #[inline]
     fn execute(&self, job: &Job) -> Result<current::JobResult, BatchError> {
         self.0.execute(job).map(Into::into)
     }
 
+    #[inline]
     fn is_interrupted(&self) -> bool {
         self.0.is_interrupted()
     }
 }
 
 impl<C: Fn(&Job) -> Command + Sync> Executor for Processes<C> {
+    #[inline]
     fn execute(&self, job: &Job) -> Result<JobResult, BatchError> {
         current::Executor::execute(self, job).map(Into::into)
     }
 
+    #[inline]
     fn is_interrupted(&self) -> bool {
         current::Executor::is_interrupted(self)
     }
@@ -94,6 +100,7 @@ macro_rules! simulated_jobs {
         {
             /// Creates the executor. This blocks signals, so it must be called before any thread starts.
             /// `store` writes a run to the store and records its directory in the report.
+            #[inline]
             pub fn new(plan_of: P, store: S, store_all: bool) -> Result<$Name<P, S>, BatchError> {
                 Ok($Name { plan_of, store, simulator: Simulator::new(store_all)? })
             }
@@ -104,6 +111,7 @@ macro_rules! simulated_jobs {
             P: Fn(&Job) -> $Plan + Sync,
             S: Fn(&Job, &$Plan, &Simulated, &mut RunReport) -> Result<(), String> + Sync,
         {
+            #[inline]
             fn execute(&self, job: &Job) -> Result<JobResult, BatchError> {
                 let plan = (self.plan_of)(job);
                 let store = |simulated: &Simulated, report: &mut _| {
@@ -112,6 +120,7 @@ macro_rules! simulated_jobs {
                 Ok(self.simulator.simulate(job, &(&plan).into(), store).into())
             }
 
+            #[inline]
             fn is_interrupted(&self) -> bool {
                 self.simulator.is_interrupted()
             }

@@ -21,6 +21,7 @@ use crate::{BatchError, Recorder, Shard};
 
 impl Options {
     /// The released form of [`Self::for_campaign`].
+    #[inline]
     pub fn new(
         campaign: &Campaign,
         overrides: &[Override],
@@ -37,6 +38,7 @@ impl Search {
     ///
     /// # Errors
     /// Returns the error of that function.
+    #[inline]
     pub fn open(campaign: Campaign, options: Options) -> Result<Search, BatchError> {
         Self::for_campaign(campaign.into(), options)
     }

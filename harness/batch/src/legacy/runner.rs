@@ -45,31 +45,38 @@ pub trait Frontend {
 /// Passes released campaigns to a released frontend.
 struct ReleasedFrontend<'a>(&'a dyn Frontend);
 
+#[inline]
 fn freeze(campaign: &current::Chosen) -> Chosen {
     campaign.clone().try_into().expect("the campaign was converted from the released type")
 }
 
 impl current::Frontend for ReleasedFrontend<'_> {
+    #[inline]
     fn is_several(&self) -> bool {
         self.0.is_several()
     }
 
+    #[inline]
     fn collects_json(&self) -> bool {
         self.0.collects_json()
     }
 
+    #[inline]
     fn command_line(&self, campaign: &current::Chosen) -> String {
         self.0.command_line(&freeze(campaign))
     }
 
+    #[inline]
     fn child(&self, index: usize, campaign: &current::Chosen, time: Option<Duration>) -> Command {
         self.0.child(index, &freeze(campaign), time)
     }
 
+    #[inline]
     fn no_result(&self, campaign: &str, outcome: Outcome, reason: &str) {
         self.0.no_result(campaign, outcome, reason);
     }
 
+    #[inline]
     fn show(&self, notice: Notice<'_>) {
         self.0.show(notice);
     }

@@ -15,28 +15,33 @@ pub mod end_state {
     pub use crate::v2::end_state::*;
 
     /// The released form of [`v2::end_state::is_needed`].
+    #[inline]
     pub fn is_needed(plan: &Plan) -> bool {
         v2::end_state::is_needed(&plan.into())
     }
 
     /// The released form of [`v2::end_state::needs_second_exchange`].
+    #[inline]
     pub fn needs_second_exchange(plan: &Plan) -> bool {
         v2::end_state::needs_second_exchange(&plan.into())
     }
 
     /// The released form of [`v2::end_state::final_nodes`].
+    #[inline]
     pub fn final_nodes(plan: &Plan, statuses: &Statuses, second: &BTreeMap<NodeId, SecondExchange>) -> Vec<FinalNode> {
         v2::end_state::final_nodes(&plan.into(), statuses, second)
     }
 
     /// The former name of [`is_needed`].
     #[deprecated(note = "use `is_needed`")]
+    #[inline]
     pub fn is_asked(plan: &Plan) -> bool {
         is_needed(plan)
     }
 
     /// The former name of [`needs_second_exchange`].
     #[deprecated(note = "use `needs_second_exchange`")]
+    #[inline]
     pub fn compares_twice(plan: &Plan) -> bool {
         needs_second_exchange(plan)
     }
@@ -51,11 +56,13 @@ pub mod final_reads {
     pub use crate::v2::final_reads::*;
 
     /// The released form of [`v2::final_reads::checks_final_state`].
+    #[inline]
     pub fn checks_final_state(plan: &Plan) -> bool {
         v2::final_reads::checks_final_state(&plan.into())
     }
 
     /// The released form of [`v2::final_reads::is_data_missing`].
+    #[inline]
     pub fn is_data_missing(plan: &Plan, case: &Case) -> bool {
         v2::final_reads::is_data_missing(&plan.into(), case)
     }
@@ -75,21 +82,25 @@ pub mod judge {
     pub use crate::v2::judge::*;
 
     /// The released form of [`v2::judge::needs_more_than_case`].
+    #[inline]
     pub fn needs_more_than_case(plan: &Plan, checker: &str) -> bool {
         v2::judge::needs_more_than_case(&plan.into(), checker)
     }
 
     /// The released form of [`v2::judge::options_of`].
+    #[inline]
     pub fn options_of(plan: &Plan, ended: u64, checker: &str) -> CheckOptions {
         v2::judge::options_of(&plan.into(), ended, checker)
     }
 
     /// The released form of [`v2::judge::report_of`].
+    #[inline]
     pub fn report_of(plan: &Plan, directory: &RunDirectory, options: &str, run_outcome: RunOutcome) -> RunReport {
         v2::judge::report_of(&plan.into(), directory, options, run_outcome)
     }
 
     /// The released form of [`v2::judge::report_with`].
+    #[inline]
     pub fn report_with(
         plan: &Plan,
         directory: &RunDirectory,
@@ -102,6 +113,7 @@ pub mod judge {
 
     /// The released form of [`v2::judge::judged_report`].
     #[deprecated(note = "use `build_report`, which has the run's records")]
+    #[inline]
     pub fn judged_report(
         plan: &Plan,
         case: Option<Result<&Case, &String>>,
@@ -112,12 +124,14 @@ pub mod judge {
     }
 
     /// The released form of [`v2::judge::about`].
+    #[inline]
     pub fn about(plan: &Plan) -> String {
         v2::judge::about(&plan.into())
     }
 
     /// Builds a report like [`judged_report`], with the `given` verdicts of [`judge_case_with`].
     #[deprecated(note = "use `build_report`, which has the run's records")]
+    #[inline]
     pub fn judged_report_with(
         plan: &Plan,
         case: Option<Result<&Case, &String>>,
@@ -139,11 +153,13 @@ pub mod load {
     pub use crate::v2::load::*;
 
     /// The released form of [`v2::load::operations_by_client`].
+    #[inline]
     pub fn operations_by_client(plan: &Plan) -> BTreeMap<u32, VecDeque<PlannedOperation>> {
         v2::load::operations_by_client(&plan.into())
     }
 
     /// The released form of [`v2::load::keys_of`].
+    #[inline]
     pub fn keys_of(plan: &Plan) -> BTreeSet<String> {
         v2::load::keys_of(&plan.into())
     }
@@ -160,6 +176,7 @@ pub mod non_members {
     pub use crate::v2::non_members::*;
 
     /// The released form of [`v2::non_members::all_nodes`].
+    #[inline]
     pub fn all_nodes(plan: &Plan) -> BTreeSet<NodeId> {
         v2::non_members::all_nodes(&plan.into())
     }
@@ -173,6 +190,7 @@ pub mod pending {
     pub use crate::v2::pending::*;
 
     /// The released form of [`v2::pending::pending`].
+    #[inline]
     pub fn pending(plan: &Plan, snapshot: &LastPoll<'_>) -> Vec<String> {
         v2::pending::pending(&plan.into(), snapshot)
     }
@@ -189,11 +207,13 @@ pub mod timeline {
     pub use crate::v2::timeline::*;
 
     /// The released form of [`v2::timeline::targets`].
+    #[inline]
     pub fn targets(fault: &Fault) -> String {
         v2::timeline::targets(&fault.into())
     }
 
     /// The released form of [`v2::timeline::timeline`].
+    #[inline]
     pub fn timeline(faults: &[PlannedFault]) -> Vec<(u64, FaultStep, usize)> {
         v2::timeline::timeline(&Vec::from_iter(faults.iter().map(Into::into)))
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hearsay_checkers::{Case, Semantics};
-use hearsay_core::ClusterConfig;
+use hearsay_core::{ClusterConfig, NodeId};
 use hearsay_faults::Primitives;
 use hearsay_plan::v2::Plan;
 use hearsay_workloads::Expectation;
@@ -79,6 +79,12 @@ impl LogChecker {
     #[inline]
     pub fn for_plan(plan: &Plan, first_line: u64) -> Result<LogChecker, String> {
         Self::from_plan(&plan.into(), first_line)
+    }
+
+    /// Records that part of a node's log cannot be checked. `reason` follows "The log of n1".
+    #[inline]
+    pub fn note_gap(&mut self, node: NodeId, reason: &str) {
+        self.findings.add_gap(node, reason.to_owned());
     }
 }
 

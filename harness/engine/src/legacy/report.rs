@@ -203,12 +203,14 @@ impl From<current::RunReport> for RunReport {
 
 impl JudgedVerdict {
     /// Returns whether this entry only carries figures, and is not the result of a check.
+    #[inline]
     pub fn is_measurement(&self) -> bool {
         stored::is_measurement(self)
     }
 }
 
 /// Returns the worst outcome among the verdicts and problems.
+#[inline]
 pub fn outcome_of(verdicts: &[JudgedVerdict], problems: &[Problem]) -> Outcome {
     let checks = Vec::from_iter(verdicts.iter().filter(|judged| !judged.is_measurement()).cloned());
     current::outcome_of(&checks, problems)

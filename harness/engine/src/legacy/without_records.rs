@@ -50,6 +50,7 @@ pub fn judge_case_with(
 
 /// Builds a report like [`build_report`], but without the run's records.
 #[deprecated(note = "use `build_report`, which has the run's records")]
+#[inline]
 pub fn judged_report(
     plan: &Plan,
     case: Option<Result<&Case, &String>>,
@@ -59,6 +60,7 @@ pub fn judged_report(
     report(plan, case, location, run_outcome, &[])
 }
 
+#[inline]
 pub(super) fn report(
     plan: &Plan,
     case: Option<Result<&Case, &String>>,
@@ -88,6 +90,7 @@ pub(super) fn report(
 }
 
 /// Names the missing records in each pass.
+#[inline]
 pub(super) fn noted(mut verdicts: Vec<Verdict>) -> Vec<Verdict> {
     for verdict in verdicts.iter_mut().filter(|verdict| verdict.judgement == Judgement::Holds) {
         add_note(verdict, NO_RECORDS);

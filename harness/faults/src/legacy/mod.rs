@@ -13,30 +13,35 @@ pub use variant::{FaultKind, Variant};
 impl Fault {
     /// The former name of [`Fault::is_background`].
     #[deprecated(note = "use `is_background`")]
+    #[inline]
     pub fn is_beside(&self) -> bool {
         self.is_background()
     }
 
     /// The former name of [`Fault::set_processes`].
     #[deprecated(note = "use `set_processes`")]
+    #[inline]
     pub fn take_nodes(&mut self, nodes: &[NodeId]) {
         self.set_processes(nodes);
     }
 
     /// The former name of [`Fault::set_ring_change`].
     #[deprecated(note = "use `set_ring_change`")]
+    #[inline]
     pub fn take_ring_change(&mut self, change: RingChange) {
         self.set_ring_change(change);
     }
 
     /// The former name of [`Fault::effect_summary`].
     #[deprecated(note = "use `effect_summary`")]
+    #[inline]
     pub fn told_bit(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         self.effect_summary(injected, healed)
     }
 
     /// The former name of [`Fault::heal_summary`].
     #[deprecated(note = "use `heal_summary`")]
+    #[inline]
     pub fn told_healed(&self, healed: &Evidence) -> String {
         self.heal_summary(healed)
     }
@@ -45,6 +50,7 @@ impl Fault {
 impl FaultKind {
     /// The former name of [`FaultKind::is_background`].
     #[deprecated(note = "use `is_background`")]
+    #[inline]
     pub fn is_beside(&self) -> bool {
         self.is_background()
     }
@@ -53,12 +59,14 @@ impl FaultKind {
 impl RingChange {
     /// The former name of [`RingChange::leaving_node`].
     #[deprecated(note = "use `leaving_node`")]
+    #[inline]
     pub fn goes(self) -> Option<NodeId> {
         self.leaving_node()
     }
 
     /// The former name of [`RingChange::joining_node`].
     #[deprecated(note = "use `joining_node`")]
+    #[inline]
     pub fn comes(self) -> Option<NodeId> {
         self.joining_node()
     }
@@ -67,6 +75,7 @@ impl RingChange {
 impl<R: rand::Rng> crate::link::Line<R> {
     /// The former name of [`Self::on_resume`].
     #[deprecated(note = "use `on_resume`")]
+    #[inline]
     pub fn goes_on(&mut self, now_ns: u64) -> u64 {
         self.on_resume(now_ns)
     }

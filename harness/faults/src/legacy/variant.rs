@@ -18,6 +18,7 @@ macro_rules! frozen_variants {
         pub enum Variant { $($Name $(($($Item),*))? $({ $($field: $Field),* })?,)* }
 
         impl From<Variant> for v2::Variant {
+            #[inline]
             fn from(variant: Variant) -> v2::Variant {
                 match variant {
                     $(Variant::$Name $(($($item),*))? $({ $($field),* })? => v2::Variant::$Name $(($($item),*))? $({ $($field),* })?,)*
@@ -28,6 +29,7 @@ macro_rules! frozen_variants {
         impl TryFrom<v2::Variant> for Variant {
             type Error = String;
 
+            #[inline]
             fn try_from(variant: v2::Variant) -> Result<Variant, String> {
                 match variant {
                     $(v2::Variant::$Name $(($($item),*))? $({ $($field),* })? => Ok(Variant::$Name $(($($item),*))? $({ $($field),* })?),)*
@@ -62,6 +64,7 @@ frozen_variants! {
 
 impl Variant {
     /// See [`v2::Variant::code`].
+    #[inline]
     pub fn code(&self) -> u64 {
         v2::Variant::from(*self).code()
     }
@@ -72,6 +75,7 @@ impl Variant {
     }
 
     /// See [`v2::Variant::is_background`].
+    #[inline]
     pub fn is_background(&self) -> bool {
         v2::Variant::from(*self).is_background()
     }
@@ -92,12 +96,14 @@ pub struct FaultKind {
 
 impl FaultKind {
     /// See [`v2::FaultKind::is_background`].
+    #[inline]
     pub fn is_background(&self) -> bool {
         v2::FaultKind::from(self.clone()).is_background()
     }
 }
 
 impl From<FaultKind> for v2::FaultKind {
+    #[inline]
     fn from(FaultKind { variants, duration, quiet_ms, at_least, weight, target, when }: FaultKind) -> v2::FaultKind {
         let variants = variants.into_iter().map(Into::into).collect();
         v2::FaultKind {
@@ -117,6 +123,7 @@ impl From<FaultKind> for v2::FaultKind {
 impl TryFrom<v2::FaultKind> for FaultKind {
     type Error = String;
 
+    #[inline]
     fn try_from(kind: v2::FaultKind) -> Result<FaultKind, String> {
         let v2::FaultKind { variants, duration, quiet_ms, at_least, weight, target, when, callers, separates_target } =
             kind;
@@ -132,6 +139,7 @@ impl TryFrom<v2::FaultKind> for FaultKind {
 ///
 /// # Panics
 /// Panics if `name` is not in [`KINDS`].
+#[inline]
 pub fn read_kind(name: &str, parameters: &Node, nodes: Option<u16>, reader: &mut Reader) -> Option<FaultKind> {
     assert!(KINDS.iter().any(|kind| kind.name == name), "{name} is not a kind of `Fault`");
     if name == Partition::NAME

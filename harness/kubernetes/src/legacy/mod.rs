@@ -51,6 +51,7 @@ impl Batch {
         Ok(())
     }
 
+    #[inline]
     fn to_current(&self) -> current::Batch {
         current::Batch {
             arguments: self.arguments.clone(),

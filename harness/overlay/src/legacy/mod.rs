@@ -32,6 +32,7 @@ pub struct WorldConfig {
 }
 
 impl Default for WorldConfig {
+    #[inline]
     fn default() -> WorldConfig {
         WorldConfig {
             nodes: 100,

@@ -20,12 +20,14 @@ pub(super) fn freeze_cluster(mut cluster: internal::ClusterConfig, zones: &mut Z
 macro_rules! conversions {
     ($Name:ident { $nested:ident: ($up:expr, $down:expr), $($field:ident),* $(,)? $(; $added:ident)? }) => {
         impl From<$Name> for v2::$Name {
+            #[inline]
             fn from($Name { $nested, $($field),* }: $Name) -> v2::$Name {
                 v2::$Name { $nested: $up, $($field,)* $($added: Default::default())? }
             }
         }
 
         impl From<&$Name> for v2::$Name {
+            #[inline]
             fn from(frozen: &$Name) -> v2::$Name {
                 frozen.clone().into()
             }
@@ -34,6 +36,7 @@ macro_rules! conversions {
         impl TryFrom<v2::$Name> for $Name {
             type Error = String;
 
+            #[inline]
             fn try_from(v2::$Name { $nested, $($field,)* $($added)? }: v2::$Name) -> Result<$Name, String> {
                 $(if $added != Default::default() {
                     return Err(format!("`{}` needs `v2::{}`", stringify!($added), stringify!($Name)));

@@ -16,6 +16,7 @@ pub struct PromiseTrial {
 ///
 /// # Panics
 /// Panics if the configuration is invalid ([`Configuration::problem`]).
+#[inline]
 pub fn trials(configuration: &Configuration) -> Vec<PromiseTrial> {
     scenario_trials(&configuration.clone().into())
 }
@@ -24,6 +25,7 @@ pub fn trials(configuration: &Configuration) -> Vec<PromiseTrial> {
 ///
 /// # Panics
 /// Panics if the configuration is invalid, or if the scenario has a fault that [`Campaign`] cannot hold.
+#[inline]
 pub fn scenario_trials(scenario: &Scenario) -> Vec<PromiseTrial> {
     let freeze = |v2::PromiseTrial { campaign, clocks_off }| PromiseTrial {
         campaign: campaign.try_into().expect("the scenario needs `v2::scenario_trials`"),

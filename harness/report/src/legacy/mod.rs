@@ -17,6 +17,7 @@ pub mod night {
 impl CampaignTally {
     /// The former name of [`CampaignTally::record_missing_runs`].
     #[deprecated(note = "use `record_missing_runs`")]
+    #[inline]
     pub fn fall_short(&mut self, kind: &str, outcome: Outcome, message: &str) {
         self.record_missing_runs(kind, outcome, message);
     }

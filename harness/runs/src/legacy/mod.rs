@@ -15,6 +15,7 @@ use crate::RunsError;
 ///
 /// # Errors
 /// Returns the error of that function.
+#[inline]
 pub fn make_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, RunsError> {
     v2::make_directory(store, &plan.into())
 }
@@ -23,6 +24,7 @@ pub fn make_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, RunsErr
 ///
 /// # Errors
 /// Returns the error of that function.
+#[inline]
 pub fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Result<(), StoreError> {
     v2::write_reports(run, &plan.into(), report)
 }

@@ -10,6 +10,7 @@ use crate::disk::{DiskKind, DiskOptions};
 ///
 /// # Errors
 /// Returns an error if `kind` requires FUSE disks and this machine cannot serve them.
+#[inline]
 pub fn make_disks(members: &[NodeId], sandbox: &Sandbox, kind: DiskKind) -> anyhow::Result<(Disks, Option<String>)> {
     make_disks_with(members, sandbox, kind, DiskOptions::default())
 }

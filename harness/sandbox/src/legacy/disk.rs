@@ -23,6 +23,7 @@ pub struct SyncTimes {
     pub refused: u64,
 }
 
+#[inline]
 fn times(Syncs { done, took_ns, shortest_ns, refused }: Syncs) -> SyncTimes {
     SyncTimes {
         count: done,
@@ -35,6 +36,7 @@ fn times(Syncs { done, took_ns, shortest_ns, refused }: Syncs) -> SyncTimes {
 impl Disk {
     /// Blocks all further syncs.
     #[deprecated(note = "use `set_mode`")]
+    #[inline]
     pub fn hold(&self) {
         self.switch_to(DiskMode::Holding);
     }
@@ -44,28 +46,33 @@ impl Disk {
     /// # Errors
     /// Returns an error if a thread cannot be started.
     #[deprecated(note = "use `set_mode`")]
+    #[inline]
     pub fn slow(&self, by: Duration) -> io::Result<SyncTimes> {
         self.set_mode(DiskMode::Slow(by)).map(times)
     }
 
     /// Makes all further syncs fail, and returns the statistics so far.
     #[deprecated(note = "use `set_mode`")]
+    #[inline]
     pub fn refuse(&self) -> SyncTimes {
         self.switch_to(DiskMode::Refusing)
     }
 
     /// Makes the disk healthy, and returns the statistics so far.
     #[deprecated(note = "use `set_mode`")]
+    #[inline]
     pub fn heal(&self) -> SyncTimes {
         self.switch_to(DiskMode::Well)
     }
 
     /// Returns the statistics since the mode was last set.
     #[deprecated(note = "use `syncs`")]
+    #[inline]
     pub fn times(&self) -> SyncTimes {
         times(self.syncs())
     }
 
+    #[inline]
     fn switch_to(&self, mode: DiskMode) -> SyncTimes {
         times(self.set_mode(mode).expect("only a slow disk needs a thread"))
     }

@@ -5,6 +5,7 @@ use crate::image::{ImageRoot, NOBODY};
 impl ImageRoot {
     /// Returns the options of `unshare` that run a command in the mounted root, in the image's
     /// working directory and as its user. With `not_root`, `nobody` replaces the root user.
+    #[inline]
     pub fn unshare_options(&self, not_root: bool) -> Vec<String> {
         let directory = self.working_directory();
         let mut options = vec![format!("--root={}", self.path().display()), format!("--wd={}", directory.display())];

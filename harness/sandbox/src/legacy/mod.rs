@@ -28,18 +28,21 @@ impl Nodes {
     /// # Errors
     /// Returns an error if the node does not exist.
     #[deprecated(note = "use `may_end`")]
+    #[inline]
     pub fn retire(&self, node: NodeId) -> Result<(), ProcessError> {
         self.may_end(node, true)
     }
 
     /// The former name of [`Nodes::allow_failure`].
     #[deprecated(note = "use `allow_failure`")]
+    #[inline]
     pub fn excuse(&self, node: NodeId) -> Result<(), ProcessError> {
         self.allow_failure(node)
     }
 
     /// The former name of [`Nodes::thread_stats`].
     #[deprecated(note = "use `thread_stats`")]
+    #[inline]
     pub fn look(&self, node: NodeId) -> Result<(u64, u64, u64), ProcessError> {
         self.thread_stats(node)
     }
@@ -107,6 +110,7 @@ impl Observer {
 impl crate::links::Emulator {
     /// The former name of [`Self::on_resume`].
     #[deprecated(note = "use `on_resume`")]
+    #[inline]
     pub fn goes_on(&self, node: NodeId) {
         self.on_resume(node);
     }
@@ -115,6 +119,7 @@ impl crate::links::Emulator {
 impl crate::links::BadLinks {
     /// The former name of [`Self::on_resume`].
     #[deprecated(note = "use `on_resume`")]
+    #[inline]
     pub fn goes_on(&self, node: NodeId) {
         self.on_resume(node);
     }
@@ -123,6 +128,7 @@ impl crate::links::BadLinks {
 impl crate::doctor::Check {
     /// The former name of [`Self::is_blocking`].
     #[deprecated(note = "use `is_blocking`")]
+    #[inline]
     pub fn hinders(&self) -> bool {
         self.is_blocking()
     }
@@ -131,6 +137,7 @@ impl crate::doctor::Check {
 impl crate::Sandbox {
     /// The former name of [`Self::is_ephemeral`].
     #[deprecated(note = "use `is_ephemeral`")]
+    #[inline]
     pub fn forgets(&self, path: &std::path::Path) -> bool {
         self.is_ephemeral(path)
     }

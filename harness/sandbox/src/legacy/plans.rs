@@ -69,6 +69,7 @@ pub async fn serve(
 }
 
 /// The released form of [`crate::doctor::examine_plan`].
+#[inline]
 pub fn examine_for(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<Check> {
     crate::doctor::examine_plan(&plan.into(), firewall, disks)
 }
@@ -78,6 +79,7 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns the error of that function.
+    #[inline]
     pub fn start(
         plan: &Plan,
         directory: &RunDirectory,
@@ -98,6 +100,7 @@ impl Cluster {
 
 impl DiskOptions {
     /// The released form of [`Self::of_plan`].
+    #[inline]
     pub fn for_plan(plan: &Plan) -> DiskOptions {
         Self::of_plan(&plan.into())
     }

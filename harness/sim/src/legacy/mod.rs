@@ -22,11 +22,13 @@ pub type Parcel = MessageRef;
 pub type Hindrance = DropReason;
 
 /// The released form of [`v2::simulate`].
+#[inline]
 pub fn simulate(plan: &Plan, settings: Settings) -> Simulated {
     v2::simulate(&plan.into(), settings)
 }
 
 /// The released form of [`v2::simulate_with`].
+#[inline]
 pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated {
     v2::simulate_with(&plan.into(), settings, watch)
 }
@@ -36,6 +38,7 @@ impl SimulatedCluster {
     ///
     /// # Errors
     /// Returns the error of that function.
+    #[inline]
     pub fn new(config: &ClusterConfig, seed: u64, planted: Planted) -> Result<SimulatedCluster, String> {
         Self::with_bug(config, seed, planted.into())
     }
@@ -43,6 +46,7 @@ impl SimulatedCluster {
 
 impl Simulated {
     /// The released form of [`Self::to_report`].
+    #[inline]
     pub fn report(&self, plan: &Plan, directory: String, replay: String) -> RunReport {
         self.to_report(&plan.into(), directory, replay)
     }

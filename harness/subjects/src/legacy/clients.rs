@@ -64,12 +64,14 @@ pub trait Session: Send {
 
     /// Returns the node's term if the node claims to be the leader. If several nodes claim it, the
     /// one with the highest term is the leader.
+    #[inline]
     fn leads(&mut self, _node: NodeId) -> BoxFuture<'_, Option<u64>> {
         std::future::ready(None).boxed()
     }
 
     /// Returns the version of the register in the last successful response, if the system reported
     /// one. A greater version is newer.
+    #[inline]
     fn version(&self) -> Option<u64> {
         None
     }
@@ -83,18 +85,22 @@ pub trait Session: Send {
 struct Adapter(Box<dyn current::Session>);
 
 impl Session for Adapter {
+    #[inline]
     fn ask<'a>(&'a mut self, node: NodeId, request: &'a Request) -> BoxFuture<'a, Answer> {
         async move { self.0.ask(node, &request.into()).await }.boxed()
     }
 
+    #[inline]
     fn leads(&mut self, node: NodeId) -> BoxFuture<'_, Option<u64>> {
         self.0.leads(node)
     }
 
+    #[inline]
     fn version(&self) -> Option<u64> {
         self.0.version()
     }
 
+    #[inline]
     fn forget(&mut self, node: NodeId) {
         self.0.forget(node);
     }

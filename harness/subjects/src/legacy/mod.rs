@@ -56,6 +56,7 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns the error of that function.
+    #[inline]
     pub fn start(
         plan: &Plan,
         directory: &RunDirectory,

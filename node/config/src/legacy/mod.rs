@@ -59,6 +59,7 @@ pub struct NodeFile {
     pub near_neighbors: u8,
 }
 
+#[inline]
 fn is_zero(count: &u8) -> bool {
     *count == 0
 }

@@ -17,31 +17,37 @@ use crate::shrink::{Anomaly, PlanSize, RealProcesses, Shrunk, Witness};
 search_api!(impl<'a> Search<'a>);
 
 /// Converts a plan that was derived from a frozen plan.
+#[inline]
 fn freeze(plan: &CurrentPlan) -> Plan {
     hearsay_plan::v2::Plan::derived(plan.clone()).try_into().expect("shrinking adds no kind of fault")
 }
 
 /// The released form of [`v2::anomalies_of`].
+#[inline]
 pub fn anomalies_of(report: &RunReport) -> Vec<Found> {
     v2::anomalies_of(report, &Facts::from_old_report(report))
 }
 
 /// The released form of [`v2::choose`].
+#[inline]
 pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly, NothingToShrink> {
     v2::choose(run, report, &Facts::from_old_report(report), choice)
 }
 
 /// The released form of [`v2::render`].
+#[inline]
 pub fn render(shrunk: &Shrunk, plan: &Plan) -> String {
     v2::render(shrunk, &plan.into())
 }
 
 /// The released form of [`v2::with_more_time`].
+#[inline]
 pub fn with_more_time(plan: &Plan, least_ms: u64) -> Plan {
     freeze(&current::with_more_time(&plan.into(), least_ms))
 }
 
 /// Looks for the anomaly like [`witness_with_records`], but only in the case and the problems.
+#[inline]
 pub fn witness_of(
     plan: &Plan,
     case: Option<&Case>,
@@ -68,6 +74,7 @@ pub fn witness_with_records(
 
 impl PlanSize {
     /// The released form of [`Self::for_plan`].
+    #[inline]
     pub fn of(plan: &Plan) -> PlanSize {
         Self::for_plan(&plan.into())
     }
@@ -75,6 +82,7 @@ impl PlanSize {
 
 impl RealProcesses {
     /// The released form of [`Self::with_stored_run`].
+    #[inline]
     pub fn with_stored(self, plan: Plan, folder: PathBuf) -> Self {
         self.with_stored_run(plan.into(), folder)
     }

@@ -14,6 +14,7 @@ use crate::shrink::{Anomaly, Choice, NothingToShrink, PlanSize, RealProcesses, S
 
 search_api!(impl Search<'_>);
 
+#[inline]
 fn freeze(plan: &CurrentPlan) -> Plan {
     Plan::derived(plan.clone())
 }

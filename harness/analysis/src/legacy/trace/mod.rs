@@ -13,6 +13,7 @@ use hearsay_sim::{LoggedEvent, Settings, Simulated};
 use crate::trace::{Around, Difference, EventsError, EventsHeader, Focus, FocusError};
 
 /// The released form of [`v2::run_both`].
+#[inline]
 pub fn run_both(first: (&Plan, Settings), second: (&Plan, Settings)) -> ([Simulated; 2], Option<Difference>) {
     v2::run_both((&first.0.into(), first.1), (&second.0.into(), second.1))
 }
@@ -21,6 +22,7 @@ pub fn run_both(first: (&Plan, Settings), second: (&Plan, Settings)) -> ([Simula
 ///
 /// # Errors
 /// Returns the error of that function.
+#[inline]
 pub fn record_events(
     plan: &Plan,
     settings: Settings,
@@ -31,6 +33,7 @@ pub fn record_events(
 }
 
 /// The released form of [`v2::words_at`].
+#[inline]
 pub fn words_at(plan: &Plan, settings: Settings, position: u64) -> Option<LoggedEvent> {
     v2::words_at(&plan.into(), settings, position)
 }

@@ -29,6 +29,7 @@ pub struct Case {
 }
 
 impl From<&Case> for v2::Case {
+    #[inline]
     fn from(&Case { bug, seen_in, source, campaign, checker, within }: &Case) -> v2::Case {
         v2::Case { bug: bug.into(), seen_in, source, campaign, checker, within }
     }
@@ -48,11 +49,13 @@ pub const CASES: [Case; Bug::ALL.len()] = {
 };
 
 /// The released form of [`v2::case`].
+#[inline]
 pub fn case(bug: Bug) -> Option<&'static Case> {
     CASES.iter().find(|case| case.bug == bug)
 }
 
 /// The released form of [`v2::seeds`].
+#[inline]
 pub fn seeds(case: &Case) -> RangeInclusive<u64> {
     v2::seeds(&case.into())
 }
@@ -61,6 +64,7 @@ pub fn seeds(case: &Case) -> RangeInclusive<u64> {
 ///
 /// # Errors
 /// Returns the error of that function.
+#[inline]
 pub fn hunt(case: &Case) -> Result<Option<Found>, CampaignError> {
     v2::hunt(&case.into())
 }
@@ -69,6 +73,7 @@ pub fn hunt(case: &Case) -> Result<Option<Found>, CampaignError> {
 ///
 /// # Errors
 /// Returns an error if [`campaign::load`] cannot load the campaign.
+#[inline]
 pub fn planted_plan(case: &Case, seed: u64) -> Result<Plan, CampaignError> {
     campaign::load(case.campaign)?;
     Ok(v2::planted_plan(&case.into(), seed)?.try_into().expect("the campaign is frozen"))
@@ -92,6 +97,7 @@ pub struct ShrunkBug {
 ///
 /// # Errors
 /// Returns the error of that function, or an error if [`campaign::load`] cannot load the campaign.
+#[inline]
 pub fn shrink_planted(case: &Case, seed: u64, jobs: usize, budget: Budget) -> Result<ShrunkBug, ShrinkBugError> {
     campaign::load(case.campaign)?;
     let v2::ShrunkBug { anomaly, before, after, ended, tried, plan, replays, needs_bug } =
@@ -104,6 +110,7 @@ pub fn shrink_planted(case: &Case, seed: u64, jobs: usize, budget: Budget) -> Re
 pub(crate) mod surveys {
     use super::*;
 
+    #[inline]
     fn successors(cases: &[&Case]) -> Vec<v2::Case> {
         cases.iter().map(|&case| case.into()).collect()
     }
@@ -112,6 +119,7 @@ pub(crate) mod surveys {
     ///
     /// # Errors
     /// Returns the error of that function.
+    #[inline]
     pub fn run_survey(cases: &[&'static Case], jobs: usize) -> Result<survey::Summary, CampaignError> {
         survey::run_cases(&successors(cases), jobs)
     }

@@ -42,12 +42,14 @@ pub struct Measurement {
 }
 
 impl From<Example> for v2::Example {
+    #[inline]
     fn from(Example { anomaly, plan, rank }: Example) -> v2::Example {
         v2::Example { anomaly, plan: plan.into(), rank }
     }
 }
 
 impl From<Measured> for v2::Measured {
+    #[inline]
     fn from(Measured { promise, clocks_agree, clocks_off, example }: Measured) -> v2::Measured {
         v2::Measured { promise, clocks_agree, clocks_off, example: example.map(Into::into) }
     }
@@ -56,6 +58,7 @@ impl From<Measured> for v2::Measured {
 impl TryFrom<v2::Measured> for Measured {
     type Error = String;
 
+    #[inline]
     fn try_from(v2::Measured { promise, clocks_agree, clocks_off, example }: v2::Measured) -> Result<Measured, String> {
         let freeze = |v2::Example { anomaly, plan, rank }| plan.try_into().map(|plan| Example { anomaly, plan, rank });
         Ok(Measured { promise, clocks_agree, clocks_off, example: example.map(freeze).transpose()? })
@@ -64,11 +67,13 @@ impl TryFrom<v2::Measured> for Measured {
 
 impl Measured {
     /// See [`v2::Measured::is_judged`].
+    #[inline]
     pub fn is_judged(&self) -> bool {
         v2::Measured::from(self.clone()).is_judged()
     }
 
     /// See [`v2::Measured::is_broken`].
+    #[inline]
     pub fn is_broken(&self) -> bool {
         v2::Measured::from(self.clone()).is_broken()
     }
@@ -76,10 +81,12 @@ impl Measured {
 
 impl Measurement {
     /// See [`v2::Measurement::outcome`].
+    #[inline]
     pub fn outcome(&self) -> Outcome {
         self.to_v2().outcome()
     }
 
+    #[inline]
     fn to_v2(&self) -> v2::Measurement {
         let Measurement { models, problems } = self.clone();
         v2::Measurement { models: models.into_iter().map(Into::into).collect(), problems }
@@ -87,6 +94,7 @@ impl Measurement {
 }
 
 /// Returns the reference page of the guarantees, with the measurements of these configurations.
+#[inline]
 pub fn page(measured: &[(Configuration, Measurement)], seeds: u64) -> String {
     let current =
         measured.iter().map(|(configuration, measurement)| (configuration.into(), measurement.to_v2().into()));
@@ -97,6 +105,7 @@ pub fn page(measured: &[(Configuration, Measurement)], seeds: u64) -> String {
 ///
 /// # Errors
 /// Returns an error if the configuration is invalid.
+#[inline]
 pub fn measure(
     configuration: &Configuration,
     workload: Option<&str>,
@@ -110,6 +119,7 @@ pub fn measure(
 ///
 /// # Errors
 /// Returns the error of that function, or an error if an example needs [`v2::Example`].
+#[inline]
 pub fn measure_scenario(
     scenario: &Scenario,
     workload: Option<&str>,
@@ -121,6 +131,7 @@ pub fn measure_scenario(
 }
 
 /// The released form of [`v2::shrink`].
+#[inline]
 pub fn shrink(example: &Example, jobs: usize, budget: Budget) -> Plan {
     v2::shrink(&example.clone().into(), jobs, budget).try_into().expect("shrinking adds no kind of fault")
 }

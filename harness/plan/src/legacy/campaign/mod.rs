@@ -84,6 +84,7 @@ conversions!(FaultSchedule {
 
 impl Campaign {
     /// See [`v2::Campaign::nodes`].
+    #[inline]
     pub fn nodes(&self) -> u16 {
         v2::Campaign::from(self).nodes()
     }
@@ -91,17 +92,20 @@ impl Campaign {
 
 impl FaultSchedule {
     /// See [`v2::FaultSchedule::required_ms`].
+    #[inline]
     pub fn required_ms(&self) -> u64 {
         v2::FaultSchedule::from(self).required_ms()
     }
 
     /// See [`v2::FaultSchedule::only`].
+    #[inline]
     pub fn only(&self, background: bool) -> FaultSchedule {
         v2::FaultSchedule::from(self).only(background).try_into().expect("no kind is added")
     }
 }
 
 /// Returns the error for a valid campaign that the frozen types cannot hold.
+#[inline]
 fn needs_successor(file: &str, text: &str, problem: String) -> Mistakes {
     let mistake = Mistake::new(Place { line: 1, column: 1 }, problem).help("load the campaign with `campaign::v2`");
     Mistakes::new(file, text, vec![mistake])
@@ -111,6 +115,7 @@ fn needs_successor(file: &str, text: &str, problem: String) -> Mistakes {
 ///
 /// # Errors
 /// Returns the error of that function, or an error if the campaign needs [`v2::Campaign`].
+#[inline]
 pub fn parse(file: &str, text: &str) -> Result<Campaign, Mistakes> {
     v2::parse(file, text)?.try_into().map_err(|problem| needs_successor(file, text, problem))
 }
@@ -119,6 +124,7 @@ pub fn parse(file: &str, text: &str) -> Result<Campaign, Mistakes> {
 ///
 /// # Errors
 /// Returns the error of that function, or an error if the campaign needs [`v2::Campaign`].
+#[inline]
 pub fn load(name_or_path: &str) -> Result<Campaign, CampaignError> {
     v2::load(name_or_path)?.try_into().or_else(|problem| {
         let source = find(name_or_path, None)?;
@@ -127,6 +133,7 @@ pub fn load(name_or_path: &str) -> Result<Campaign, CampaignError> {
 }
 
 /// The released form of [`v2::expected`].
+#[inline]
 pub fn expected(
     cluster: &ClusterConfig,
     workload: &WorkloadSpec,
@@ -137,6 +144,7 @@ pub fn expected(
 }
 
 /// The released form of [`v2::expects_less`].
+#[inline]
 pub fn expects_less(campaign: &Campaign) -> Vec<Promise> {
     v2::expects_less(&campaign.into())
 }
@@ -149,6 +157,7 @@ pub(crate) mod overrides_items {
     ///
     /// # Errors
     /// Returns the error of that function, or an error if the campaign needs [`v2::Campaign`].
+    #[inline]
     pub fn load_with(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Result<Campaign, OverrideError> {
         v2::load_with(name_or_path, overrides, is_swarm)?.try_into().map_err(OverrideError::Invalid)
     }

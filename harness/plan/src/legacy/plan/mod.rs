@@ -88,6 +88,7 @@ conversions!(PlannedFault { fault: (fault.into(), fault.try_into()), id, at_ms, 
 
 impl PlannedFault {
     /// See [`v2::PlannedFault::until_ms`].
+    #[inline]
     pub fn until_ms(&self) -> u64 {
         v2::PlannedFault::from(self).until_ms()
     }
@@ -98,6 +99,7 @@ impl Plan {
     ///
     /// # Errors
     /// Returns the error of that function, or [`PlanError::Invalid`] if the plan needs [`v2::Plan`].
+    #[inline]
     pub fn load(path: &Path) -> Result<Plan, PlanError> {
         Plan::freeze(path, v2::Plan::load(path)?)
     }
@@ -106,15 +108,18 @@ impl Plan {
     ///
     /// # Errors
     /// Returns the error of that function, or [`PlanError::Invalid`] if the plan needs [`v2::Plan`].
+    #[inline]
     pub fn from_yaml(path: &Path, text: &str) -> Result<Plan, PlanError> {
         Plan::freeze(path, v2::Plan::from_yaml(path, text)?)
     }
 
+    #[inline]
     fn freeze(path: &Path, plan: v2::Plan) -> Result<Plan, PlanError> {
         plan.try_into().map_err(|problem| PlanError::Invalid { path: path.to_owned(), problems: vec![problem] })
     }
 
     /// See [`v2::Plan::to_yaml`].
+    #[inline]
     pub fn to_yaml(&self) -> String {
         v2::Plan::from(self).to_yaml()
     }
@@ -123,26 +128,31 @@ impl Plan {
     ///
     /// # Errors
     /// Returns the error of that method.
+    #[inline]
     pub fn save(&self, path: &Path) -> Result<(), PlanError> {
         v2::Plan::from(self).save(path)
     }
 
     /// See [`v2::Plan::validate`].
+    #[inline]
     pub fn validate(&self) -> Vec<String> {
         v2::Plan::from(self).validate()
     }
 
     /// See [`v2::Plan::planted_bug`].
+    #[inline]
     pub fn planted_bug(&self) -> Planted {
         v2::Plan::from(self).planted_bug().frozen()
     }
 
     /// See [`v2::Plan::untested_faults`].
+    #[inline]
     pub fn untested_faults(&self) -> Vec<String> {
         v2::Plan::from(self).untested_faults()
     }
 
     /// See [`v2::Plan::level_names`].
+    #[inline]
     pub fn level_names(&self) -> (String, String) {
         v2::Plan::from(self).level_names()
     }
@@ -151,31 +161,37 @@ impl Plan {
     ///
     /// # Errors
     /// Returns the error of that method.
+    #[inline]
     pub fn can_be_simulated(&self) -> Result<(), String> {
         v2::Plan::from(self).can_be_simulated()
     }
 
     /// See [`v2::Plan::checks_logs`].
+    #[inline]
     pub fn checks_logs(&self) -> bool {
         v2::Plan::from(self).checks_logs()
     }
 
     /// See [`v2::Plan::log_patterns_of`].
+    #[inline]
     pub fn log_patterns_of(&self, node: NodeId) -> LogPatterns {
         v2::Plan::from(self).log_patterns_of(node)
     }
 
     /// See [`v2::Plan::is_paced`].
+    #[inline]
     pub fn is_paced(&self) -> bool {
         v2::Plan::from(self).is_paced()
     }
 
     /// See [`v2::Plan::waits_for_events`].
+    #[inline]
     pub fn waits_for_events(&self) -> bool {
         v2::Plan::from(self).waits_for_events()
     }
 
     /// See [`v2::Plan::serves_clients`].
+    #[inline]
     pub fn serves_clients(&self, node: NodeId) -> bool {
         v2::Plan::from(self).serves_clients(node)
     }
@@ -186,6 +202,7 @@ impl Plan {
     }
 
     /// See [`v2::Plan::remove_unused_triggers`].
+    #[inline]
     pub fn remove_unused_triggers(&mut self) {
         let mut plan = v2::Plan::from(&*self);
         plan.remove_unused_triggers();
@@ -194,21 +211,25 @@ impl Plan {
 }
 
 /// The released form of [`v2::make_plan`].
+#[inline]
 pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
     v2::make_plan(&campaign.into(), seed).try_into().expect("a plan has only the faults of its campaign")
 }
 
 /// The released form of [`v2::make_swarm_plan`].
+#[inline]
 pub fn make_swarm_plan(campaign: &Campaign, seed: u64) -> Plan {
     v2::make_swarm_plan(&campaign.into(), seed).try_into().expect("a plan has only the faults of its campaign")
 }
 
 /// The released form of [`v2::members_at_end`].
+#[inline]
 pub fn members_at_end(plan: &Plan) -> Vec<NodeId> {
     v2::members_at_end(&plan.into())
 }
 
 /// The released form of [`v2::topology_at_end`].
+#[inline]
 pub fn topology_at_end(plan: &Plan) -> Topology {
     v2::topology_at_end(&plan.into())
 }
@@ -226,17 +247,20 @@ impl<'a> ManualFault<'a> {
     ///
     /// # Errors
     /// Returns the error of that function.
+    #[inline]
     pub fn parse(plan: &'a Plan, name: &str, arguments: &'a [String]) -> Result<ManualFault<'a>, String> {
         v2::ManualFault::parse(&plan.into(), name, arguments)?;
         Ok(ManualFault { plan, name: name.to_owned(), arguments })
     }
 
     /// See [`v2::ManualFault::keys`].
+    #[inline]
     pub fn keys(kind: &KindDoc) -> Vec<&'static str> {
         v2::ManualFault::keys(kind)
     }
 
     /// See [`v2::ManualFault::targets_leader`].
+    #[inline]
     pub fn targets_leader(&self) -> bool {
         v2::ManualFault::parse(&self.plan.into(), &self.name, self.arguments).is_ok_and(|fault| fault.targets_leader())
     }
@@ -245,6 +269,7 @@ impl<'a> ManualFault<'a> {
     ///
     /// # Errors
     /// Returns the error of that method, or an error if the fault needs [`v2::PlannedFault`].
+    #[inline]
     pub fn generate(
         &self,
         number: u64,
