@@ -4,6 +4,7 @@
 //! - [`suggest`] and [`counted`] help to word messages.
 //! - [`svg`] has the frame, colors and shapes that all diagrams use.
 
+mod key_order;
 pub mod parallel;
 mod plural;
 mod released;

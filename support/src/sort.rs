@@ -18,6 +18,9 @@ pub trait OrderBy<T> {
 
     /// Sorts like `sort_by_cached_key`. Prefer this method for long slices.
     fn order_by_number(&mut self, number: impl FnMut(&T) -> u64);
+
+    /// Sorts like [`order_by_number`](Self::order_by_number). The second number breaks ties.
+    fn order_by_pair(&mut self, pair: impl FnMut(&T) -> (u64, u64));
 }
 
 impl<T> OrderBy<T> for [T] {
@@ -28,6 +31,11 @@ impl<T> OrderBy<T> for [T] {
 
     fn order_by_number(&mut self, mut number: impl FnMut(&T) -> u64) {
         let order = order_of_numbers(self.len(), &mut |at| number(&self[at]));
+        permute(self, order);
+    }
+
+    fn order_by_pair(&mut self, mut pair: impl FnMut(&T) -> (u64, u64)) {
+        let order = order_of_pairs(self.len(), &mut |at| pair(&self[at]));
         permute(self, order);
     }
 }
@@ -44,16 +52,24 @@ fn order_of_indexes(len: usize, compare: &mut dyn FnMut(usize, usize) -> Orderin
 
 /// Returns the indexes in the order of their numbers, or nothing if no item has to move.
 fn order_of_numbers(len: usize, number: &mut dyn FnMut(usize) -> u64) -> Vec<usize> {
-    if len < 2 || (0..len).map(&mut *number).is_sorted() {
+    order_of_keys(len, number)
+}
+
+fn order_of_pairs(len: usize, pair: &mut dyn FnMut(usize) -> (u64, u64)) -> Vec<usize> {
+    order_of_keys(len, pair)
+}
+
+fn order_of_keys<K: Ord + Copy>(len: usize, key: &mut dyn FnMut(usize) -> K) -> Vec<usize> {
+    if len < 2 || (0..len).map(&mut *key).is_sorted() {
         return Vec::new();
     }
-    let mut numbered: Vec<(u64, usize)> = (0..len).map(|at| (number(at), at)).collect();
-    numbered.sort_by_key(|(number, _)| *number);
-    numbered.into_iter().map(|(_, at)| at).collect()
+    let mut keyed: Vec<(K, usize)> = (0..len).map(|at| (key(at), at)).collect();
+    keyed.sort_by_key(|(key, _)| *key);
+    keyed.into_iter().map(|(_, at)| at).collect()
 }
 
 /// Moves the item at `order[at]` to `at`, one cycle of the permutation at a time.
-fn permute<T>(items: &mut [T], mut order: Vec<usize>) {
+pub(crate) fn permute<T>(items: &mut [T], mut order: Vec<usize>) {
     for start in 0..order.len() {
         let mut at = start;
         loop {
@@ -82,6 +98,10 @@ mod tests {
                 let mut by_key = items.clone();
                 by_key.order_by_key(|item| item.0);
                 assert_eq!(by_key, expected);
+
+                let mut by_pair = items.clone();
+                by_pair.order_by_pair(|item| (item.0 / 2, item.0 % 2));
+                assert_eq!(by_pair, expected);
 
                 let mut by_number = items;
                 by_number.order_by_number(|item| item.0);

@@ -2,48 +2,41 @@
 //!
 //! The compiler generates about 5,000 lines of LLVM IR for each type of `BTreeMap`, and a complete
 //! sort for each `collect` into one. Hearsay has hundreds of map types. [`SortedMap`] has the same
-//! methods and the same order, but it is only a sorted list that is split into blocks.
+//! methods and the same order, but it is only a list of entries. A [`KeyOrder`], which is not generic,
+//! sorts their indexes.
 //!
-//! A lookup takes O(log n) time. An insertion or a removal also moves the rest of one block, which
-//! is O(√n) with a small constant. Use `BTreeMap` in public types, for range queries, and for queues
-//! in inner loops.
+//! A lookup takes O(log n) indirect comparisons. An insertion or a removal also moves one block of
+//! indexes, which is O(√n) with a small constant. Use `BTreeMap` in public types and for range queries,
+//! and `BTreeMap` or a hash table in inner loops.
 
 use std::borrow::Borrow;
-use std::cmp::Ordering;
 use std::ops::Index;
 use std::{fmt, mem, slice, vec};
 
-/// The length at which a block is split, unless the map is very large.
-const BLOCK_LEN: usize = 64;
+use crate::key_order::{Indexes, KeyOrder, Position};
+use crate::sort::permute;
 
 /// A map that iterates in the order of its keys.
 #[derive(Clone)]
 pub struct SortedMap<K, V> {
-    /// The entries in ascending order. No block is empty.
-    blocks: Vec<Vec<(K, V)>>,
-    len: usize,
-}
-
-#[derive(Clone, Copy)]
-struct Position {
-    block: usize,
-    offset: usize,
+    entries: Vec<(K, V)>,
+    order: KeyOrder,
 }
 
 impl<K, V> SortedMap<K, V> {
     /// Creates an empty map without allocating.
     pub const fn new() -> Self {
-        SortedMap { blocks: Vec::new(), len: 0 }
+        SortedMap { entries: Vec::new(), order: KeyOrder::new() }
     }
 
     /// The number of entries.
     pub fn len(&self) -> usize {
-        self.len
+        self.entries.len()
     }
 
     /// Returns true if the map has no entries.
     pub fn is_empty(&self) -> bool {
-        self.len == 0
+        self.entries.is_empty()
     }
 
     /// Removes all entries.
@@ -58,13 +51,13 @@ impl<K, V> SortedMap<K, V> {
 
     /// The entry with the highest key.
     pub fn last_key_value(&self) -> Option<(&K, &V)> {
-        let (key, value) = self.blocks.last()?.last()?;
+        let (key, value) = &self.entries[self.order.last()?];
         Some((key, value))
     }
 
     /// Iterates over the entries.
     pub fn iter(&self) -> Iter<'_, K, V> {
-        Iter { current: &[], blocks: &self.blocks }
+        Iter { entries: &self.entries, indexes: self.order.indexes() }
     }
 
     /// Iterates over the keys.
@@ -79,7 +72,8 @@ impl<K, V> SortedMap<K, V> {
 
     /// Iterates over the entries, with mutable values.
     pub fn iter_mut(&mut self) -> IterMut<'_, K, V> {
-        IterMut { current: slice::IterMut::default(), blocks: self.blocks.iter_mut() }
+        self.sort_entries();
+        IterMut(self.entries.iter_mut())
     }
 
     /// Iterates over mutable values.
@@ -99,12 +93,12 @@ impl<K, V> SortedMap<K, V> {
 
     /// Visits the entries in order, and removes those that `is_wanted` rejects.
     pub fn retain(&mut self, mut is_wanted: impl FnMut(&K, &mut V) -> bool) {
-        self.len = 0;
-        self.blocks.retain_mut(|block| {
-            block.retain_mut(|(key, value)| is_wanted(key, value));
-            self.len += block.len();
-            !block.is_empty()
-        });
+        self.sort_entries();
+        let len = self.entries.len();
+        self.entries.retain_mut(|(key, value)| is_wanted(key, value));
+        if self.entries.len() < len {
+            self.order = KeyOrder::of_sorted(self.entries.len());
+        }
     }
 
     /// Returns the value of a key.
@@ -113,8 +107,8 @@ impl<K, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let Ok(at) = self.search(key) else { return None };
-        Some(&self.blocks[at.block][at.offset].1)
+        let Ok(index) = self.search(key) else { return None };
+        Some(&self.entries[index].1)
     }
 
     /// Returns the mutable value of a key.
@@ -123,8 +117,8 @@ impl<K, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let Ok(at) = self.search(key) else { return None };
-        Some(&mut self.at_mut(at).1)
+        let Ok(index) = self.search(key) else { return None };
+        Some(&mut self.entries[index].1)
     }
 
     /// Returns true if the map has an entry for the key.
@@ -141,61 +135,35 @@ impl<K, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let Ok(at) = self.search(key) else { return None };
-        let block = &mut self.blocks[at.block];
-        let (_, value) = block.remove(at.offset);
-        if block.is_empty() {
-            self.blocks.remove(at.block);
-        }
-        self.len -= 1;
-        Some(value)
+        let index = self.order.remove(&|index| self.entries[index].0.borrow().cmp(key))?;
+        // The last entry moves into the gap.
+        let moved: &Q = self.entries[self.entries.len() - 1].0.borrow();
+        self.order.renumber(&|index| self.entries[index].0.borrow().cmp(moved), index);
+        Some(self.entries.swap_remove(index).1)
     }
 
-    /// Returns the position of a key, or else the position at which to insert it.
-    fn search<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Position, Position>
+    /// Returns the index of a key's entry, or else the position at which to insert it.
+    fn search<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, Position>
     where
         K: Borrow<Q>,
     {
-        let [earlier @ .., last] = self.blocks.as_slice() else { return Err(Position { block: 0, offset: 0 }) };
-        // Keys often arrive in ascending order.
-        if last[last.len() - 1].0.borrow().cmp(key) == Ordering::Less {
-            return Err(Position { block: earlier.len(), offset: last.len() });
-        }
-
-        let (Ok(block) | Err(block)) = bisect(earlier, |block| block[block.len() - 1].0.borrow().cmp(key));
-        match bisect(&self.blocks[block], |entry| entry.0.borrow().cmp(key)) {
-            Ok(offset) => Ok(Position { block, offset }),
-            Err(offset) => Err(Position { block, offset }),
-        }
-    }
-
-    #[inline]
-    fn at_mut(&mut self, at: Position) -> &mut (K, V) {
-        &mut self.blocks[at.block][at.offset]
+        self.order.find(&|index| self.entries[index].0.borrow().cmp(key))
     }
 
     // A copy in every caller would cost more build time than the call costs at run time.
     #[inline(never)]
-    fn insert_at(&mut self, mut at: Position, entry: (K, V)) -> &mut V {
-        let count = self.blocks.len();
-        if count == 0 {
-            self.blocks.insert(0, Vec::new());
-        }
+    fn insert_at(&mut self, at: Position, entry: (K, V)) -> &mut V {
+        self.order.insert(at, self.entries.len());
+        &mut self.entries.push_mut(entry).1
+    }
 
-        // The blocks of a very large map are longer, because a split moves the list of blocks.
-        let block = &mut self.blocks[at.block];
-        if block.len() >= BLOCK_LEN.max(count / BLOCK_LEN) {
-            // A key at the end starts a new block, so ascending keys leave full blocks behind.
-            let split = if at.offset == block.len() { at.offset } else { block.len() / 2 };
-            let upper = block.split_off(split);
-            self.blocks.insert(at.block + 1, upper);
-            if at.offset >= split {
-                at = Position { block: at.block + 1, offset: at.offset - split };
-            }
+    /// Moves the entries into the order of their keys.
+    fn sort_entries(&mut self) {
+        let permutation = self.order.permutation();
+        if !permutation.is_empty() {
+            permute(&mut self.entries, permutation);
+            self.order = KeyOrder::of_sorted(self.entries.len());
         }
-
-        self.len += 1;
-        &mut self.blocks[at.block].insert_mut(at.offset, entry).1
     }
 }
 
@@ -203,7 +171,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     /// Sets the value of a key, and returns the previous value.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.search(&key) {
-            Ok(at) => Some(mem::replace(&mut self.at_mut(at).1, value)),
+            Ok(index) => Some(mem::replace(&mut self.entries[index].1, value)),
             Err(at) => {
                 self.insert_at(at, (key, value));
                 None
@@ -219,40 +187,24 @@ impl<K: Ord, V> SortedMap<K, V> {
     /// Inserts an entry. Unlike `insert`, it also replaces an equal key.
     pub(crate) fn replace(&mut self, entry: (K, V)) {
         match self.search(&entry.0) {
-            Ok(at) => *self.at_mut(at) = entry,
+            Ok(index) => self.entries[index] = entry,
             Err(at) => _ = self.insert_at(at, entry),
         }
     }
-}
-
-/// A binary search. The standard one avoids branches, which is slower for keys behind a pointer.
-#[inline]
-fn bisect<T>(items: &[T], compare: impl Fn(&T) -> Ordering) -> Result<usize, usize> {
-    let mut low = 0;
-    let mut high = items.len();
-    while low < high {
-        let middle = low + (high - low) / 2;
-        match compare(&items[middle]) {
-            Ordering::Less => low = middle + 1,
-            Ordering::Equal => return Ok(middle),
-            Ordering::Greater => high = middle,
-        }
-    }
-    Err(low)
 }
 
 /// The place of a key in a [`SortedMap`], which may be vacant.
 pub struct Entry<'m, K, V> {
     map: &'m mut SortedMap<K, V>,
     key: K,
-    found: Result<Position, Position>,
+    found: Result<usize, Position>,
 }
 
 impl<'m, K, V> Entry<'m, K, V> {
     /// Returns the key's value. A new key gets the result of `create`.
     pub fn or_insert_with(self, create: impl FnOnce() -> V) -> &'m mut V {
         match self.found {
-            Ok(at) => &mut self.map.at_mut(at).1,
+            Ok(index) => &mut self.map.entries[index].1,
             Err(at) => self.map.insert_at(at, (self.key, create())),
         }
     }
@@ -272,8 +224,8 @@ impl<'m, K, V> Entry<'m, K, V> {
 
     /// Changes the key's value if it has one.
     pub fn and_modify(self, change: impl FnOnce(&mut V)) -> Self {
-        if let Ok(at) = self.found {
-            change(&mut self.map.at_mut(at).1);
+        if let Ok(index) = self.found {
+            change(&mut self.map.entries[index].1);
         }
         self
     }
@@ -293,7 +245,7 @@ impl<K: fmt::Debug, V: fmt::Debug> fmt::Debug for SortedMap<K, V> {
 
 impl<K: PartialEq, V: PartialEq> PartialEq for SortedMap<K, V> {
     fn eq(&self, other: &Self) -> bool {
-        self.len == other.len && self.iter().eq(other)
+        self.len() == other.len() && self.iter().eq(other)
     }
 }
 
@@ -326,15 +278,15 @@ impl<K: Ord, V> FromIterator<(K, V)> for SortedMap<K, V> {
     }
 }
 
-/// The entries of a [`SortedMap`]. The iterators avoid `Flatten`, which compiles to much more code.
+/// The entries of a [`SortedMap`].
 pub struct Iter<'m, K, V> {
-    current: &'m [(K, V)],
-    blocks: &'m [Vec<(K, V)>],
+    entries: &'m [(K, V)],
+    indexes: Indexes<'m>,
 }
 
 impl<K, V> Clone for Iter<'_, K, V> {
     fn clone(&self) -> Self {
-        Iter { current: self.current, blocks: self.blocks }
+        Iter { entries: self.entries, indexes: self.indexes.clone() }
     }
 }
 
@@ -342,10 +294,7 @@ impl<'m, K, V> Iterator for Iter<'m, K, V> {
     type Item = (&'m K, &'m V);
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.current.is_empty() {
-            self.current = self.blocks.split_off_first()?;
-        }
-        let (key, value) = self.current.split_off_first()?;
+        let (key, value) = &self.entries[self.indexes.next()?];
         Some((key, value))
     }
 }
@@ -360,19 +309,13 @@ impl<'m, K, V> IntoIterator for &'m SortedMap<K, V> {
 }
 
 /// The entries of a [`SortedMap`], with mutable values.
-pub struct IterMut<'m, K, V> {
-    current: slice::IterMut<'m, (K, V)>,
-    blocks: slice::IterMut<'m, Vec<(K, V)>>,
-}
+pub struct IterMut<'m, K, V>(slice::IterMut<'m, (K, V)>);
 
 impl<'m, K, V> Iterator for IterMut<'m, K, V> {
     type Item = (&'m K, &'m mut V);
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.current.len() == 0 {
-            self.current = self.blocks.next()?.iter_mut();
-        }
-        let (key, value) = self.current.next()?;
+        let (key, value) = self.0.next()?;
         Some((key, value))
     }
 }
@@ -386,29 +329,13 @@ impl<'m, K, V> IntoIterator for &'m mut SortedMap<K, V> {
     }
 }
 
-/// The entries of a consumed [`SortedMap`].
-pub struct IntoIter<K, V> {
-    current: vec::IntoIter<(K, V)>,
-    blocks: vec::IntoIter<Vec<(K, V)>>,
-}
-
-impl<K, V> Iterator for IntoIter<K, V> {
-    type Item = (K, V);
-
-    fn next(&mut self) -> Option<(K, V)> {
-        if self.current.as_slice().is_empty() {
-            self.current = self.blocks.next()?.into_iter();
-        }
-        self.current.next()
-    }
-}
-
 impl<K, V> IntoIterator for SortedMap<K, V> {
     type Item = (K, V);
-    type IntoIter = IntoIter<K, V>;
+    type IntoIter = vec::IntoIter<(K, V)>;
 
-    fn into_iter(self) -> Self::IntoIter {
-        IntoIter { current: vec::IntoIter::default(), blocks: self.blocks.into_iter() }
+    fn into_iter(mut self) -> Self::IntoIter {
+        self.sort_entries();
+        self.entries.into_iter()
     }
 }
 
@@ -417,7 +344,7 @@ mod tests {
     use std::collections::BTreeMap;
     use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
-    use super::{BLOCK_LEN, SortedMap};
+    use super::SortedMap;
 
     #[test]
     fn random_operations_agree_with_the_standard_map() {
@@ -437,6 +364,9 @@ mod tests {
                         expected.entry(key).and_modify(|value| *value += 1).or_insert(step)
                     ),
                 }
+                if step % 700 == 0 {
+                    assert!(map.iter_mut().eq(&mut expected));
+                }
                 if step % 3_000 == 0 {
                     assert!(map.iter().eq(&expected));
                     map.retain(|other, _| other.abs_diff(key) > keys / 4);
@@ -447,24 +377,21 @@ mod tests {
                 assert_eq!(map.last_key_value(), expected.last_key_value());
             }
             assert_eq!(format!("{map:?}"), format!("{expected:?}"));
-            assert!(map.iter_mut().eq(&mut expected));
             assert!(map.into_iter().eq(expected));
         }
     }
 
     #[test]
-    fn equality_does_not_depend_on_the_blocks() {
-        let entries = (0..10 * BLOCK_LEN).map(|key| (key, key));
+    fn equality_does_not_depend_on_the_order_of_insertion() {
+        let entries = (0..1_000).map(|key| (key, key));
         let ascending: SortedMap<_, _> = entries.clone().collect();
         let mut descending: SortedMap<_, _> = entries.rev().collect();
-        assert_eq!(ascending.blocks.len(), 10);
-        assert!(descending.blocks.len() > 10);
         assert_eq!(ascending, descending);
 
         descending.insert(0, 1);
         assert_ne!(ascending, descending);
         assert!(ascending.keys().all(|key| descending.remove(key).is_some()));
-        assert!(descending.blocks.is_empty());
+        assert_eq!(descending.iter().next(), None);
     }
 
     #[test]

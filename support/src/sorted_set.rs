@@ -143,7 +143,7 @@ impl<'s, T> IntoIterator for &'s SortedSet<T> {
 
 impl<T> IntoIterator for SortedSet<T> {
     type Item = T;
-    type IntoIter = Items<sorted_map::IntoIter<T, ()>>;
+    type IntoIter = Items<std::vec::IntoIter<(T, ())>>;
 
     fn into_iter(self) -> Self::IntoIter {
         Items(self.0.into_iter())
