@@ -102,6 +102,11 @@ fn read_history(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
 
     loop {
         line += 1;
+        if let Some(event) = read_in_place(reader).map_err(|source| ReadError::Io { line, source })? {
+            builder.push(event).map_err(|source| ReadError::History { line, source })?;
+            continue;
+        }
+
         buffer.clear();
         let read = io::Read::take(&mut reader, LINE_BYTES_MAX as u64 + 1).read_until(b'\n', &mut buffer);
         if read.map_err(|source| ReadError::Io { line, source })? == 0 {
@@ -137,6 +142,22 @@ fn read_history(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
         history.notes.insert(0, cut_off_warning(line));
     }
     Ok(history)
+}
+
+/// Parses the next line inside the reader's buffer, which saves a search for its end and a copy. Consumes
+/// nothing unless the buffer has the complete line and the fast path accepts it.
+fn read_in_place(reader: &mut dyn BufRead) -> io::Result<Option<Event>> {
+    let buffered = match reader.fill_buf() {
+        Ok(buffered) => &buffered[..buffered.len().min(LINE_BYTES_MAX)],
+        Err(error) if error.kind() == io::ErrorKind::Interrupted => return Ok(None),
+        Err(error) => return Err(error),
+    };
+    let Some((line, [b'\n', rest @ ..])) = parse_line(buffered) else { return Ok(None) };
+
+    let event = line.to_event();
+    let line_bytes = buffered.len() - rest.len();
+    reader.consume(line_bytes);
+    Ok(Some(event))
 }
 
 /// Converts an error from serde_json to an error that names the line and shows a valid event.
@@ -185,13 +206,19 @@ pub(crate) struct Line<'a> {
     pub(crate) version: Option<u64>,
 }
 
+impl Line<'_> {
+    fn to_event(&self) -> Event {
+        let Line { index, time, kind, process, f, key, value, .. } = *self;
+        let node = self.node.map(str::to_owned);
+        let error = self.error.map(str::to_owned);
+        Event { index, time, kind, process, f, key: key.to_owned(), value, items: None, node, error }
+    }
+}
+
 /// Parses a line on the fast path. Returns `None` for any other line, whether valid or not.
 fn parse_fast(line: &[u8]) -> Option<Event> {
     let (line, rest) = parse_line(line)?;
-    let Line { index, time, kind, process, f, key, value, node, error, .. } = line;
-    let (node, error) = (node.map(str::to_owned), error.map(str::to_owned));
-    let items = None;
-    rest.is_empty().then(|| Event { index, time, kind, process, f, key: key.to_owned(), value, items, node, error })
+    rest.is_empty().then(|| line.to_event())
 }
 
 /// Parses an event at the start of `text` on the fast path. Returns it with the remaining text,
@@ -203,11 +230,11 @@ pub(crate) fn parse_line(text: &[u8]) -> Option<(Line<'_>, &[u8])> {
     rest.literal(b",\"time\":")?;
     let time = rest.number()?;
     rest.literal(b",\"type\":")?;
-    let kind = match rest.string()? {
-        "invoke" => EventType::Invoke,
-        "ok" => EventType::Ok,
-        "fail" => EventType::Fail,
-        "info" => EventType::Info,
+    let kind = match rest.quoted()? {
+        b"invoke" => EventType::Invoke,
+        b"ok" => EventType::Ok,
+        b"fail" => EventType::Fail,
+        b"info" => EventType::Info,
         _ => return None,
     };
 
@@ -258,13 +285,19 @@ impl<'a> Cursor<'a> {
     /// Consumes a quoted string. Returns `None` if the string contains an escape sequence.
     #[inline]
     fn string(&mut self) -> Option<&'a str> {
+        std::str::from_utf8(self.quoted()?).ok()
+    }
+
+    /// Like [`Self::string`], but does not validate the encoding.
+    #[inline]
+    fn quoted(&mut self) -> Option<&'a [u8]> {
         let [b'"', text @ ..] = self.0 else { return None };
         let end = text.iter().position(|byte| !is_plain(*byte))?;
         if text[end] != b'"' {
             return None;
         }
         self.0 = &text[end + 1..];
-        std::str::from_utf8(&text[..end]).ok()
+        Some(&text[..end])
     }
 }
 

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::reads_from::{Graph, INITIAL, UNKNOWN};
 use super::visibility::cycles::{EdgeGraph, EdgeKind, Overwrite};
@@ -16,6 +16,7 @@ use crate::checker::guarantee::Guarantee;
 use crate::checker::semantics::Semantics;
 use crate::history::event::Function;
 use crate::history::registers::{OPEN, Registers};
+use crate::util::hash::PairMap;
 use crate::util::text::{capitalized, format_seconds};
 use crate::verdict::{Judgement, Verdict};
 
@@ -182,10 +183,10 @@ impl<'h> KnownOrder<'h> {
         let deletes = (0..self.bounds.len() as u32).map(|at| self.graph.op(at)).filter(|op| op.absent);
         let deletes: BTreeSet<_> = deletes.filter_map(|op| Some((op.key, semantics.versions.get(op.index)?))).collect();
 
-        let mut floors = SortedMap::new();
+        let mut floors = PairMap::default();
         for (at, node) in (0..).zip(&self.graph.nodes).filter(|(_, node)| node.is_read) {
             let (op, (lowest, highest)) = (self.graph.op(at), &mut self.bounds[at as usize].version);
-            let floor = floors.entry((node.session, op.key)).or_insert(0);
+            let floor = floors.get_or_insert(node.session.into(), op.key.into(), 0);
             // If a delete has no version, the read has no upper bound, and that delete may explain it.
             if op.absent && *lowest == 0 && *highest < u64::MAX && (1..=*highest).contains(floor) {
                 *lowest =
@@ -255,13 +256,12 @@ impl<'h> KnownOrder<'h> {
     pub(crate) fn inversions_by_key(&self, guarantee: Guarantee) -> Vec<Inversion> {
         // The binding operation with the highest version, by session, key and absence of a value. The
         // session `None` stands for all completed operations.
-        // One number compares faster than a tuple.
-        let slot = |session: Option<u32>, key: u32, absent: bool| {
-            u128::from(session.map_or(u64::MAX, u64::from)) << 64 | u128::from(key) << 1 | u128::from(absent)
-        };
-        let mut floors: SortedMap<u128, u32> = SortedMap::new();
-        let raise = |floors: &mut SortedMap<_, u32>, session, at: u32| {
-            let floor = floors.entry(slot(session, self.graph.op(at).key, self.graph.op(at).absent)).or_insert(at);
+        let owner = |session: Option<u32>| session.map_or(u64::MAX, u64::from);
+        let slot = |key: u32, absent: bool| u64::from(key) << 1 | u64::from(absent);
+        let mut floors = PairMap::default();
+        let raise = |floors: &mut PairMap<u32>, session, at: u32| {
+            let op = self.graph.op(at);
+            let floor = floors.get_or_insert(owner(session), slot(op.key, op.absent), at);
             *floor = std::cmp::max_by_key(*floor, at, |node| self.bounds[*node as usize].version.0);
         };
         let (mut in_flight, mut found) = (BTreeMap::<(u64, u32), u32>::new(), Vec::new());
@@ -271,10 +271,10 @@ impl<'h> KnownOrder<'h> {
                 raise(&mut floors, None, completed.remove());
             }
             if node.is_read {
-                let keys =
-                    [Some(node.session), None].map(|session| [false, true].map(|absent| (session, node.key, absent)));
-                let slots = keys.as_flattened().iter().map(|&(session, key, absent)| slot(session, key, absent));
-                found.extend(self.inversion(slots.filter_map(|slot| floors.get(&slot).copied()), at));
+                let floor = |session, absent| floors.get(owner(session), slot(node.key, absent));
+                let own = Some(node.session);
+                let binding = [floor(own, false), floor(own, true), floor(None, false), floor(None, true)];
+                found.extend(self.inversion(binding.iter().flatten().copied(), at));
             }
             if guarantee.session.binds(node.is_read) && op.completed != OPEN {
                 raise(&mut floors, Some(node.session), at);
@@ -318,7 +318,7 @@ impl<'h> KnownOrder<'h> {
         let wins_ties = |node: u32| self.semantics.deletes_lose_ties && !self.graph.op(node).absent;
         let is_versioned = |node: &u32| self.graph.op(*node).is_change() && version(*node).1 < u64::MAX;
         let mut changes: Vec<u32> = (0..self.bounds.len() as u32).filter(is_versioned).collect();
-        changes.sort_by_cached_key(|node| (self.graph.op(*node).key, version(*node), wins_ties(*node)));
+        changes.order_by_key(|node| (self.graph.op(*node).key, version(*node), wins_ties(*node)));
         let mut overwrites = Vec::new();
         for key in changes.chunk_by(|a, b| self.graph.op(*a).key == self.graph.op(*b).key) {
             // Each group is a value, or the deletes between two values.

@@ -377,7 +377,7 @@ impl<'s> Search<'s> {
                 call.call == Effect::Observes && call.ended.is_some() && !call.optional
             })
             .collect();
-        observations.sort_by_cached_key(|at| calls[*at as usize].ended);
+        observations.order_by_pair(|at| calls[*at as usize].ended.map_or((0, 0), |ended| (1, ended)));
 
         let mut overwrites_begin: Vec<u64> = with(Effect::Overwrites).map(|call| call.began).collect();
         let mut overwrites_end: Vec<u64> =

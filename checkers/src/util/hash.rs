@@ -162,6 +162,28 @@ impl PairInterner {
     }
 }
 
+/// A map from pairs of integers to small values.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PairMap<V> {
+    numbers: PairInterner,
+    values: Vec<V>,
+}
+
+impl<V: Copy> PairMap<V> {
+    pub(crate) fn get(&self, first: u64, second: u64) -> Option<V> {
+        self.numbers.find(first, second).map(|number| self.values[number as usize])
+    }
+
+    /// Returns the value of a pair. A new pair gets `initial`.
+    pub(crate) fn get_or_insert(&mut self, first: u64, second: u64, initial: V) -> &mut V {
+        let (number, is_new) = self.numbers.number(first, second);
+        if is_new {
+            self.values.push(initial);
+        }
+        &mut self.values[number as usize]
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -98,7 +98,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         let seen = |state: &State<'_>| state.iter().filter(|(_, value)| !value.is_nil()).count();
         let mut chain: Vec<(&State<'_>, &RecordedOperation<'_>)> =
             states.iter().map(|(state, read)| (state, *read)).collect();
-        chain.sort_by_cached_key(|(state, read)| (seen(state) as u64, read.began));
+        chain.order_by_pair(|(state, read)| (seen(state) as u64, read.began.into()));
         for pair in chain.windows(2) {
             let ((fewer, first), (more, second)) = (pair[0], pair[1]);
             let both = || fewer.iter().zip(more.iter()).map(|((key, a), (_, b))| (*key, *a, *b));

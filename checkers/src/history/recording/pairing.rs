@@ -10,7 +10,7 @@
 //! list. The models identify clients by number. A client without a usable number is given a
 //! synthetic one, which is called its `code`.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 use thiserror::Error;
 
 use super::anonymous::{CompletionMatch, Unnamed};
@@ -360,7 +360,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
         out_of_order = true;
     }
     if out_of_order {
-        all.sort_by_cached_key(|operation| operation.began);
+        all.order_by_number(|operation| operation.began.into());
     }
 
     let without_invocation = if recording.no_real_time { 0 } else { without_invocation };

@@ -182,7 +182,7 @@ impl<'g> OrderedGraph<'g> {
             }
         }
 
-        deletes.sort_by_cached_key(|delete| delete.position);
+        deletes.order_by_number(|delete| delete.position);
         begun.sort_unstable();
         for at in (1..begun.len()).rev() {
             begun[at - 1].1 = begun[at - 1].1.min(begun[at].1);
@@ -196,7 +196,7 @@ impl<'g> OrderedGraph<'g> {
         let mut visits: Vec<&Visit> = self.graph.visits.iter().collect();
         let operation = |visit: &Visit| self.graph.history.operation(visit.operation);
         if self.guarantee.real_time {
-            visits.sort_by_cached_key(|visit| (operation(visit).invoked, visit.operation));
+            visits.order_by_pair(|visit| (operation(visit).invoked, u64::from(visit.operation)));
         }
 
         // `ends` maps completion times to positions. `completed_floor` is the newest position among

@@ -226,7 +226,8 @@ impl<'k> VersionGraph<'k> {
             let counts = |change: &&u32| all_changes || history.operation(**change).acknowledged().is_some();
             operations.extend(changes.filter(counts));
         }
-        operations.sort_by_cached_key(|position| (self.semantics.session(history.operation(*position)), *position));
+        operations
+            .order_by_pair(|position| (self.semantics.session(history.operation(*position)).0, u64::from(*position)));
 
         let mut node_of_delete: Vec<(u32, u32)> = Vec::with_capacity(history.deletes.len());
         node_of_delete

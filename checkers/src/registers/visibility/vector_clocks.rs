@@ -7,7 +7,7 @@
 //! form a prefix, so one counter per chain describes them. Time and memory are proportional to
 //! nodes times chains, and the caller checks this against the budget.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use crate::history::event::Outcome;
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN};
@@ -226,7 +226,7 @@ impl ByKey {
             })
             .collect();
         // The nodes of a chain are already in order, and the sort is stable.
-        sorted.sort_by_cached_key(|(sort_key, _)| *sort_key);
+        sorted.order_by_number(|(sort_key, _)| *sort_key);
         let mut by_key = ByKey { keys: Vec::new(), groups: Vec::new(), members: Vec::with_capacity(sorted.len()) };
         let mut last = None;
         for (sort_key, node) in sorted {

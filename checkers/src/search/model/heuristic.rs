@@ -12,7 +12,7 @@
 
 use std::collections::VecDeque;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::Call;
 use crate::history::recording::datum::Datum;
@@ -107,6 +107,6 @@ fn end_of(calls: &[Called<Call>], taken: Option<usize>) -> u64 {
 /// Returns the indices of `puts`, sorted by the key that `first` gives each index.
 fn sorted(puts: &[Put], first: impl Fn(usize) -> u64) -> Vec<u32> {
     let mut order: Vec<u32> = (0..puts.len() as u32).collect();
-    order.sort_by_cached_key(|at| (first(*at as usize), *at));
+    order.order_by_pair(|at| (first(*at as usize), u64::from(*at)));
     order
 }

@@ -203,7 +203,7 @@ impl Appended<'_, '_> {
         for (at, text) in (1..).zip(&texts) {
             let appends = unmatched.entry(text).or_insert_with(|| {
                 let mut calls = self.parts.calls[text].clone();
-                calls.sort_by_cached_key(|call| (self.ended(*call), *call));
+                calls.order_by_pair(|call| (self.ended(*call), *call as u64));
                 calls.into_iter()
             });
             let Some(call) = appends.next() else {
@@ -333,7 +333,7 @@ impl Appended<'_, '_> {
         let lost_append = [first, other].into_iter().filter_map(|read| self.lost_append(read, 0)).next();
         Some(lost_append.unwrap_or_else(|| {
             let mut reads = [first.0, other.0];
-            reads.sort_by_cached_key(|read| (self.ended(*read), *read));
+            reads.order_by_pair(|read| (self.ended(*read), *read as u64));
             Decided::violated(
                 "contradiction",
                 reads.to_vec(),

@@ -11,7 +11,7 @@
 //! second wrote a later version of a key, *wr* if the second read a write of the first, and *rw* if
 //! the first read a version that the second overwrote.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::internal::{OrderBy, SortedSet};
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::observations::{ListRead, Observed, Writer, source, value_of};
@@ -272,7 +272,7 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
             // Prefer the writers that completed first: a read that misses any completed writer also
             // misses the earliest one.
             let completed = |id: &u32| history.transaction(TransactionId(*id)).completed.unwrap_or(u64::MAX);
-            unseen.sort_by_cached_key(|id| (completed(id), *id));
+            unseen.order_by_pair(|id| (completed(id), u64::from(*id)));
         }
 
         if let Some(from) = order.last() {

@@ -22,7 +22,7 @@
 //! Once a violation is proven, [`crate::transactions::isolation::shortest_cycle`] looks for a
 //! shorter cycle to report. If the budget runs out, the cycle at hand is reported.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::duplicate_writes;
 use super::explanation::Reasons;
@@ -445,7 +445,7 @@ impl<'a> LevelChecker<'a> {
         for (key, unseen) in (0_u32..).zip(&self.lists.unseen) {
             let mut unseen = unseen.clone();
             let transaction = |id: &u32| self.history.transaction(TransactionId(*id));
-            unseen.sort_by_cached_key(|id| (transaction(id).completed.unwrap_or(u64::MAX), *id));
+            unseen.order_by_pair(|id| (transaction(id).completed.unwrap_or(u64::MAX), u64::from(*id)));
             edges.extend(unseen.windows(2).map(|pair| Edge { from: pair[0], to: pair[1], kind: WW, origin: key }));
         }
         let transactions = self.history.transactions().len() as u32;

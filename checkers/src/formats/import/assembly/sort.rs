@@ -13,7 +13,7 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use crate::formats::import::fields::time::date;
 use crate::history::event::EventType;
@@ -376,7 +376,7 @@ fn invocations_first(records: &[Record], same: &mut [(u64, u32)]) -> bool {
     }
     let mut queues: Vec<VecDeque<u32>> = waiting.into_values().collect();
     let is_tied = queues.len() > 1;
-    queues.sort_by_cached_key(|queue| queue[0]);
+    queues.order_by_number(|queue| queue[0].into());
 
     let mut put = same.iter_mut();
     let mut place = |at: u32| *put.next().expect("every record has a position") = (time, at);

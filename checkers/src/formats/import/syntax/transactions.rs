@@ -12,7 +12,7 @@
 //! an unwritten 0 is a read of the initial state. The binary logs of Cobra and PolySI, and DBCop's
 //! bincode, are not supported.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use super::edn::Cursor;
 use super::json;
@@ -89,7 +89,7 @@ impl Transactions {
             }
         }
         if !self.accesses.is_sorted_by_key(|access| access.by) {
-            self.accesses.sort_by_cached_key(|access| access.by);
+            self.accesses.order_by_number(|access| access.by.into());
         }
     }
 

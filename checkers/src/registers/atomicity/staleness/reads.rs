@@ -44,7 +44,7 @@ pub(super) struct Reads<'h> {
 /// Classifies the reads. `siblings` is set if the registers keep concurrent values.
 pub(super) fn classify<'h>(registers: &'h Registers, siblings: Option<&Siblings>) -> Reads<'h> {
     let mut ops: Vec<&RegisterOp> = registers.ops.iter().filter(|op| op.is_read() || op.is_change()).collect();
-    ops.sort_by_cached_key(|op| (op.key, op.invoked));
+    ops.order_by_pair(|op| (op.key.into(), op.invoked));
 
     let mut reads = Reads::default();
     for ops in ops.chunk_by(|one, next| one.key == next.key) {
