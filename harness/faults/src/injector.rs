@@ -5,8 +5,9 @@
 //! partitions.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::panic::UnwindSafe;
+
+use hearsay_support::internal::SortedMap;
 
 use super::kind::FaultContext;
 use super::kinds::State;
@@ -17,7 +18,7 @@ use crate::internal::Fault;
 #[derive(Debug, Default)]
 pub struct Injector {
     /// The active faults by id, each with its state once the injection is complete.
-    in_force: RefCell<BTreeMap<String, (Fault, Option<State>)>>,
+    in_force: RefCell<SortedMap<String, (Fault, Option<State>)>>,
 }
 
 // The states are plain data. Only their type erasure keeps the compiler from inferring this trait.

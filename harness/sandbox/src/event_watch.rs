@@ -6,7 +6,6 @@
 //! A thread that waits for a FUSE reply can neither exit nor stop. A kill or a pause therefore sends
 //! its signal first, then calls [`EventWatch::release`], and only then waits for the process.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Instant;
@@ -52,7 +51,7 @@ struct State {
 struct Armed {
     trigger: Trigger,
     matcher: EventMatcher,
-    counts: BTreeMap<NodeId, u32>,
+    counts: SortedMap<NodeId, u32>,
     firing: Option<(NodeId, Event)>,
     /// Whether the engine knows of the firing.
     is_claimed: bool,
@@ -109,7 +108,7 @@ impl EventWatch {
         // Earlier lines must not count.
         trigger.nodes.iter().for_each(|&node| self.drain_log(node));
 
-        let (trigger, counts) = (trigger.clone(), BTreeMap::new());
+        let (trigger, counts) = (trigger.clone(), SortedMap::new());
         self.lock().armed = Some(Armed {
             trigger,
             matcher,

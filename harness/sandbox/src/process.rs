@@ -32,6 +32,7 @@ use hearsay_core::NodeId;
 use hearsay_engine::blame::{is_bug, is_crash, is_fatal_signal};
 use hearsay_engine::facts::{CrashLog, Exit};
 use hearsay_engine::store::log_times::ProcessEvent;
+use hearsay_support::internal::SortedMap;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
@@ -68,7 +69,7 @@ pub struct Nodes {
 struct Shared {
     place: Arc<dyn Place>,
     factory: CommandFactory,
-    slots: Mutex<BTreeMap<NodeId, Slot>>,
+    slots: Mutex<SortedMap<NodeId, Slot>>,
     ended: Condvar,
     deaths: mpsc::Sender<NodeDied>,
     deaths_dropped: AtomicU64,
@@ -197,7 +198,7 @@ impl Nodes {
     /// The lock is held throughout, so that a kill or a second start of this node waits.
     fn start_locked(
         &self,
-        mut slots: MutexGuard<'_, BTreeMap<NodeId, Slot>>,
+        mut slots: MutexGuard<'_, SortedMap<NodeId, Slot>>,
         node: NodeId,
     ) -> Result<u32, ProcessError> {
         let failed = |what: String| move |source| ProcessError::System { what, node, source };
@@ -528,7 +529,7 @@ impl Nodes {
 }
 
 impl Shared {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Slot>> {
+    fn lock(&self) -> MutexGuard<'_, SortedMap<NodeId, Slot>> {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

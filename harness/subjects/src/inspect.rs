@@ -1,13 +1,13 @@
 //! Asks a subject's nodes for their local state through its client program: the members that a node
 //! considers alive, the messages that it has delivered, or the values in its replica.
 
-use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_engine::gossip::{Item, Reply, Topic};
 use hearsay_engine::internal::ReplyError;
+use hearsay_support::internal::SortedMap;
 use hearsay_workloads::NEWS;
 use hearsay_workloads::internal::Level;
 use serde_json::Value;
@@ -23,11 +23,11 @@ use crate::request::{NOT_A_REPLICA, Request};
 /// Polls nodes over one session each, which is kept between polls.
 #[derive(Default)]
 pub(crate) struct Inspector {
-    idle: Mutex<BTreeMap<NodeId, Box<dyn Session>>>,
+    idle: Mutex<SortedMap<NodeId, Box<dyn Session>>>,
 }
 
 impl Inspector {
-    fn idle(&self) -> MutexGuard<'_, BTreeMap<NodeId, Box<dyn Session>>> {
+    fn idle(&self) -> MutexGuard<'_, SortedMap<NodeId, Box<dyn Session>>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,12 +1,10 @@
 //! Fetches the container images of a plan, and checks that the programs of its faults exist.
 
-use std::collections::BTreeSet;
-
 use hearsay_plan::Subject;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Command, IN_IMAGE, Role, RunOn};
 use hearsay_sandbox::image::{self, Image};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use crate::installed::is_installed;
 use crate::node_command::main_arguments;
@@ -23,7 +21,7 @@ pub fn prepare(plan: &Plan, announce: impl Fn(&str)) -> Result<(), String> {
     crate::programs::check_installed(plan, &subject)?;
     let password = subject.password().ok().flatten();
     let redact = |text: &str| password.as_ref().map_or_else(|| text.to_owned(), |password| password.redact(text));
-    let faults: BTreeSet<&str> = plan.faults.iter().filter_map(|planned| planned.fault.custom_name()).collect();
+    let faults: SortedSet<&str> = plan.faults.iter().filter_map(|planned| planned.fault.custom_name()).collect();
 
     let mut roles = subject.roles.iter().map(|(_, role)| role);
     let mut images: SortedMap<String, Image> = SortedMap::new();
@@ -50,7 +48,7 @@ fn check_programs(
     subject: &Subject,
     role: Option<&Role>,
     image: Option<(&str, &Image)>,
-    faults: &BTreeSet<&str>,
+    faults: &SortedSet<&str>,
 ) -> Result<(), String> {
     let start = main_arguments(image.map(|(_, image)| image), subject.start.clone());
     if let Some((reference, _)) = image.filter(|_| start.first().is_none_or(|program| program.starts_with('-'))) {

@@ -1,6 +1,5 @@
 //! Starts the nodes in the order of `depends_on`, waits for the jobs, and runs `health_check`.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::{Duration, Instant};
 
@@ -9,7 +8,7 @@ use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use hearsay_plan::subject::StartCondition;
 use hearsay_sandbox::{Network, Nodes, ProcessError};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use crate::custom_faults::{FAILURE_CHARACTERS_MAX, quote};
 use crate::group::Group;
@@ -59,7 +58,7 @@ impl SubjectOperator {
         waiting.retain(|_, dependencies| !dependencies.is_empty());
 
         let needed = waiting.values().flatten().filter(|(_, condition)| *condition != StartCondition::Started);
-        let mut awaited: BTreeSet<NodeId> = needed.map(|(node, _)| *node).chain(subject.job_nodes()).collect();
+        let mut awaited: SortedSet<NodeId> = needed.map(|(node, _)| *node).chain(subject.job_nodes()).collect();
         // An image fills its volumes at its first start. With `setup`, it may become ready only later.
         let has_volumes = |node: &NodeId| subject.role_of(*node).is_some_and(|(_, role)| role.volumes.is_some());
         awaited.extend(all().filter(|node| subject.setup.is_empty() && has_volumes(node)));
@@ -67,7 +66,7 @@ impl SubjectOperator {
             return Ok(());
         }
 
-        let (mut deadline, mut passing_since) = (Instant::now() + within, BTreeMap::new());
+        let (mut deadline, mut passing_since) = (Instant::now() + within, SortedMap::new());
         while !waiting.is_empty() || !awaited.is_empty() {
             let is_met = |(node, condition): &(NodeId, StartCondition)| {
                 self.nodes.starts(*node) > 0 && (*condition == StartCondition::Started || !awaited.contains(node))

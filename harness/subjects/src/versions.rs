@@ -1,6 +1,5 @@
 //! The original and the upgraded version of each node, with their container images.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -12,6 +11,7 @@ use hearsay_plan::internal::{Fault, Plan};
 use hearsay_plan::subject::Role;
 use hearsay_sandbox::Sandbox;
 use hearsay_sandbox::image::{self, ImageRoot};
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use crate::group::Group;
 use crate::node_command::helper_command;
@@ -23,7 +23,7 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(30);
 const VERSION_CHARACTERS_MAX: usize = 200;
 
 /// The description of each version that has been looked up, by its `version` command and its image.
-pub(crate) type KnownVersions = tokio::sync::Mutex<BTreeMap<(Vec<String>, Option<String>), Option<String>>>;
+pub(crate) type KnownVersions = tokio::sync::Mutex<SortedMap<(Vec<String>, Option<String>), Option<String>>>;
 
 /// One version of a node.
 #[derive(Debug)]
@@ -184,7 +184,7 @@ impl SubjectOperator {
         let describe = |version: &Version| {
             Some(format!("image: {} ({})", version.subject.image.as_ref()?, version.image.as_ref()?.image().digest()))
         };
-        let mut notes = Vec::from_iter(versions.filter_map(describe).collect::<BTreeSet<_>>());
+        let mut notes = Vec::from_iter(versions.filter_map(describe).collect::<SortedSet<_>>());
         // Without an image, the command line runs the `version` command on the host.
         if self.places.subject.image.is_some() && !self.places.subject.version.is_empty() {
             let version = self.describe_version(self.places.members.initial()[0].0, false).await;

@@ -2,13 +2,13 @@
 //! search accepts the first in order that reproduces the anomaly (the failure being investigated).
 //! A witness records where in a run the anomaly occurred.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use hearsay_plan::internal::Plan;
+use hearsay_support::internal::SortedSet;
 use nix::time::{ClockId, clock_gettime};
 
 use super::vary::varied;
@@ -44,7 +44,7 @@ pub struct Search<'a> {
     best: Plan,
     witness: Witness,
     /// Hashes of plans that do not show the anomaly.
-    rejected_hashes: Mutex<BTreeSet<[u8; 32]>>,
+    rejected_hashes: Mutex<SortedSet<[u8; 32]>>,
     tried: AtomicU64,
     /// The number of plans accepted.
     kept: u64,

@@ -12,14 +12,12 @@
 //! Events outside an operation are shown if they help to explain it: repairs of the same key,
 //! faults, and the starts, exits, connections and failure detection of the nodes involved.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hearsay_checkers::{Event as HistoryEvent, EventType, Function, History, OpIndex};
 use hearsay_core::message::OperationId;
 use hearsay_core::{Key, Link, NodeId, Version};
 use hearsay_engine::report::FaultReport;
 use hearsay_sim::{DropReason, MessageRef, Note, Say, Trace, What};
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use super::chart::{Chart, Life, Row, Shape, Tone};
 use super::context_rows::{add_faults, add_gaps, fault_name, propagate_states};
@@ -63,7 +61,7 @@ struct Index {
     request_arrivals: SortedMap<u64, u64>,
     /// The time at which each call's response reached the client.
     response_arrivals: SortedMap<u64, u64>,
-    dropped: BTreeMap<MessageRef, DropReason>,
+    dropped: SortedMap<MessageRef, DropReason>,
     messages: SortedMap<u64, Message>,
     /// The owner of each step.
     steps: SortedMap<u64, Owner>,
@@ -226,8 +224,8 @@ struct RowBuilder<'a> {
     start: u64,
     columns: Vec<String>,
     /// The column of each client slot.
-    clients: BTreeMap<u32, usize>,
-    nodes: BTreeMap<NodeId, usize>,
+    clients: SortedMap<u32, usize>,
+    nodes: SortedMap<NodeId, usize>,
     stored_versions: SortedMap<(NodeId, Key), StoredVersions>,
     rows: Vec<Row>,
     /// The current state of each column's process.
@@ -238,8 +236,8 @@ impl<'a> RowBuilder<'a> {
     /// Creates a builder with a column for each client and node that the focus involves.
     fn new(trace: &Trace, focus: &'a Focus, index: &'a Index) -> RowBuilder<'a> {
         let start = trace.start();
-        let mut clients = BTreeSet::new();
-        let mut nodes = BTreeSet::new();
+        let mut clients = SortedSet::new();
+        let mut nodes = SortedSet::new();
         for (operation, slot, node) in index.calls.values() {
             if focus.operations.contains(&OpIndex(*operation)) {
                 clients.insert(*slot);

@@ -1,6 +1,5 @@
 //! Finds the times and the entries that make up a violation.
 
-use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use hearsay_checkers::Verdict;
@@ -14,6 +13,7 @@ use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_report::logs::{EntryKind, LogEntry};
 use hearsay_report::page::internal::violations;
+use hearsay_support::internal::SortedSet;
 use hearsay_workloads::RESTARTS;
 
 use super::events::OperationEvent;
@@ -49,7 +49,7 @@ impl<'a> Finding<'a> {
 #[derive(Debug)]
 pub struct Violation {
     /// The indexes of the operations in the counterexample.
-    pub(super) indexes: BTreeSet<u64>,
+    pub(super) indexes: SortedSet<u64>,
     /// The invocations and completions of those operations, or the failure that a program reported.
     pub(super) operations: Vec<LogEntry>,
     /// The forbidden line or the exit.
@@ -83,7 +83,7 @@ impl Violation {
         finding: Finding<'_>,
     ) -> Result<Violation, StoreError> {
         let logs = LogFile::all(run, report.simulation.is_some())?;
-        let (mut indexes, mut log_entry, mut reported_time) = (BTreeSet::new(), None, None);
+        let (mut indexes, mut log_entry, mut reported_time) = (SortedSet::new(), None, None);
         let mut operations = Vec::new();
         match finding {
             Finding::Exit => log_entry = find_exit(&logs, exited_node(run, report))?,
@@ -140,7 +140,7 @@ fn exited_node(run: &RunDirectory, report: &RunReport) -> Option<String> {
     Some(Facts::read_or_infer(run, report).ok()?.exits.first()?.node?.to_string())
 }
 
-fn find_operations(run: &RunDirectory, indexes: &BTreeSet<u64>) -> Result<Vec<LogEntry>, StoreError> {
+fn find_operations(run: &RunDirectory, indexes: &SortedSet<u64>) -> Result<Vec<LogEntry>, StoreError> {
     let events = OperationEvent::all(run)?.filter(|it| !matches!(it, Ok(event) if !indexes.contains(&event.index)));
     events.take(2 * indexes.len()).map(|event| Ok(event?.entry(true))).collect()
 }

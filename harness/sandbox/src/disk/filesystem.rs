@@ -3,7 +3,6 @@
 //! The kernel implements permission checks, file locks, pipes and sockets itself. It turns `msync`
 //! and writes with `O_SYNC` or `O_DSYNC` into write requests followed by a sync request.
 
-use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::ops::Range;
 use std::path::Path;
@@ -52,7 +51,7 @@ pub(super) struct DiskFilesystem {
     names: Names,
     /// The bytes of each synchronous write whose sync is still to come, by file handle and thread.
     /// A FUSE sync request has no range, but the writing thread sends it as its next request.
-    synchronous_writes: Mutex<BTreeMap<(u64, u32), Range<u64>>>,
+    synchronous_writes: Mutex<SortedMap<(u64, u32), Range<u64>>>,
 }
 
 fn file_type(kind: &Kind) -> FileType {
@@ -137,7 +136,7 @@ impl DiskFilesystem {
         self.listings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn synchronous_writes(&self) -> MutexGuard<'_, BTreeMap<(u64, u32), Range<u64>>> {
+    fn synchronous_writes(&self) -> MutexGuard<'_, SortedMap<(u64, u32), Range<u64>>> {
         self.synchronous_writes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -4,11 +4,11 @@
 //! in order. With POSIX semantics, any record can commit together with the earlier records that it
 //! depends on.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::time::{Duration, SystemTime};
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::tree::{Change, Ino};
 
@@ -103,8 +103,8 @@ impl Journal {
     /// Removes the selected records and all records that they depend on, in their original order.
     /// A record depends on the earlier records that change one of the same objects.
     pub(super) fn take_with_dependencies(&mut self, mut select: impl FnMut(&Record) -> bool) -> Vec<Record> {
-        let (mut objects, mut removed_directories) = (BTreeSet::new(), BTreeSet::new());
-        let (mut moves_directory, mut positions) = (false, BTreeSet::new());
+        let (mut objects, mut removed_directories) = (SortedSet::new(), SortedSet::new());
+        let (mut moves_directory, mut positions) = (false, SortedSet::new());
         for record in self.records.iter().rev() {
             let is_needed = select(record)
                 || (moves_directory && record.moves_directory)

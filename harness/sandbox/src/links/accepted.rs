@@ -2,9 +2,10 @@
 //!
 //! Reading a table is slow even if it is empty, because the kernel scans a hash table that all namespaces share.
 
-use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddrV4};
 use std::{fs, io};
+
+use hearsay_support::internal::SortedSet;
 
 const ESTABLISHED: &str = "01";
 const LISTENING: &str = "0A";
@@ -21,7 +22,7 @@ pub(super) fn accepted_connections() -> io::Result<Vec<(SocketAddrV4, SocketAddr
     let sockets: Vec<_> = tables.lines().filter_map(parse_row).collect();
 
     let in_state = |wanted| sockets.iter().filter(move |(_, state)| *state == wanted).map(|(ends, _)| *ends);
-    let ports: BTreeSet<u16> = in_state(LISTENING).map(|(local, _)| local.port()).collect();
+    let ports: SortedSet<u16> = in_state(LISTENING).map(|(local, _)| local.port()).collect();
     Ok(in_state(ESTABLISHED).filter(|(local, _)| ports.contains(&local.port())).collect())
 }
 

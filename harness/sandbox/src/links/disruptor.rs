@@ -8,10 +8,10 @@
 //! the exact sequence number. An idle connection reveals it in the acknowledgment with which it answers a stray SYN
 //! (RFC 5961, section 4).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
 
 use hearsay_faults::{Disruption, Evidence};
+use hearsay_support::internal::{SortedMap, SortedSet};
 use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
 
@@ -41,10 +41,10 @@ enum Connection {
 
 pub(super) struct Disruptor {
     /// The affected hosts, as (server, caller).
-    pairs: BTreeSet<AddressPair>,
+    pairs: SortedSet<AddressPair>,
     disruption: Disruption,
     rng: ChaCha12Rng,
-    connections: BTreeMap<Ends, Connection>,
+    connections: SortedMap<Ends, Connection>,
     /// The packets that the emulator must send.
     pub(super) outbox: Vec<Vec<u8>>,
     replies: u64,
@@ -55,8 +55,8 @@ pub(super) struct Disruptor {
 }
 
 impl Disruptor {
-    pub(super) fn new(pairs: BTreeSet<AddressPair>, disruption: Disruption, rng: ChaCha12Rng) -> Disruptor {
-        let (connections, outbox) = (BTreeMap::new(), Vec::new());
+    pub(super) fn new(pairs: SortedSet<AddressPair>, disruption: Disruption, rng: ChaCha12Rng) -> Disruptor {
+        let (connections, outbox) = (SortedMap::new(), Vec::new());
         Disruptor {
             pairs,
             disruption,

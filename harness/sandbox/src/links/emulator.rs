@@ -25,7 +25,7 @@
 //! sample.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::BinaryHeap;
 use std::io;
 use std::net::Ipv4Addr;
 use std::os::fd::AsFd;
@@ -35,6 +35,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
+use hearsay_support::internal::{SortedMap, SortedSet};
 use hearsay_workloads::stream;
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::time::TimeSpec;
@@ -89,7 +90,7 @@ pub struct Emulator {
     thread: Option<JoinHandle<()>>,
     routes: Routes,
     /// The degraded pairs of each active fault, by fault ID.
-    faults: BTreeMap<String, Vec<(Endpoint, Endpoint)>>,
+    faults: SortedMap<String, Vec<(Endpoint, Endpoint)>>,
 }
 
 /// The state shared with the emulator's thread.
@@ -97,18 +98,18 @@ struct State {
     /// The origin of all times in nanoseconds.
     began: Instant,
     /// The fault ID and the link model of each degraded pair.
-    lines: BTreeMap<AddressPair, (Arc<str>, Line<ChaCha12Rng>)>,
+    lines: SortedMap<AddressPair, (Arc<str>, Line<ChaCha12Rng>)>,
     /// The distance of each pair in different zones, in nanoseconds.
-    distances: BTreeMap<AddressPair, u64>,
+    distances: SortedMap<AddressPair, u64>,
     /// The packet statistics of each active fault, by fault ID.
-    tallies: BTreeMap<Arc<str>, Tally>,
+    tallies: SortedMap<Arc<str>, Tally>,
     /// The active faults on TCP connections, by fault ID. They see a packet before its link does.
-    disruptors: BTreeMap<String, Disruptor>,
+    disruptors: SortedMap<String, Disruptor>,
     /// The queued packets, with the earliest delivery time first.
     held: BinaryHeap<Reverse<QueuedPacket>>,
     packets_received: u64,
     /// The addresses of paused nodes.
-    paused: BTreeSet<Ipv4Addr>,
+    paused: SortedSet<Ipv4Addr>,
     /// The reason why the thread exited, or `None` while it runs.
     exit_reason: Option<String>,
 }
@@ -137,13 +138,13 @@ impl Emulator {
         let routes = Routes::open(tun.index()).map_err(|error| format!("cannot set routes: {error}"))?;
         let state = State {
             began: Instant::now(),
-            lines: BTreeMap::new(),
-            distances: BTreeMap::new(),
-            tallies: BTreeMap::new(),
-            disruptors: BTreeMap::new(),
+            lines: SortedMap::new(),
+            distances: SortedMap::new(),
+            tallies: SortedMap::new(),
+            disruptors: SortedMap::new(),
             held: BinaryHeap::new(),
             packets_received: 0,
-            paused: BTreeSet::new(),
+            paused: SortedSet::new(),
             exit_reason: None,
         };
         let (state, shutdown) = (Arc::new(Mutex::new(state)), Arc::new(AtomicBool::new(false)));
@@ -159,7 +160,7 @@ impl Emulator {
                 .spawn(emulate)
                 .map_err(|error| format!("cannot start the link emulator's thread: {error}"))?
         };
-        Ok(Emulator { state, shutdown, thread: Some(thread), routes, faults: BTreeMap::new() })
+        Ok(Emulator { state, shutdown, thread: Some(thread), routes, faults: SortedMap::new() })
     }
 
     /// Delays all packets of each pair by its number of milliseconds, until the emulator stops.
@@ -454,7 +455,7 @@ impl State {
         }
         let now_ns = self.now_ns();
         let incoming = self.lines.iter_mut().filter(|((_, to), _)| *to == node);
-        let release_times: BTreeMap<AddressPair, u64> =
+        let release_times: SortedMap<AddressPair, u64> =
             incoming.map(|(pair, (_, line))| (*pair, line.on_resume(now_ns))).collect();
         let held = std::mem::take(&mut self.held).into_iter().map(|Reverse(mut held)| {
             if let Some(release_ns) = parse_address_pair(&held.packet).and_then(|pair| release_times.get(&pair)) {

@@ -7,7 +7,7 @@
 //! plan. It is healed once the kernel has none of its routing rules, no packets are queued, and
 //! probes are about as fast as before the fault.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,6 +17,7 @@ use hearsay_core::NodeId;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{Disruption, Evidence, Pair};
 use hearsay_plan::internal::Plan;
+use hearsay_support::internal::SortedMap;
 
 use super::accepted::accepted_connections;
 use super::{Emulator, LinkError, Probes};
@@ -35,7 +36,7 @@ pub struct BadLinks {
     network: Arc<Network>,
     seed: u64,
     /// The active faults, by fault ID.
-    active: BTreeMap<String, ActiveImpairment>,
+    active: SortedMap<String, ActiveImpairment>,
 }
 
 /// An active `links` fault.
@@ -53,7 +54,7 @@ impl BadLinks {
     /// Returns a message with a fix if this machine cannot run the emulator.
     pub fn open(network: Arc<Network>, seed: u64) -> Result<BadLinks, String> {
         let emulator = Emulator::open()?;
-        Ok(BadLinks { emulator, probes: Probes::new(Arc::clone(&network)), network, seed, active: BTreeMap::new() })
+        Ok(BadLinks { emulator, probes: Probes::new(Arc::clone(&network)), network, seed, active: SortedMap::new() })
     }
 
     /// Starts the emulator with the latencies between the plan's zones. The inner error explains why this machine

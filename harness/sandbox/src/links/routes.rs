@@ -8,9 +8,9 @@
 //! forward hook again on their way out. A lookup costs one rule per degraded source, regardless of
 //! the number of pairs.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
+use hearsay_support::internal::{SortedMap, SortedSet};
 use rtnetlink::packet_route::RouteNetlinkMessage as Change;
 use rtnetlink::packet_route::link::LinkAttribute;
 use rtnetlink::packet_route::route::{RouteMessage, RouteScope};
@@ -52,9 +52,9 @@ pub(super) fn bring_up(index: u32, queue_packets: u32) -> Result<(), NetlinkErro
 pub(super) struct Routes {
     netlink: Netlink,
     device: u32,
-    destinations: BTreeMap<Endpoint, BTreeSet<Endpoint>>,
+    destinations: SortedMap<Endpoint, SortedSet<Endpoint>>,
     /// The number of faults that need each diverted pair.
-    users: BTreeMap<(Endpoint, Endpoint), usize>,
+    users: SortedMap<(Endpoint, Endpoint), usize>,
 }
 
 impl Routes {
@@ -63,8 +63,8 @@ impl Routes {
         Ok(Routes {
             netlink: Netlink::open(NETLINK_ROUTE)?,
             device,
-            destinations: BTreeMap::new(),
-            users: BTreeMap::new(),
+            destinations: SortedMap::new(),
+            users: SortedMap::new(),
         })
     }
 
@@ -131,7 +131,7 @@ impl Routes {
         let seen = self.netlink.dump(
             GET_RULES,
             |m| m.fixed(&[FAMILY_IPV4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]),
-            |seen: &mut BTreeSet<u32>, body| {
+            |seen: &mut SortedSet<u32>, body| {
                 let attributes = body.get(RULE_HEADER_BYTES..).unwrap_or(&[]);
                 let number = |kind| {
                     attribute(attributes, kind).and_then(|value| value.try_into().ok()).map_or(0, u32::from_ne_bytes)

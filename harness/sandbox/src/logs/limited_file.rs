@@ -4,7 +4,6 @@
 //! write. Of the rest, the tail and the passages around crash messages stay in memory, and are
 //! appended when the log is closed.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Write};
 use std::ops::Range;
@@ -12,7 +11,7 @@ use std::os::unix::fs::FileExt;
 
 use hearsay_engine::facts::{CRASH_MARKERS, FATAL_WORDS};
 use hearsay_engine::store::log_times::OMISSION_NOTICE;
-use hearsay_support::internal::OrderBy;
+use hearsay_support::internal::{OrderBy, SortedMap};
 use memchr::{memmem, memrchr};
 
 /// The size of the head of a log.
@@ -33,14 +32,14 @@ pub(super) struct LimitedFile {
     tail_start: u64,
     tail: Vec<u8>,
     /// The first and the last passage of each marker. A frequent marker cannot displace a rare one.
-    passages: BTreeMap<String, [Passage; 2]>,
+    passages: SortedMap<String, [Passage; 2]>,
     error: Option<io::Error>,
 }
 
 impl LimitedFile {
     /// Continues a file, which must be open for appending unless it is only read.
     pub(super) fn new(file: File, head_bytes_max: u64) -> io::Result<LimitedFile> {
-        let (head_end, passages) = (file.metadata()?.len(), BTreeMap::new());
+        let (head_end, passages) = (file.metadata()?.len(), SortedMap::new());
         Ok(LimitedFile {
             file,
             head_bytes_max,

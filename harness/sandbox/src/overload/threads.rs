@@ -7,9 +7,10 @@
 //! A node would compete with its own threads on a machine of its own too, so that part of a wait
 //! does not count. Competition between nodes counts.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
+
+use hearsay_support::internal::SortedMap;
 
 /// A thread is starved if it waited during this share of an interval.
 const WAITED_PERCENT_MIN: u64 = 75;
@@ -29,7 +30,7 @@ struct Times {
 }
 
 /// The totals of all threads. It is empty if the kernel does not record them.
-pub(super) struct Snapshot(BTreeMap<ThreadId, Times>);
+pub(super) struct Snapshot(SortedMap<ThreadId, Times>);
 
 impl Snapshot {
     pub(super) fn take() -> Snapshot {
@@ -49,7 +50,7 @@ impl Snapshot {
         }
 
         // Each node has its own network namespace.
-        let (mut namespaces, mut nodes) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
+        let (mut namespaces, mut nodes) = (SortedMap::new(), SortedMap::<_, Vec<_>>::new());
         for (id, times) in increases {
             let namespace = namespaces.entry(id.0).or_insert_with(|| network_namespace(id.0));
             nodes.entry(namespace.clone()).or_default().push((id, times));

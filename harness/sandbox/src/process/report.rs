@@ -1,12 +1,11 @@
 //! Adds exits, restarts, failed launches, forced kills, failed sidecars and ineffective syncs to a run's results.
 
-use std::collections::BTreeSet;
-
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::blame::Fact;
 use hearsay_engine::facts::{CrashLog, Exit, Facts};
 use hearsay_engine::report::ProblemKind;
+use hearsay_support::internal::SortedSet;
 
 use super::{NodeDied, Nodes};
 
@@ -51,7 +50,7 @@ pub(crate) fn record_problems(nodes: &Nodes, facts: &mut Facts, outcome: &mut Ru
     nodes.doubtful_exits().into_iter().for_each(|message| outcome.problem(ProblemKind::HealNotProven, message));
 
     // A sidecar that fails after every restart is reported once per node.
-    let mut reported = BTreeSet::new();
+    let mut reported = SortedSet::new();
     for failure in nodes.sidecar_failures() {
         if !reported.insert((failure.node, failure.name.clone(), failure.is_allowed)) {
             continue;

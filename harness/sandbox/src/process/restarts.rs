@@ -14,7 +14,6 @@
 //! - No policy covers a fatal signal or a program that could not be launched.
 //! - Every covered exit is counted for the report.
 
-use std::collections::BTreeMap;
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
@@ -156,7 +155,7 @@ impl Supervisor {
 }
 
 /// Returns whether a node of another role has exited in this stage, which may have caused an exit of `node`.
-pub(super) fn follows_other_role(slots: &BTreeMap<NodeId, Slot>, node: NodeId) -> bool {
+pub(super) fn follows_other_role(slots: &SortedMap<NodeId, Slot>, node: NodeId) -> bool {
     let Some(own) = &slots[&node].supervisor else { return false };
     slots.values().flat_map(|slot| &slot.supervisor).any(|other| other.role != own.role && other.exits_in_stage > 0)
 }

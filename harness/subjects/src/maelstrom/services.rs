@@ -5,7 +5,7 @@
 //! assume more. `seq-kv` replies from any recent state that is not older than the last state that
 //! the client saw. `lww-kv` replies from a random replica, and its replicas merge at random times.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hearsay_support::internal::SortedMap;
 use rand::{Rng, RngExt};
@@ -139,7 +139,7 @@ impl Sequential {
 #[derive(Clone, Debug, Default)]
 struct LastWriteWins {
     clock: u64,
-    values: BTreeMap<String, (u64, Value)>,
+    values: SortedMap<String, (u64, Value)>,
 }
 
 impl LastWriteWins {

@@ -1,6 +1,6 @@
 //! Message counts and protocol errors, for the report.
 
-use std::collections::BTreeSet;
+use hearsay_support::internal::SortedSet;
 
 use super::message::Message;
 
@@ -28,7 +28,7 @@ pub(super) struct Statistics {
     /// Advice on how to fix a protocol error.
     pub(super) help: Option<String>,
     /// The kinds of invalid output that already have a note.
-    reported: BTreeSet<String>,
+    reported: SortedSet<String>,
     output_notes: Vec<String>,
 }
 

@@ -1,7 +1,8 @@
 //! Looks up the release that added a campaign key, so that newer keys cannot take its short name.
 
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
+
+use hearsay_support::internal::SortedMap;
 
 /// The position of a release in `key_history.txt`.
 pub(super) type Release = usize;
@@ -15,7 +16,7 @@ pub(super) struct KeyHistory {
     /// The names of the releases, oldest first.
     pub(super) releases: Vec<&'static str>,
     /// The release of each key, by the path of its map and its name.
-    pub(super) keys: BTreeMap<(&'static str, &'static str), Release>,
+    pub(super) keys: SortedMap<(&'static str, &'static str), Release>,
 }
 
 pub(super) static HISTORY: LazyLock<KeyHistory> = LazyLock::new(|| {

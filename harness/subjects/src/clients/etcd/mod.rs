@@ -10,15 +10,13 @@
 mod locks;
 mod watches;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hearsay_engine::internal::ReplyError;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{SortedMap, SortedSet};
 use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use serde_json::{Value, json};
@@ -47,15 +45,15 @@ pub(super) struct Etcd {
     open: SortedMap<NodeId, Http>,
     /// The authentication token from each node. Tokens outlive connections, because authenticating
     /// is slow and needs a quorum.
-    tokens: BTreeMap<NodeId, HeaderValue>,
+    tokens: SortedMap<NodeId, HeaderValue>,
     /// The state of the watch on each key.
     watches: SortedMap<String, Watch>,
     /// The task that renews the lease of each lock that this client holds.
-    renewals: BTreeMap<String, Task<()>>,
+    renewals: SortedMap<String, Task<()>>,
 }
 
 /// The values of several keys, and comparisons that hold as long as none of the keys changes.
-type Snapshot = (BTreeMap<String, Value>, Vec<Value>);
+type Snapshot = (SortedMap<String, Value>, Vec<Value>);
 
 /// Parses the bytes that a key stores.
 type Parse = fn(Vec<u8>) -> Result<Value, Answer>;
@@ -65,9 +63,9 @@ impl Etcd {
         Etcd {
             endpoints,
             open: SortedMap::new(),
-            tokens: BTreeMap::new(),
+            tokens: SortedMap::new(),
             watches: SortedMap::new(),
-            renewals: BTreeMap::new(),
+            renewals: SortedMap::new(),
         }
     }
 
@@ -119,7 +117,7 @@ impl Etcd {
         let steps = steps(request)?;
         let parse: Parse = if request.data == "list" { parse_list } else { parse_stored };
         let (mut values, compare) = self.snapshot(node, steps.iter().map(|step| step.key).collect(), parse).await?;
-        let (mut results, mut changed) = (Vec::new(), BTreeSet::new());
+        let (mut results, mut changed) = (Vec::new(), SortedSet::new());
         for step in steps {
             let stored = values.get_mut(step.key).expect("the snapshot has the key of every step");
             results.push(step.completed(stored));
@@ -147,20 +145,20 @@ impl Etcd {
 
     async fn transfer(&mut self, node: NodeId, transfer: &Value) -> Result<Answer, Answer> {
         let (from, to) = (transfer[0].as_str().unwrap_or_default(), transfer[1].as_str().unwrap_or_default());
-        let (found, compare) = self.snapshot(node, BTreeSet::from([from, to]), parse_balance).await?;
+        let (found, compare) = self.snapshot(node, SortedSet::from_iter([from, to]), parse_balance).await?;
         let amount = transfer[2].as_i64().filter(|_| from != to).unwrap_or(0);
         let balance = |account: &str, change: i64| found[account].as_i64().unwrap_or(0).saturating_add(change).into();
-        let changed = BTreeMap::from([(from, balance(from, -amount)), (to, balance(to, amount))]);
+        let changed = SortedMap::from_iter([(from, balance(from, -amount)), (to, balance(to, amount))]);
         self.write_if(node, &compare, changed, Value::Null).await
     }
 
     /// Reads several keys atomically.
-    async fn snapshot(&mut self, node: NodeId, keys: BTreeSet<&str>, parse: Parse) -> Result<Snapshot, Answer> {
+    async fn snapshot(&mut self, node: NodeId, keys: SortedSet<&str>, parse: Parse) -> Result<Snapshot, Answer> {
         let ranges: Vec<Value> = keys.iter().map(|key| json!({ "requestRange": { "key": encode(key) } })).collect();
         // The transaction only reads, so it has no effect whatever the error is.
         let found = self.ask(node, "/v3/kv/txn", &json!({ "success": ranges })).await;
         let found = found.map_err(|failure| Answer::Fail(failure.reason))?;
-        let (mut values, mut compare) = (BTreeMap::new(), Vec::new());
+        let (mut values, mut compare) = (SortedMap::new(), Vec::new());
         for (index, &key) in keys.iter().enumerate() {
             let range = found["responses"][index].get("response_range");
             let range = range.ok_or_else(|| {
