@@ -13,6 +13,7 @@ mod sorted_map;
 mod sorted_set;
 pub mod suggest;
 pub mod svg;
+mod vectors;
 mod wrap;
 
 pub use plural::counted;
@@ -23,6 +24,7 @@ pub mod internal {
     pub use crate::sort::OrderBy;
     pub use crate::sorted_map::SortedMap;
     pub use crate::sorted_set::SortedSet;
+    pub use crate::vectors::{is_any_less, raise_each};
     pub use crate::wrap::wrap_words;
 
     /// The number of nanoseconds in a millisecond.

@@ -20,6 +20,8 @@
 //! after a write of its key is also a violation (WriteHBInitRead). PRAM uses the same algorithm,
 //! but only the session's own reads add reads-from edges.
 
+use hearsay_support::internal::{is_any_less, raise_each};
+
 use super::cycles::Overwrite;
 use super::vector_clocks::{ByKey, SessionOrder, read_from};
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN};
@@ -200,13 +202,15 @@ impl View<'_, '_, '_> {
 
     /// Merges the clock of `before` into the clock of `node`, and returns true if it grew.
     fn merge_clock(&mut self, node: u32, before: u32) -> bool {
-        let (node, before) = (self.row_of[node as usize] as usize, self.row_of[before as usize] as usize);
-        let mut grew = false;
-        for at in 0..self.width {
-            let other = self.rows[before * self.width + at];
-            let own = &mut self.rows[node * self.width + at];
-            grew |= other > *own;
-            *own = other.max(*own);
+        let row = |node: u32| {
+            let start = self.row_of[node as usize] as usize * self.width;
+            start..start + self.width
+        };
+        let rows = [row(node), row(before)];
+        let grew = is_any_less(&self.rows[rows[0].clone()], &self.rows[rows[1].clone()]);
+        if grew {
+            let [own, other] = self.rows.get_disjoint_mut(rows).expect("different clocks are in different rows");
+            raise_each(own, other);
         }
         grew
     }

@@ -7,7 +7,7 @@
 //! form a prefix, so one counter per chain describes them. Time and memory are proportional to
 //! nodes times chains, and the caller checks this against the budget.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::internal::{OrderBy, SortedMap, raise_each};
 
 use crate::history::event::Outcome;
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN};
@@ -184,7 +184,7 @@ impl Clocks {
             let (low, high) = self.rows.split_at_mut(before);
             (&mut low[node..node + self.width], &high[..self.width])
         };
-        into.iter_mut().zip(from).for_each(|(into, from)| *into = (*into).max(*from));
+        raise_each(into, from);
     }
 
     /// Returns true if `a` is visible to `b`. Node `a` must be in a chain.
