@@ -9,6 +9,7 @@ pub(crate) mod aliases;
 pub(crate) mod applicable;
 pub(crate) mod check;
 mod fit;
+pub(crate) mod initial_zero;
 pub(crate) mod lattice;
 pub mod linearization;
 pub(crate) mod nil_reads;

@@ -14,16 +14,15 @@ use std::cell::OnceCell;
 use std::convert::Infallible;
 
 use super::readings::shared_verdict;
-use super::{uncertain_order, unrecognized, vocabularies};
+use super::{initial_zero, uncertain_order, unrecognized, vocabularies};
 use crate::checker::Checker;
 use crate::checker::case::Case;
 use crate::checker::per_key::has_nothing_to_judge;
-use crate::checker::read_results::{is_final_read, is_read, is_write};
+use crate::checker::read_results::{is_final_read, is_read};
 use crate::checker::vocabulary::{self, Mismatch, Vocabulary};
 use crate::history::event::EventType;
 use crate::history::nil_reads;
 use crate::history::recording::conditions::is_conditional;
-use crate::history::recording::datum::Datum;
 use crate::history::recording::interpretation::NilReads;
 use crate::history::recording::{Record, Recording};
 use crate::history::registers::from_recording::{INITIAL_ZERO_ASSUMPTION, begins_as_zero};
@@ -174,27 +173,10 @@ impl<'c> PreparedCase<'c> {
         }
         if begins_as_zero(recording) {
             if !is_linearizable && verdict.judgement == Judgement::Violated {
-                verdict = recheck_with_initial_zero(verdict, case, options);
+                verdict = initial_zero::recheck(verdict, checker, case, options);
             }
             verdict.assume(INITIAL_ZERO_ASSUMPTION);
         }
         verdict
     }
-}
-
-/// Rechecks a violation of a weaker register model, and returns `holds` if the history is
-/// linearizable. If registers start at 0 and a client also writes 0, the weaker models attribute a
-/// read of 0 to that write, although it may have returned the initial value. The `linearizable`
-/// model considers both possibilities, and it implies every weaker model.
-fn recheck_with_initial_zero(violated: Verdict, case: &Case, options: &CheckOptions) -> Verdict {
-    let writes_zero = |record: &Record| is_write(&record.f) && record.value == Datum::Int(0);
-    if !case.recording.as_ref().is_some_and(|recording| recording.client_records().any(writes_zero)) {
-        return violated;
-    }
-    let options = CheckOptions { real_time_writes: true, ..options.clone() };
-    let strongest = super::nil_reads::check_model(&linearizable::CHECKER, case, &options);
-    if strongest.judgement != Judgement::Holds && !has_nothing_to_judge(&strongest) {
-        return violated;
-    }
-    Verdict::new(&violated.checker).because(Judgement::Holds, "The history is linearizable, which implies this model.")
 }

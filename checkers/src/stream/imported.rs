@@ -213,11 +213,13 @@ pub(crate) struct ImportedEvents<F> {
     /// The interned non-integer values, whose numbers stay the same across passes.
     texts: Interner,
     text_bytes_max: u64,
+    /// Whether a write of 0 becomes a delete, and every read of 0 a read of an absent key.
+    pub(crate) deletes_zeros: bool,
 }
 
 impl<R: Read, F: FnMut() -> io::Result<R>> ImportedEvents<F> {
     pub(crate) fn new(open: F, settings: Settings, survey: Survey, text_bytes_max: u64) -> ImportedEvents<F> {
-        ImportedEvents { open, settings, survey, texts: Interner::default(), text_bytes_max }
+        ImportedEvents { open, settings, survey, texts: Interner::default(), text_bytes_max, deletes_zeros: false }
     }
 }
 
@@ -242,13 +244,16 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for ImportedEvents<F> {
         &mut self,
         mut sink: impl FnMut(&RegisterEvent<'_>) -> Result<(), String>,
     ) -> Result<Vec<String>, Declined> {
-        let ImportedEvents { open, settings, survey, texts, text_bytes_max } = self;
-        read_operations(open(), settings, survey.is_keyed, &mut |record, place, Open { f, key, .. }| {
+        let ImportedEvents { open, settings, survey, texts, text_bytes_max, deletes_zeros } = self;
+        read_operations(open(), settings, survey.is_keyed, &mut |record, place, Open { f, key, invocation, .. }| {
+            let is_deleted = |value: &Datum| *deletes_zeros && *value == Datum::Int(0);
+            let f = if is_deleted(&invocation.value) { Function::Delete } else { *f };
             let is_unknown = survey.nil_reads == Some(NilReads::Unknown) && nil_reads::is_nil_read(record);
             let kind = if is_unknown { EventType::Fail } else { record.kind };
 
             let has_value = match (f, kind) {
                 (Function::Write, EventType::Invoke) => true,
+                (Function::Read, EventType::Ok) if is_deleted(&record.value) => false,
                 (Function::Read, EventType::Ok) => {
                     // A read of the initial 0 becomes a read of an absent key.
                     let zeros = survey.zeros().filter(|_| record.value == Datum::Int(0));
@@ -259,7 +264,7 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for ImportedEvents<F> {
             let value = if has_value { number(&record.value, survey.is_plain, texts, *text_bytes_max)? } else { None };
 
             let (time, process) = (u64::from(place.position), ProcessId(place.client));
-            sink(&RegisterEvent { index: record.index, time, kind, process, f: *f, key, value })
+            sink(&RegisterEvent { index: record.index, time, kind, process, f, key, value })
         })?;
 
         // The survey already has the notes.

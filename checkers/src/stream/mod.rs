@@ -55,7 +55,7 @@ use crate::registers::visibility::check::{self, Counts};
 use crate::selection::applicable::{applicable, models_of};
 use crate::selection::register_models::find_register_model;
 use crate::selection::registry::{UnknownChecker, find};
-use crate::selection::{nil_reads, preparation, uncertain_order};
+use crate::selection::{initial_zero, nil_reads, preparation, uncertain_order};
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -291,6 +291,12 @@ pub fn check_stream<'r>(
         Err(declined) => return Ok(unknown(models, &explain(declined)?, records, notes)),
     };
 
+    if is_zero_written {
+        match recheck_initial_zero(&mut judged.verdicts, &mut file, options) {
+            Ok(passes) => judged.passes += passes,
+            Err(declined) => return Ok(unknown(models, &explain(declined)?, records, notes)),
+        }
+    }
     if let Some(meaning) = file.survey.nil_reads {
         judged.passes += note_nil_read_dependence(&mut judged.verdicts, meaning, file, options)?;
     }
@@ -329,6 +335,29 @@ fn explain(declined: Declined) -> Result<String, JudgeFileError> {
         Declined::WrongKeys => Ok("The file changed while it was read.".to_owned()),
         Declined::Invalid(error) => Err(JudgeFileError::Import(error)),
     }
+}
+
+/// Rechecks the violations of the models that are weaker than `linearizable`, as [`initial_zero`]
+/// describes. Returns the number of additional passes.
+fn recheck_initial_zero<R: Read>(
+    verdicts: &mut [Verdict],
+    file: &mut ImportedEvents<impl FnMut() -> io::Result<R>>,
+    options: &CheckOptions,
+) -> Result<u64, Declined> {
+    let is_doubtful = |it: &&mut Verdict| it.judgement == Judgement::Violated && it.checker != "linearizable";
+    let doubtful: Vec<&mut Verdict> = verdicts.iter_mut().filter(is_doubtful).collect();
+    if doubtful.is_empty() {
+        return Ok(0);
+    }
+
+    let models: Vec<String> = doubtful.iter().map(|verdict| verdict.checker.clone()).collect();
+    file.deletes_zeros = true;
+    let rechecked = check_events(file, &models, options)?;
+    file.deletes_zeros = false;
+    for (verdict, with_deletes) in doubtful.into_iter().zip(rechecked.verdicts) {
+        *verdict = initial_zero::reconcile(verdict.clone(), with_deletes);
+    }
+    Ok(rechecked.passes)
 }
 
 /// Rechecks with the other meaning of nil reads, and adds an assumption to each verdict that

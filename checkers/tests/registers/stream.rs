@@ -170,10 +170,13 @@ proptest! {
         for (streamed, unlimited) in streamed.judged.verdicts.iter().zip(&unlimited) {
             let both = (streamed.judgement, unlimited.judgement);
             // The two modes use different algorithms here, so either may be the only one to decide.
-            let may_differ = strings || unlimited.checker == "linearizable";
+            let is_rechecked = streamed.assumptions.iter().any(|text| text.starts_with("A write of 0"));
+            let may_differ = strings || is_rechecked || unlimited.checker == "linearizable";
             let is_one_unknown = may_differ && (both.0 == Judgement::Unknown || both.1 == Judgement::Unknown);
             prop_assert!(both.0 == both.1 || is_one_unknown, "{streamed:#?}\n{unlimited:#?}\n{text}");
-            if both == (Judgement::Violated, Judgement::Violated) && unlimited.checker != "linearizable" {
+            // The modes may name different reads, so only one of them may explain a 0 as a delete.
+            let has_deletes = is_rechecked || unlimited.assumptions.iter().any(|text| text.starts_with("A write of 0"));
+            if both == (Judgement::Violated, Judgement::Violated) && unlimited.checker != "linearizable" && !has_deletes {
                 prop_assert_eq!(&streamed.assumptions, &unlimited.assumptions, "{}", text);
             }
         }
@@ -182,6 +185,35 @@ proptest! {
             prop_assert!(is_fine, "{limited:#?}\n{unlimited:#?}\n{text}");
         }
     }
+}
+
+#[test]
+fn a_read_of_zero_can_be_the_initial_value_while_zero_is_written() {
+    let judgements = |steps: &str| {
+        let record = |step: &str| {
+            let [process, kind, f, value] = step.split(' ').collect::<Vec<_>>()[..] else { panic!("{step}") };
+            format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n")
+        };
+        let text: String = steps.split("; ").map(record).collect();
+        let recording = read_recording(text.as_bytes(), &ImportOptions::default()).unwrap();
+        let case = Case { recording: Some(recording), ..Case::default() };
+        let in_memory = judge(&case, &["read-your-writes"], &CheckOptions::default()).unwrap();
+        let streamed = check_edn(&text, ImportOptions::default(), 2 << 30).judged.verdicts;
+        let streamed = streamed.iter().find(|verdict| verdict.checker == "read-your-writes").unwrap();
+        [in_memory[0].judgement, streamed.judgement]
+    };
+
+    // Process 2 reads the initial 0, writes 1, and reads the 0 of process 1. One pass cannot confirm that.
+    let correct = "2 invoke read nil; 1 invoke write 0; 2 ok read 0; 2 invoke write 1; 2 ok write 1; \
+                   2 invoke read nil; 1 ok write 0; 2 ok read 0";
+    assert_eq!(judgements(correct), [Judgement::Holds, Judgement::Unknown]);
+
+    // A stale read by another process makes the history nonlinearizable, but it is no evidence against this model.
+    let stale = format!("{correct}; 1 invoke write 2; 1 ok write 2; 3 invoke read nil; 3 ok read 1");
+    assert_eq!(judgements(&stale), [Judgement::Unknown; 2]);
+
+    let lost = format!("{correct}; 2 invoke write 2; 2 ok write 2; 2 invoke read nil; 2 ok read 0");
+    assert_eq!(judgements(&lost), [Judgement::Violated; 2]);
 }
 
 #[test]
