@@ -6,7 +6,6 @@
 //! A *subject* is a third-party system under test.
 
 use hearsay_core::Conflict;
-use hearsay_core::internal::Detection;
 use hearsay_faults::reading::{Mistake, Node, Place, Reader, Value};
 use hearsay_workloads::internal::{DataSpec, Level, WorkloadSpec};
 use hearsay_workloads::{DataType, Expectation, MaelstromWorkload, STALENESS, stream};
@@ -143,11 +142,6 @@ impl Audit<'_> {
             let message = format!("nodes retain {retained} of about {broadcasts} broadcasts, so a fault can lose some");
             let help = "raise `broadcast_retention_kib`, or change the expectation of `broadcast`";
             self.warnings.extend(self.diagnostic(&["cluster", "broadcast_retention_kib"], &message, help));
-        }
-        if self.campaign.cluster.detection != Detection::Phi {
-            let message = "`phi_threshold` has no effect, because the failure detector is not `phi`";
-            let help = "add `detection: phi`, or remove `phi_threshold`";
-            self.warnings.extend(self.diagnostic(&["cluster", "phi_threshold"], message, help));
         }
         if load.hot.is_some() {
             self.warn("key_choice", "`hot` determines the distribution of the keys");
@@ -466,9 +460,6 @@ mod tests {
         assert!(level.starts_with("c.yaml:3:") && level.contains("`write_level` has no effect"), "{level}");
         let hot = warnings("cluster: {nodes: 3}", "register: {LOAD, key_choice: zipf, hot: {keys: 1, share: 50}}");
         assert!(hot.contains("`key_choice` has no effect"), "{hot}");
-        let phi = warnings("cluster: {nodes: 3, phi_threshold: 4}", "register: {LOAD}");
-        assert!(phi.contains("`phi_threshold` has no effect"), "{phi}");
-        assert_eq!(warnings("cluster: {nodes: 3, detection: phi, phi_threshold: 4}", "register: {LOAD}"), "");
     }
 
     #[test]
