@@ -14,6 +14,7 @@ use crate::history::recording::datum::Datum;
 use crate::history::recording::interpretation::NilReads;
 use crate::registers::atomicity::linearizable;
 use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
 const ZERO_AS_DELETE: &str = "A write of 0 restores the initial value, so it counts as a delete, and 0 counts as null.";
@@ -51,6 +52,12 @@ pub(crate) fn reconcile(violated: Verdict, mut with_deletes: Verdict) -> Verdict
     let is_named = |index| with_deletes.operations.contains(index);
     if with_deletes.judgement == Judgement::Violated && violated.operations.iter().all(is_named) {
         return violated;
+    }
+    // This check also lets a real delete explain a read of 0, so it cannot prove that the model holds.
+    if with_deletes.judgement == Judgement::Holds || has_nothing_to_judge(&with_deletes) {
+        let why = "A read returned 0, which could be the initial value or a written value, and the verdict depends \
+                   on that choice. Write only values other than 0.";
+        with_deletes = Verdict::new(&violated.checker).unknown(Reason::Ambiguous, why);
     }
     with_deletes.assume(ZERO_AS_DELETE);
     with_deletes

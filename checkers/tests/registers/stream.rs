@@ -212,6 +212,11 @@ fn a_read_of_zero_can_be_the_initial_value_while_zero_is_written() {
     let stale = format!("{correct}; 1 invoke write 2; 1 ok write 2; 3 invoke read nil; 3 ok read 1");
     assert_eq!(judgements(&stale), [Judgement::Unknown; 2]);
 
+    // A delete must not turn the return of an old 0 into a pass.
+    let deleted = "1 invoke write 0; 1 ok write 0; 1 invoke write 1; 1 ok write 1; 1 invoke write nil; 1 ok write nil; \
+                   1 invoke read nil; 1 ok read 0";
+    assert!(!judgements(deleted).contains(&Judgement::Holds));
+
     let lost = format!("{correct}; 2 invoke write 2; 2 ok write 2; 2 invoke read nil; 2 ok read 0");
     assert_eq!(judgements(&lost), [Judgement::Violated; 2]);
 }
