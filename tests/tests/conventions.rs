@@ -67,7 +67,8 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("checkers", &["support"]),
         ("support", &[]),
         ("workloads", &["checkers", "support", "yaml"]),
-        ("node/core", &[]),
+        // Only the tests of the core use `support`, which needs the standard library.
+        ("node/core", &["support"]),
         ("node/config", &["core"]),
         ("node", &["commit", "core", "node-config"]),
         ("harness/yaml", &[]),
@@ -121,6 +122,7 @@ fn the_node_core_does_not_use_the_operating_system() {
     let root = read(&top().join("node/core/src/lib.rs"));
     assert!(root.contains("#![no_std]"), "node/core must be no_std, which keeps clocks, sockets and threads out");
     let manifest = read(&top().join("node/core/Cargo.toml"));
+    assert_eq!(imports(&manifest, true), BTreeSet::new(), "only the tests of node/core may use other workspace crates");
     for crate_name in ["tokio", "quinn", "rustls", "nix", "redb", "getrandom", "std"] {
         let named = manifest
             .lines()

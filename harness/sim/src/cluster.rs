@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::internal::{ClusterConfig, Planted};
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
+use hearsay_support::internal::SortedMap;
 
 use crate::connection::{ConnectionId, Party, Side};
 use crate::observe::run_hash::Watch;
@@ -22,7 +23,7 @@ const IN_FLIGHT_MAX: usize = 256;
 #[derive(Debug)]
 pub struct SimulatedCluster {
     world: World,
-    connections: BTreeMap<NodeId, ConnectionId>,
+    connections: SortedMap<NodeId, ConnectionId>,
     calls: u64,
 }
 
@@ -39,7 +40,7 @@ impl SimulatedCluster {
             let started = world.start(node);
             assert!(started, "nothing runs in a new world");
         }
-        Ok(SimulatedCluster { world, connections: BTreeMap::new(), calls: 0 })
+        Ok(SimulatedCluster { world, connections: SortedMap::new(), calls: 0 })
     }
 
     /// Kills a node's process. Its disk is preserved.
@@ -75,7 +76,7 @@ impl SimulatedCluster {
         timeout_ms: u64,
     ) -> Vec<Result<ClientResponse, String>> {
         let nodes: BTreeSet<NodeId> = requests.iter().map(|(node, _)| *node).collect();
-        let unreachable: BTreeMap<NodeId, String> =
+        let unreachable: SortedMap<NodeId, String> =
             nodes.into_iter().filter_map(|node| Some((node, self.connect(node).err()?))).collect();
 
         let mut answers = Vec::with_capacity(requests.len());

@@ -10,6 +10,7 @@ use hearsay_core::dissemination::{BroadcastKind, DisseminationConfig, Membership
 use hearsay_core::internal::ClusterConfig;
 use hearsay_core::ring::{Ring, Token, TokenSet};
 use hearsay_core::{ClientRequest, ClientResponse, Key, Level, NodeId, Value};
+use hearsay_support::internal::OrderBy;
 
 use crate::observe::run_hash::Watch;
 use crate::settings::{MILLISECOND, SECOND, Settings};
@@ -260,8 +261,8 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
         result.half_back_ms = (world.now() - begun.0) as f64 / MILLISECOND as f64;
     }
 
-    result.metadata_ms.sort_by(f64::total_cmp);
-    result.data_ms.sort_by(f64::total_cmp);
+    result.metadata_ms.order_by(f64::total_cmp);
+    result.data_ms.order_by(f64::total_cmp);
     Ok(result)
 }
 

@@ -19,6 +19,7 @@ use hearsay_core::{
     ClientRequest, ClientResponse, Event as NodeEvent, Key, Link, NodeId, RequestId, Version, WriteBatch, stored_key,
     stored_version,
 };
+use hearsay_support::internal::SortedSet;
 
 use crate::connection::Frame;
 use crate::disk::{CrashLoss, Ticket};
@@ -222,13 +223,13 @@ pub struct Trace {
     start: u64,
     step: Step,
     /// The coordinator operations on traced keys.
-    operations: BTreeSet<(NodeId, OperationId)>,
+    operations: SortedSet<(NodeId, OperationId)>,
     /// The client requests on traced keys.
-    requests: BTreeSet<(NodeId, RequestId)>,
+    requests: SortedSet<(NodeId, RequestId)>,
     /// The unsynced batches that contain a traced key.
     unsynced: BTreeSet<(NodeId, Ticket)>,
     /// The messages, requests and responses that concern traced keys.
-    followed: BTreeSet<MessageRef>,
+    followed: SortedSet<MessageRef>,
 }
 
 impl Trace {
@@ -240,10 +241,10 @@ impl Trace {
             left_out: 0,
             start: 0,
             step: Step { time: 0, node: NodeId(0), number: 0, silent_deadline: false },
-            operations: BTreeSet::new(),
-            requests: BTreeSet::new(),
+            operations: SortedSet::new(),
+            requests: SortedSet::new(),
             unsynced: BTreeSet::new(),
-            followed: BTreeSet::new(),
+            followed: SortedSet::new(),
         }
     }
 

@@ -21,6 +21,7 @@ use async_trait::async_trait;
 use futures::future::{Either, select};
 use hearsay_checkers::FinalState;
 use hearsay_core::{ClientRequest, NodeId};
+use hearsay_support::internal::SortedMap;
 
 use crate::connection::{ConnectionId, Party, Side};
 use crate::observe::inspector::inspect;
@@ -81,9 +82,9 @@ pub(crate) struct State {
     /// The wakers of futures that wait for a time, by wait ID.
     timers: BTreeMap<u64, Waker>,
     /// The wakers of futures that wait for a condition, by wait ID.
-    conditions: BTreeMap<u64, (Condition, Waker)>,
+    conditions: SortedMap<u64, (Condition, Waker)>,
     /// The probes in flight. Several recovery checks may probe the same node at once.
-    probes: BTreeMap<ConnectionId, Probe>,
+    probes: SortedMap<ConnectionId, Probe>,
     /// The next unused wait ID. Each waiting future has its own ID.
     next_wait_id: u64,
 }
@@ -191,8 +192,8 @@ impl<'a> Simulation<'a> {
             metrics: Vec::new(),
             observations: Vec::new(),
             timers: BTreeMap::new(),
-            conditions: BTreeMap::new(),
-            probes: BTreeMap::new(),
+            conditions: SortedMap::new(),
+            probes: SortedMap::new(),
             next_wait_id: 0,
         };
         Simulation { failover, plan, load, state: RefCell::new(state), backups: RefCell::default() }

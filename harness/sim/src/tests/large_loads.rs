@@ -1,6 +1,6 @@
 //! Tests of the load on a large cluster: routing, sessions and final reads.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use hearsay_checkers::{Case, Operation};
 use hearsay_core::Key;
@@ -9,6 +9,7 @@ use hearsay_engine::internal::final_reads::PHASE;
 use hearsay_engine::internal::load::Load;
 use hearsay_plan::internal::{Plan, topology_at_end};
 use hearsay_report::internal::render;
+use hearsay_support::internal::SortedSet;
 
 use super::defaults::plan;
 use crate::Settings;
@@ -94,12 +95,12 @@ fn final_reads_visit_every_replica_of_the_changed_keys_and_little_else() {
     let (case, _) = run(&plan);
     let from = case.phases.iter().find(|phase| phase.name == PHASE).unwrap().from;
     let reads = case.history.operations.iter().filter(|read| read.invoked >= from && read.acknowledged().is_some());
-    let mut reads: BTreeSet<_> = reads.map(|read| (&read.key, read.node.clone().unwrap())).collect();
+    let mut reads: SortedSet<_> = reads.map(|read| (&read.key, read.node.clone().unwrap())).collect();
 
     let topology = topology_at_end(&plan);
     let changes =
         case.history.operations.iter().filter(|operation| !operation.f.is_read() || operation.acknowledged().is_none());
-    for name in changes.map(|change| &change.key).collect::<BTreeSet<_>>() {
+    for name in changes.map(|change| &change.key).collect::<SortedSet<_>>() {
         for replica in topology.natural().replicas(&key(name)) {
             assert!(reads.remove(&(name, replica.to_string())), "{name} was not read through {replica}");
         }

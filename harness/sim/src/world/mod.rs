@@ -29,6 +29,7 @@ use hearsay_core::{
     ClientRequest, ClientResponse, ConfigError, CoverageCounts, Joining, NodeId, Replica, RequestId, planted,
 };
 use hearsay_plan::Zones;
+use hearsay_support::internal::SortedMap;
 
 use crate::connection::{ConnectionId, Frame, Packet, Party, Side};
 use crate::observe::inspector::{SharedInspector, inspect};
@@ -97,7 +98,7 @@ pub(crate) struct World {
     died: Option<(NodeId, String)>,
     /// The requests from [`World::begin_direct_request`] whose responses have not been collected.
     /// The value is `None` until the response arrives.
-    direct_requests: BTreeMap<(NodeId, RequestId), Option<ClientResponse>>,
+    direct_requests: SortedMap<(NodeId, RequestId), Option<ClientResponse>>,
     /// The coverage counts of processes that have exited.
     pub(crate) marks: CoverageCounts,
 }
@@ -163,7 +164,7 @@ impl World {
             log: Vec::new(),
             log_lines_omitted: 0,
             died: None,
-            direct_requests: BTreeMap::new(),
+            direct_requests: SortedMap::new(),
             marks: CoverageCounts::default(),
         })
     }

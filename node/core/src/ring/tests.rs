@@ -6,6 +6,7 @@ use alloc::vec;
 use proptest::prelude::*;
 
 use super::*;
+use crate::common::collect::heapsort;
 
 fn nodes(count: u16) -> Vec<NodeId> {
     (1..=count).map(NodeId).collect()
@@ -24,7 +25,7 @@ fn walk(members: &[NodeId], vnodes: u16, replication: u8, token: Token) -> Vec<N
             places.push((distance, node));
         }
     }
-    places.sort();
+    heapsort(&mut places);
     let mut list = Vec::new();
     for (_, node) in places {
         if !list.contains(&node) && list.len() < usize::from(replication) {

@@ -23,6 +23,10 @@ fn run(rows: &[(u64, Step, NodeId, Liveness)]) -> Vec<Event> {
     run_on(&mut all(), rows)
 }
 
+fn is_never_needed(_: NodeId) -> bool {
+    false
+}
+
 fn all() -> FailureDetector {
     FailureDetector::watching_all([NEIGHBOR, NON_NEIGHBOR].into_iter(), &[NEIGHBOR], 1_000, 1_500, Time(0))
 }
@@ -41,7 +45,7 @@ fn run_on(detector: &mut FailureDetector, rows: &[(u64, Step, NodeId, Liveness)]
             Heard(id) => detector.on_heard(*id, Traffic::Heartbeat, now, &mut counters, &mut events),
             Used(id) => detector.on_heard(*id, Traffic::Use, now, &mut counters, &mut events),
             Sent(id) => detector.on_sent(*id, Traffic::Use, now),
-            Tick => drop(detector.tick(now, |_| false, &mut counters, &mut events)),
+            Tick => drop(detector.tick(now, is_never_needed, &mut counters, &mut events)),
         }
         assert_eq!(detector.liveness(*peer, now), *expected, "row {line}");
     }
@@ -68,7 +72,7 @@ fn a_silent_linked_peer_dies_and_any_message_revives_it() {
 fn higher_ids_get_one_timeout_to_dial_at_first_start() {
     let mut detector = FailureDetector::watching_neighbors(&[1, 3].map(NodeId), 1_000, 1_500, Time(0));
     detector.await_higher_ids(NodeId(2));
-    let mut tick = |ms| detector.tick(Time(0).plus_ms(ms), |_| false, &mut Counters::default(), &mut Vec::new());
+    let mut tick = |ms| detector.tick(Time(0).plus_ms(ms), is_never_needed, &mut Counters::default(), &mut Vec::new());
     assert_eq!([0, 1_000, 2_000, 3_000].map(|ms| tick(ms).heartbeats.len()), [1, 1, 1, 2]);
 }
 
@@ -120,7 +124,7 @@ fn heartbeats_go_to_the_linked_each_time_and_to_unlinked_neighbours_once_a_secon
     detector.on_link(NON_NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
     let mut sent = Vec::new();
     for ms in [0, 250, 500, 750, 1_000] {
-        sent.push(detector.tick(Time::default().plus_ms(ms), |_| false, &mut counters, &mut events).heartbeats);
+        sent.push(detector.tick(Time::default().plus_ms(ms), is_never_needed, &mut counters, &mut events).heartbeats);
     }
     let both = vec![NEIGHBOR, NON_NEIGHBOR];
     let one = vec![NON_NEIGHBOR];
@@ -141,7 +145,9 @@ fn in_a_large_cluster_heartbeats_of_both_ends_fall_together() {
         for (sender, phase_ms) in [(0, 0), (1, 600)] {
             let [one, other] = &mut ends;
             let (from, to) = if sender == 0 { (one, other) } else { (other, one) };
-            if ms % 1_000 != phase_ms || from.tick(now, |_| false, &mut counters, &mut events).heartbeats.is_empty() {
+            if ms % 1_000 != phase_ms
+                || from.tick(now, is_never_needed, &mut counters, &mut events).heartbeats.is_empty()
+            {
                 continue;
             }
 
@@ -170,7 +176,7 @@ fn a_small_cluster_keeps_every_link_however_little_it_is_used() {
     for second in 1..=60 {
         run_on(&mut detector, &[(second * 1_000, Heard(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
         let now = Time::default().plus_ms(second * 1_000);
-        let round = detector.tick(now, |_| false, &mut Counters::default(), &mut Vec::new());
+        let round = detector.tick(now, is_never_needed, &mut Counters::default(), &mut Vec::new());
         assert_eq!(round.hang_up, []);
         assert!(round.heartbeats.contains(&NON_NEIGHBOR));
     }
@@ -192,7 +198,7 @@ fn a_large_cluster_gives_up_a_link_that_carries_only_heartbeats_but_never_a_neig
             run_on(&mut detector, &[(now_ms, Used(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
         }
         let round =
-            detector.tick(Time::default().plus_ms(now_ms), |_| false, &mut Counters::default(), &mut Vec::new());
+            detector.tick(Time::default().plus_ms(now_ms), is_never_needed, &mut Counters::default(), &mut Vec::new());
         given_up.extend(round.hang_up.into_iter().map(|id| (second, id)));
     }
 
@@ -265,7 +271,7 @@ fn number_of_watched_peers_stays_bounded() {
         let (now, id) = (Time::default().plus_ms(10 * number), NodeId(3 + number as u16));
         detector.on_link(id, Link::Up, now, &mut counters, &mut events);
         if number % 100 == 0 {
-            detector.tick(now, |_| false, &mut counters, &mut events);
+            detector.tick(now, is_never_needed, &mut counters, &mut events);
         }
         assert!(detector.statuses().len() <= 1 + 1_101, "one peer every 10 ms, each watched for ten seconds");
     }
@@ -282,7 +288,7 @@ fn flaps(detector: &mut FailureDetector, silent_ms: u64) -> usize {
         if (step * interval_ms) % (silent_ms + 1_000) >= silent_ms {
             detector.on_heard(NEIGHBOR, Traffic::Heartbeat, now, &mut counters, &mut events);
         }
-        detector.tick(now, |_| false, &mut counters, &mut events);
+        detector.tick(now, is_never_needed, &mut counters, &mut events);
     }
     events.iter().filter(|event| **event == Event::PeerDown(NEIGHBOR)).count()
 }

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use crate::api::peer::PeerMessage;
 use crate::api::peer::dissemination::Payload;
+use crate::common::collect::heapsort;
 use crate::config::dissemination::{BroadcastKind, DisseminationConfig, MembershipKind};
 use crate::replica::tests::prelude::*;
 
@@ -117,7 +118,7 @@ fn every_protocol_delivers_broadcasts_to_every_node() {
         network.wait_ms(30_000);
         for node in 1..=20 {
             let mut texts = network.texts(node);
-            texts.sort();
+            heapsort(&mut texts);
             assert_eq!(texts, [b"one".to_vec(), b"two".to_vec()], "n{node}, {:?}", config.protocol);
         }
     }

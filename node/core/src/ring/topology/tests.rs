@@ -3,9 +3,11 @@
 use alloc::format;
 use alloc::vec;
 
+use hearsay_support::internal::SortedSet;
 use proptest::prelude::*;
 
 use super::*;
+use crate::common::collect::by_insertion;
 use crate::common::types::Key;
 
 const VNODES: u16 = 4;
@@ -15,13 +17,17 @@ fn founders() -> Vec<NodeId> {
     (1..=FOUNDERS).map(NodeId).collect()
 }
 
+fn founding_members() -> MemberMap {
+    by_insertion(founders().into_iter().map(|node| (node, RingMember::founder())))
+}
+
 fn member(phase: Phase, replaces: Option<u16>) -> RingMember {
     RingMember { phase, replaces: replaces.map(NodeId), address: Vec::new() }
 }
 
 /// The founders, with these changes.
 fn topology(changes: &[(u16, Phase, Option<u16>)]) -> Topology {
-    let mut members: MemberMap = founders().into_iter().map(|node| (node, RingMember::founder())).collect();
+    let mut members: MemberMap = founding_members();
     for &(node, phase, replaces) in changes {
         members.insert(NodeId(node), member(phase, replaces));
     }
@@ -48,7 +54,7 @@ fn any_phase() -> impl Strategy<Value = Phase> {
 fn any_map() -> impl Strategy<Value = MemberMap> {
     let member = (any_phase(), prop::option::of(1..=FOUNDERS), prop::collection::vec(any::<u8>(), 0..3));
     prop::collection::vec(member, 0..5).prop_map(|members| {
-        let mut map: MemberMap = founders().into_iter().map(|node| (node, RingMember::founder())).collect();
+        let mut map: MemberMap = founding_members();
         for (index, (phase, replaces, address)) in members.into_iter().enumerate() {
             let node = NodeId(3 + index as u16); // some of the founders, too
             let replaces = replaces.map(NodeId).filter(|_| node.0 > FOUNDERS);
@@ -76,7 +82,7 @@ fn founders_alone_are_the_ring_of_the_configuration() {
 
 #[test]
 fn each_step_of_a_join_is_a_view_of_its_own_and_so_is_a_ring_without_those_that_left() {
-    let views: BTreeSet<View> =
+    let views: SortedSet<View> =
         [Phase::Joining, Phase::Entering, Phase::Normal, Phase::Leaving, Phase::Exiting, Phase::Left]
             .map(|phase| topology(&[(6, phase, None)]).view())
             .into_iter()
@@ -150,7 +156,7 @@ fn a_leaving_node_waits_for_those_that_take_its_ranges() {
 
 #[test]
 fn unusable_maps_are_rejected() {
-    let good: MemberMap = founders().into_iter().map(|node| (node, RingMember::founder())).collect();
+    let good: MemberMap = founding_members();
     assert!(is_usable(&good));
     type Corruption = fn(&mut MemberMap);
     let corruptions: [Corruption; 5] = [
@@ -214,10 +220,10 @@ proptest! {
         prop_assume!(is_usable(&a) && is_usable(&b));
         let (a, b) = (Topology::new(a, &founders(), VNODES, 3), Topology::new(b, &founders(), VNODES, 3));
         for range in a.held().ranges().take(12) {
-            let found: BTreeSet<u64> = b.overlapping(range).iter().map(|range| range.until).collect();
+            let found: SortedSet<u64> = b.overlapping(range).iter().map(|range| range.until).collect();
             // Two arcs overlap exactly if one holds the other's end.
             let overlaps = |other: &TokenRange| range.contains(Token(other.until)) || other.contains(Token(range.until));
-            let expected: BTreeSet<u64> = b.held().ranges().filter(overlaps).map(|range| range.until).collect();
+            let expected: SortedSet<u64> = b.held().ranges().filter(overlaps).map(|range| range.until).collect();
             prop_assert_eq!(found, expected);
         }
     }
@@ -246,7 +252,7 @@ fn leaving_node_does_not_await_itself_or_replaced_members() {
 fn departed_members_do_not_count_toward_the_limit() {
     for (phase, usable) in [(Phase::Left, true), (Phase::Normal, false)] {
         let mut members: MemberMap =
-            (1..=MEMBERS_MAX as u16).map(|node| (NodeId(node), RingMember::founder())).collect();
+            by_insertion((1..=MEMBERS_MAX as u16).map(|node| (NodeId(node), RingMember::founder())));
         members.insert(NodeId(20_000), member(phase, None));
         assert_eq!(is_usable(&members), usable);
     }
@@ -256,7 +262,7 @@ fn departed_members_do_not_count_toward_the_limit() {
 fn a_range_was_missed_if_it_was_being_given_up_and_all_its_other_holders_were_exchanged() {
     let key = Key(b"k".to_vec());
     let with = |changes: &[(NodeId, Phase)]| {
-        let mut members: MemberMap = founders().into_iter().map(|node| (node, RingMember::founder())).collect();
+        let mut members: MemberMap = founding_members();
         members.extend(changes.iter().map(|&(node, phase)| (node, member(phase, None))));
         Topology::new(members, &founders(), 1, 2)
     };

@@ -1,10 +1,10 @@
 //! Tests the table against a plain map, and its trees against tables with the same content but a
 //! different history.
 
-use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::vec;
 
+use hearsay_support::internal::SortedSet;
 use proptest::prelude::*;
 
 use super::*;
@@ -48,7 +48,7 @@ fn change() -> impl Strategy<Value = Change> {
 fn digests_distinguish_absence_tombstone_and_empty_value() {
     let key = key(1);
     let empty = Version { stamp: WallTime(1), value: Some(Value(vec![])) };
-    let digests: BTreeSet<Digest> = [
+    let digests: SortedSet<Digest> = [
         version_digest(&key, None),
         version_digest(&key, Some(&version(1, None))),
         version_digest(&key, Some(&version(2, None))),
@@ -56,7 +56,8 @@ fn digests_distinguish_absence_tombstone_and_empty_value() {
         version_digest(&key, Some(&version(1, Some(0)))),
         version_digest(&Key(b"k".to_vec()), Some(&version(1, None))),
     ]
-    .into();
+    .into_iter()
+    .collect();
     assert_eq!(digests.len(), 6);
 }
 

@@ -1,5 +1,7 @@
 //! Tests of scheduled and requested sessions and of the concurrency limits.
 
+use hearsay_support::internal::SortedSet;
+
 use super::*;
 
 /// Discards the messages in flight and returns their recipients in order.
@@ -27,9 +29,9 @@ fn the_schedule_goes_round_the_live_peers() {
 #[test]
 fn intervals_differ_from_one_another_and_between_nodes() {
     let mut cluster = TestCluster::with_schedule(2, 2, 2, 1_000);
-    let first: BTreeSet<Option<Time>> = [N1, N2].map(|id| cluster.nodes[&id].sync.next_deadline()).into();
+    let first: SortedSet<Option<Time>> = [N1, N2].iter().map(|id| cluster.nodes[id].sync.next_deadline()).collect();
     assert_eq!(first.len(), 2);
-    let mut waits = BTreeSet::new();
+    let mut waits = SortedSet::new();
     for _ in 0..5 {
         let before = cluster.now;
         cluster.pass_deadline(N1);

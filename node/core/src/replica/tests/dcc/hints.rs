@@ -3,6 +3,7 @@
 use alloc::format;
 use alloc::vec::Vec;
 
+use crate::common::collect::heapsort;
 use crate::replica::tests::cluster::{TestCluster, config, key};
 use crate::replica::tests::prelude::*;
 use crate::storage::table::record_digest;
@@ -45,7 +46,7 @@ fn is_unavailable(response: Option<ClientResponse>) -> bool {
 fn read(cluster: &mut TestCluster, node: NodeId, name: &str) -> (Vec<Value>, Vec<u8>) {
     match cluster.get(node, &key(name), Level::Quorum) {
         Some(ClientResponse::Siblings { mut values, context }) => {
-            values.sort();
+            heapsort(&mut values);
             (values, context)
         }
         other => panic!("{other:?}"),
@@ -59,7 +60,7 @@ fn values(names: &[&str]) -> Vec<Value> {
 fn values_at(cluster: &TestCluster, node: NodeId, name: &str) -> Vec<Value> {
     let container = cluster.container(node, &key(name)).expect("the node is running");
     let mut values: Vec<Value> = container.values().iter().map(|(_, value)| value.clone()).collect();
-    values.sort();
+    heapsort(&mut values);
     values
 }
 
@@ -178,7 +179,7 @@ fn any_is_answered_by_a_hint_when_no_replica_is_in_reach_and_loses_nothing() {
         cluster.run_until("every replica has its hint", 20_000, |cluster| cluster.pending() == 0);
         let expected: Vec<&str> = expected.iter().map(alloc::string::String::as_str).collect();
         let mut expected = values(&expected);
-        expected.sort();
+        heapsort(&mut expected);
         for node in &replicas {
             assert_eq!(values_at(&cluster, *node, "k"), expected, "{node} in round {round}");
         }

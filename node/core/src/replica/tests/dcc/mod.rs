@@ -10,6 +10,7 @@ mod unreachable_replicas;
 use alloc::vec::Vec;
 
 use super::cluster::{TestCluster, config, key};
+use crate::common::collect::heapsort;
 use crate::replica::tests::boot_member;
 use crate::replica::tests::prelude::*;
 use crate::storage::disk_format;
@@ -32,7 +33,7 @@ fn put(cluster: &mut TestCluster, node: u16, value: &str, context: &[u8]) {
 fn read(cluster: &mut TestCluster, node: u16) -> (Vec<Value>, Vec<u8>) {
     match cluster.get(NodeId(node), &key("k"), Level::Quorum) {
         Some(ClientResponse::Siblings { mut values, context }) => {
-            values.sort();
+            heapsort(&mut values);
             (values, context)
         }
         other => panic!("{other:?}"),

@@ -4,6 +4,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::common::collect::heapsort;
 use crate::replica::tests::cluster::{TestCluster, config, key};
 use crate::replica::tests::prelude::*;
 
@@ -29,7 +30,7 @@ fn scan(cluster: &mut TestCluster, node: NodeId, range: KeyRange, limit: u32) ->
                 assert!(page.len() <= limit as usize && page.iter().all(|row| range.contains(&row.key)));
                 for row in page {
                     let mut values: Vec<String> = row.values.iter().map(|value| text(&value.0)).collect();
-                    values.sort();
+                    heapsort(&mut values);
                     rows.push((format!("{}={}", text(&row.key.0), values.join(",")), row.context));
                 }
                 let Some(next) = next else { return rows };

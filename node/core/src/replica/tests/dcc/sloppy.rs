@@ -3,6 +3,7 @@
 
 use alloc::vec::Vec;
 
+use crate::common::collect::heapsort;
 use crate::replica::tests::cluster::{TestCluster, config, key};
 use crate::replica::tests::prelude::*;
 
@@ -38,7 +39,7 @@ fn is_unavailable(response: Option<ClientResponse>) -> bool {
 fn read(cluster: &mut TestCluster, node: NodeId) -> (Vec<Value>, Vec<u8>) {
     match cluster.get(node, &key("k"), Level::Quorum) {
         Some(ClientResponse::Siblings { mut values, context }) => {
-            values.sort();
+            heapsort(&mut values);
             (values, context)
         }
         other => panic!("{other:?}"),

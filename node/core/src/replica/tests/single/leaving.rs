@@ -3,6 +3,7 @@
 use super::ring::{NEW, receive_member_update};
 use super::*;
 use crate::api::peer::RingMessage;
+use crate::common::collect::heapsort;
 use crate::ring::topology::Phase;
 
 fn with_hints(members: u16) -> Single {
@@ -39,7 +40,7 @@ fn an_unacknowledged_hint_is_offered_to_each_remaining_member() {
     let mut asked: Vec<u16> = hint_recipients(&mut leaving(1), 10_000).iter().map(|(to, _)| to.0).collect();
     assert_eq!(asked[4], asked[0], "and then from the beginning: {asked:?}");
     asked.truncate(4);
-    asked.sort_unstable();
+    heapsort(&mut asked);
     assert_eq!(asked, [2, 4, 5, 6]);
 }
 

@@ -11,13 +11,14 @@ mod ring;
 mod scans;
 mod siblings;
 
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
 use proptest::prelude::*;
+
+use hearsay_support::internal::SortedMap;
 
 use super::cluster::key;
 use crate::api::peer::causal::CausalMessage;
@@ -663,9 +664,9 @@ fn each_request_and_message_is_counted_as_what_it_is() {
 
     for (input, names) in cases {
         let mut node = Single::new(config(), &[(key.clone(), version(5))]);
-        let mut expected = BTreeMap::from(node.replica.node.counters.named());
+        let mut expected = SortedMap::from_iter(node.replica.node.counters.named());
         names.iter().for_each(|name| *expected.get_mut(*name).expect("a counter") += 1);
         node.input(input);
-        assert_eq!(BTreeMap::from(node.replica.node.counters.named()), expected, "{names:?}");
+        assert_eq!(SortedMap::from_iter(node.replica.node.counters.named()), expected, "{names:?}");
     }
 }

@@ -16,6 +16,7 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use hearsay_support::internal::SortedMap;
 use rand::RngExt;
 use rand::seq::IteratorRandom;
 use rand_chacha::ChaCha8Rng;
@@ -65,7 +66,7 @@ struct Model {
     rng: ChaCha8Rng,
     planted: Planted,
     log_max: usize,
-    nodes: BTreeMap<NodeId, Node>,
+    nodes: SortedMap<NodeId, Node>,
     in_flight: Vec<(NodeId, NodeId, Message)>,
     /// Copies that arrive long afterwards.
     late: Vec<(NodeId, NodeId, Message)>,

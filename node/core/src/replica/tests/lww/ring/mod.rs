@@ -5,16 +5,18 @@
 
 mod crashes;
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use hearsay_support::internal::{SortedMap, SortedSet};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
+use crate::common::collect::by_insertion;
 use crate::common::rng::sub_stream;
 use crate::replica::tests::cluster::{TestCluster, config, key};
 use crate::replica::tests::prelude::*;
@@ -48,7 +50,7 @@ pub(in crate::replica::tests) struct Run {
     seed: u64,
     keys: Vec<Key>,
     floors: Vec<u64>,
-    in_flight: BTreeMap<RequestId, InFlight>,
+    in_flight: SortedMap<RequestId, InFlight>,
     pub(in crate::replica::tests) violations: Vec<String>,
     reads: u64,
     writes: u64,
@@ -68,7 +70,7 @@ impl Run {
             seed,
             keys: (0..KEYS).map(|number| key(&format!("k{number}"))).collect(),
             floors: vec![0; KEYS],
-            in_flight: BTreeMap::new(),
+            in_flight: SortedMap::new(),
             violations: Vec::new(),
             reads: 0,
             writes: 0,
@@ -180,7 +182,7 @@ impl Run {
 
     fn is_over(&self) -> bool {
         let up = self.up();
-        let views: BTreeSet<View> = up.iter().map(|node| self.cluster.topology(*node).view()).collect();
+        let views: SortedSet<View> = up.iter().map(|node| self.cluster.topology(*node).view()).collect();
         let expected = |node: &NodeId| {
             let topology = self.cluster.topology(*node);
             !topology.is_changing() && self.gone.iter().all(|gone| !topology.is_member(*gone))
@@ -487,7 +489,7 @@ fn a_dead_node_is_replaced_under_load_by_one_on_its_tokens() {
     let runs: Vec<Run> = (0..6).map(|seed| run(&[Replace(3, 7)], seed, Planted::NONE)).collect();
     assert_good(&runs);
     let before = Topology::new(
-        (1..=5).map(|node| (NodeId(node), ring::topology::RingMember::founder())).collect(),
+        by_insertion((1..=5).map(|node| (NodeId(node), ring::topology::RingMember::founder()))),
         &settings(5).members,
         4,
         3,
