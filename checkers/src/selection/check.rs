@@ -10,6 +10,9 @@ use crate::verdict::options::CheckOptions;
 
 /// Checks a case against the named models, and returns their verdicts in the same order.
 ///
+/// Each process is one session. In a run of Hearsay, a client can continue as a new process, so check
+/// a run with `hearsay::engine::judge::judge_run` instead.
+///
 /// # Errors
 /// Returns an error if a name is unknown. No model is checked in that case.
 pub fn judge<S: AsRef<str>>(case: &Case, names: &[S], options: &CheckOptions) -> Result<Vec<Verdict>, UnknownChecker> {

@@ -163,6 +163,22 @@ fn is_conditional(stronger: &str, weaker: &str, options: &CheckOptions) -> bool 
 }
 
 impl Lattice {
+    /// Adds violations that other evidence shows, such as the sessions of a run or its order of writes.
+    #[doc(hidden)]
+    pub fn add_violations(&mut self, violations: Vec<Verdict>) {
+        for standing in self.standings.iter_mut().filter(|standing| standing.judgement == Judgement::Holds) {
+            let violation = violations.iter().find(|violation| violation.checker == standing.model);
+            // A pass that was inferred from a stronger model may have lost its basis.
+            if let Some(verdict) = violation.cloned().or(standing.verdict.take()) {
+                *standing = Standing::checked(standing.model, verdict);
+            }
+        }
+
+        // A known order of writes is an additional assumption, as real-time order is.
+        self.suspend_implications(&CheckOptions { real_time_writes: true, ..CheckOptions::default() });
+        self.propagate();
+    }
+
     /// Removes each conditional implication that this history does not satisfy.
     fn suspend_implications(&mut self, options: &CheckOptions) {
         for at in 0..self.standings.len() {

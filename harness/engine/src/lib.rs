@@ -82,6 +82,7 @@ pub mod internal {
     pub use crate::run::run;
     pub use crate::schedule::{load, non_members, timeline};
     pub use crate::verdicts::judge;
+    pub use crate::verdicts::missing_evidence::needs_run_evidence;
     pub use crate::verdicts::unexercised::stalled_writes;
 }
 

@@ -23,6 +23,8 @@ pub struct Records {
     pub facts: Option<Facts>,
     /// The history files of the programs of the `command` workload.
     pub(crate) histories: Vec<PathBuf>,
+    /// Whether the records were loaded from a run. Runs of earlier releases may have none.
+    pub(crate) is_loaded: bool,
 }
 
 impl Records {
@@ -44,6 +46,7 @@ impl Records {
             versions,
             facts,
             histories,
+            is_loaded: true,
         })
     }
 }

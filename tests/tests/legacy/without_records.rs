@@ -4,11 +4,14 @@
 
 use std::fs;
 
+use hearsay::engine::Records;
 use hearsay::engine::report::JudgedVerdict;
-use hearsay::engine::v2::judge::{judge_case, judged_report, options_of};
+use hearsay::engine::store::{RunDirectory, plain_or_compressed};
+use hearsay::engine::v2::judge::{build_report, judge_case, judge_run, judged_report, options_of};
 use hearsay::{campaign, plan, sim};
 use hearsay_checkers::{Judgement, Verdict, judge};
 use hearsay_tests::TestDirectory;
+use serde_json::Value;
 
 const MODEL: &str = "monotonic-reads";
 
@@ -29,7 +32,7 @@ fn campaign_text(level: &str) -> String {
 struct Verdicts {
     complete: Judgement,
     history_alone: Judgement,
-    released: [Verdict; 2],
+    released: [Verdict; 4],
 }
 
 fn check(level: &str, seed: u64) -> Verdicts {
@@ -38,6 +41,7 @@ fn check(level: &str, seed: u64) -> Verdicts {
     let case = run.case.as_ref().unwrap().as_ref().unwrap();
     let options = |checker: &str| options_of(&plan, 0, checker);
     let find = |all: Vec<JudgedVerdict>| all.into_iter().find(|it| it.verdict.checker == MODEL).unwrap().verdict;
+    let none = Records::default();
 
     Verdicts {
         complete: find(run.to_report(&plan, String::new(), String::new()).verdicts).judgement,
@@ -45,6 +49,8 @@ fn check(level: &str, seed: u64) -> Verdicts {
         released: [
             find(judge_case(case, &plan.expect, options).unwrap()),
             find(judged_report(&plan, Some(Ok(case)), Default::default(), run.ran.clone()).verdicts),
+            find(judge_run((&plan, case, &none), &plan.expect, &options, &[]).unwrap()),
+            find(build_report(&plan, Some(Ok(case)), Default::default(), run.ran.clone(), &[], &none).verdicts),
         ],
     }
 }
@@ -76,5 +82,30 @@ fn the_check_of_a_run_names_its_missing_plan() {
     place.run(&["run", "c.yaml", "--sim", "--seed", "1"]).expect_code(0);
     fs::remove_file(place.latest().join("plan.yaml")).unwrap();
 
-    place.run(&["check", "store/latest", "--model", MODEL]).expect_code(0).expect_output("with its plan.yaml");
+    place.run(&["check", "store/latest", "--model", MODEL]).expect_code(0).expect_output("has no plan.yaml");
+}
+
+#[test]
+fn every_check_of_a_stored_run_finds_a_violation_that_only_its_records_show() {
+    hearsay_tests::run_as_computation();
+    let is_hidden = |run: Verdicts| run.complete == Judgement::Violated && run.history_alone == Judgement::Holds;
+    let seed = (1..=300).find(|seed| is_hidden(check("one", *seed))).unwrap();
+    let place = TestDirectory::new();
+    place.file("c.yaml", &campaign_text("one"));
+    place.run(&["run", "c.yaml", "--sim", "--seed", &seed.to_string()]).expect_code(1);
+    let history = plain_or_compressed(&RunDirectory::open(&place.latest()).history()).display().to_string();
+    let json = |arguments: &[&str]| serde_json::from_str::<Value>(&place.run(arguments).stdout).unwrap();
+
+    place.run(&["check", &history, "--model", MODEL]).expect_code(1);
+    place.run(&["check", "store/latest/history.jsonl", "--model", MODEL, "--html", "page.html"]).expect_code(1);
+    let all = json(&["check", &history, "--json"]);
+    let entry = all["verdicts"].as_array().unwrap().iter().find(|entry| entry["verdict"]["checker"] == MODEL);
+    assert_eq!(entry.unwrap()["outcome"], "violation");
+    for path in ["store/latest", &history] {
+        let models = &json(&["check", path, "--strongest", "--json"])["models"];
+        assert_eq!([&models[MODEL], &models["monotonic-quorum-reads"]], ["violated"; 2], "{path}");
+    }
+
+    fs::remove_file(place.latest().join("plan.yaml")).unwrap();
+    place.run(&["check", &history, "--model", MODEL]).expect_code(0).expect_output("can miss a violation");
 }

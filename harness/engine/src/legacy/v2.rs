@@ -145,6 +145,7 @@ pub mod judge {
     use hearsay_workloads::Expectation;
 
     use crate::internal::judge as current;
+    use crate::legacy::without_records::{is_placeholder, qualify_report, qualify_verdicts};
     use crate::report::{JudgedVerdict, RunReport};
     use crate::store::RunDirectory;
     use crate::{Records, RunOutcome};
@@ -170,11 +171,17 @@ pub mod judge {
         given: &[Verdict],
         records: &Records,
     ) -> RunReport {
-        current::build_report(&plan.into(), case, (directory, replay), run_outcome, given, records).into()
+        let current = current::build_report(&plan.into(), case, (directory, replay), run_outcome, given, records);
+        let mut report = current.into();
+        if let Some(Ok(case)) = case.filter(|_| is_placeholder(records)) {
+            qualify_report(plan, case, given, &mut report);
+        }
+        report
     }
 
     /// Returns the verdicts of a run of `plan`. It uses the run's sessions, clock faults and records, and
-    /// it requires evidence for a pass.
+    /// it requires evidence for a pass. With `Records::default()`, a session model holds only if the
+    /// history is linearizable.
     ///
     /// `options` returns the options for a checker's name. `given` holds the verdicts of checkers that ran
     /// elsewhere, such as a model program. The checkers `restarts` and `forbidden-logs` are skipped, because
@@ -189,7 +196,11 @@ pub mod judge {
         options: &dyn Fn(&str) -> CheckOptions,
         given: &[Verdict],
     ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
-        current::judge_run((&plan.into(), case, records), expect, options, given)
+        let mut verdicts = current::judge_run((&plan.into(), case, records), expect, options, given)?;
+        if is_placeholder(records) {
+            qualify_verdicts(case, options, given, &mut verdicts);
+        }
+        Ok(verdicts)
     }
 
     /// Returns whether a checker of this plan needs more than the run's `Case`.

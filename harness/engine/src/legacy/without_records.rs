@@ -10,11 +10,13 @@ use crate::evidence::add_note;
 use crate::report::{JudgedVerdict, RunReport, outcome_of, required_outcome};
 use crate::v2::judge::{build_report, options_of};
 use crate::verdicts::judge::judge_without_plan;
-use crate::verdicts::missing_evidence::MissingEvidence;
+use crate::verdicts::missing_evidence::{Lack, MissingEvidence};
 use crate::{Records, RunOutcome};
 
-const NO_RECORDS: &str = "The check lacks the run's records, such as the versions of writes and failed assertions. \
-    Call `build_report` with them.";
+const NO_RECORDS: Lack = Lack {
+    description: "The check lacks the run's records, such as the versions of writes and failed assertions.",
+    help: "Call `build_report` with them.",
+};
 
 /// Runs the checkers in `expect` and compares each verdict with its expectation.
 ///
@@ -68,32 +70,49 @@ pub(super) fn report(
     run_outcome: RunOutcome,
     given: &[Verdict],
 ) -> RunReport {
-    let mut report = build_report(plan, case, location, run_outcome, given, &Records::default());
-    let Some(Ok(case)) = case else { return report };
+    build_report(plan, case, location, run_outcome, given, &Records::default())
+}
 
+/// Returns whether a program passed `Records::default()` instead of the records of its run.
+#[inline]
+pub(super) fn is_placeholder(records: &Records) -> bool {
+    !records.is_loaded && records.facts.is_none() && records.versions.is_empty() && records.observations.is_empty()
+}
+
+/// Qualifies the passes of a report that was built without records, and updates its outcome.
+#[inline]
+pub(super) fn qualify_report(plan: &Plan, case: &Case, given: &[Verdict], report: &mut RunReport) {
     let ended = report.phases.last().map_or(0, |phase| phase.to);
-    let options = |checker: &str| options_of(plan, ended, checker);
-    let missing = MissingEvidence::new(case, &options, NO_RECORDS);
+    qualify_verdicts(case, &|checker| options_of(plan, ended, checker), given, &mut report.verdicts);
+    report.outcome = outcome_of(&report.verdicts, &report.problems);
+    report.exit_code = report.outcome.exit_code();
+}
+
+/// Qualifies the passes of a check without records. The verdicts in `given` are the caller's own.
+#[inline]
+pub(super) fn qualify_verdicts(
+    case: &Case,
+    options: &dyn Fn(&str) -> CheckOptions,
+    given: &[Verdict],
+    verdicts: &mut [JudgedVerdict],
+) {
+    let missing = MissingEvidence::new(case, options, NO_RECORDS);
     let is_own_pass = |judged: &JudgedVerdict| {
         judged.verdict.judgement == Judgement::Holds && !judged.is_measurement() && !given.contains(&judged.verdict)
     };
-    for judged in report.verdicts.iter_mut().filter(|judged| is_own_pass(judged)) {
+    for judged in verdicts.iter_mut().filter(|judged| is_own_pass(judged)) {
         missing.qualify(&mut judged.verdict);
         if judged.verdict.judgement != Judgement::Holds {
             judged.outcome = required_outcome(judged.expectation, &judged.verdict);
         }
     }
-
-    report.outcome = outcome_of(&report.verdicts, &report.problems);
-    report.exit_code = report.outcome.exit_code();
-    report
 }
 
 /// Names the missing records in each pass.
 #[inline]
 pub(super) fn noted(mut verdicts: Vec<Verdict>) -> Vec<Verdict> {
     for verdict in verdicts.iter_mut().filter(|verdict| verdict.judgement == Judgement::Holds) {
-        add_note(verdict, NO_RECORDS);
+        add_note(verdict, NO_RECORDS.description);
     }
     verdicts
 }

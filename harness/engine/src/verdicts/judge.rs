@@ -38,7 +38,7 @@ use crate::records::Records;
 use crate::schedule::load::availability;
 use crate::semantics::{derive_semantics, orders_writes_by_time, qualify_pass};
 use crate::verdicts::limits::judge_limits;
-use crate::verdicts::missing_evidence::MissingEvidence;
+use crate::verdicts::missing_evidence::{Lack, MissingEvidence};
 use crate::verdicts::restarts::judge_restarts;
 use crate::verdicts::staleness;
 use crate::verdicts::unexercised::{
@@ -67,8 +67,10 @@ pub fn judge_without_plan(
     })
 }
 
-const NO_PLAN: &str = "The check lacks the run's plan and records, which give the sessions and the order of writes. \
-    Check the run's directory with its plan.yaml, or call `judge_run`.";
+const NO_PLAN: Lack = Lack {
+    description: "The check lacks the run's plan and records.",
+    help: "They give the sessions and the order of writes, so check the run with its plan.yaml.",
+};
 
 /// Returns the verdicts of a run of `plan`. It uses the run's sessions, clock faults and records, and
 /// it requires evidence for a pass.

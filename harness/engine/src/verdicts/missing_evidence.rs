@@ -13,17 +13,29 @@ use crate::semantics::USE_WRITE_ORDER;
 
 const LINEARIZABLE: &str = "linearizable";
 
-/// A run, and the description of the evidence that its check lacks.
+/// Returns whether a model depends on the sessions of a run or on its order of writes.
+pub fn needs_run_evidence(model: &str) -> bool {
+    depends_on_sessions(model) || USE_WRITE_ORDER.contains(&model)
+}
+
+/// The evidence that a check lacks, and the way to provide it.
+#[derive(Clone, Copy)]
+pub(crate) struct Lack {
+    pub(crate) description: &'static str,
+    pub(crate) help: &'static str,
+}
+
+/// A run, and the evidence that its check lacks.
 pub(crate) struct MissingEvidence<'a> {
     case: &'a Case,
     options: &'a dyn Fn(&str) -> CheckOptions,
-    description: &'a str,
+    lack: Lack,
     is_linearizable: OnceCell<bool>,
 }
 
 impl<'a> MissingEvidence<'a> {
-    pub(crate) fn new(case: &'a Case, options: &'a dyn Fn(&str) -> CheckOptions, description: &'a str) -> Self {
-        MissingEvidence { case, options, description, is_linearizable: OnceCell::new() }
+    pub(crate) fn new(case: &'a Case, options: &'a dyn Fn(&str) -> CheckOptions, lack: Lack) -> Self {
+        MissingEvidence { case, options, lack, is_linearizable: OnceCell::new() }
     }
 
     /// Names the missing evidence in a pass, and withdraws a pass that depends on it.
@@ -32,13 +44,14 @@ impl<'a> MissingEvidence<'a> {
             return;
         }
 
-        let model = verdict.checker.as_str();
-        let needs_evidence = depends_on_sessions(model) || USE_WRITE_ORDER.contains(&model);
-        if needs_evidence && !self.is_linearizable() {
+        let Lack { description, help } = self.lack;
+        if needs_run_evidence(&verdict.checker) && !self.is_linearizable() {
+            let reason = format!("The history alone shows no violation. {description} {help}");
             verdict.explanation.clear();
-            *verdict = verdict.clone().unknown(Reason::NotObserved, "The history alone shows no violation.");
+            *verdict = verdict.clone().unknown(Reason::NotObserved, reason);
+        } else {
+            add_note(verdict, description);
         }
-        add_note(verdict, self.description);
     }
 
     fn is_linearizable(&self) -> bool {

@@ -61,13 +61,13 @@ pub(crate) struct CheckArgs {
 
 /// The result, as `--json` prints it.
 #[derive(Debug, Serialize)]
-struct CheckResult {
+pub(super) struct CheckResult {
     path: String,
     outcome: Outcome,
     exit_code: u8,
     notes: Vec<String>,
     #[serde(rename = "verdicts")]
-    results: Results,
+    pub(super) results: Results,
     problems: Vec<Problem>,
 }
 
@@ -106,8 +106,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
         return match load_case(path) {
             Ok(case) => {
                 let title = format!("hearsay check {}, commit {}", path.display(), hearsay_engine::commit());
-                let (notes, options, svg) = (&case.history.notes, args.models.options(), args.models.svg.as_deref());
-                strongest::check(&title, notes, &case, &options, svg, args.json, progress)
+                strongest::check(&title, case.history.notes.clone(), &case, args, progress)
             }
             Err(error) => {
                 drop(progress);
@@ -133,7 +132,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
 }
 
 /// Loads a stored run, checks its history, and combines the verdicts with its stored problems.
-fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
+pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
     let case = load_case(path).map_err(|error| error.to_string())?;
     let plan = load_plan(path)?;
     let ended = case.phases.last().map_or(0, |phase| phase.to);

@@ -9,7 +9,9 @@ use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, strongest, verdic
 use hearsay_engine::exit::Outcome;
 use serde::Serialize;
 
+use super::check::CheckArgs;
 use super::progress::Progress;
+use super::run_evidence;
 use crate::cli::output::{print, print_json, report_usage_error};
 
 /// The result, as `--json` prints it.
@@ -25,23 +27,22 @@ struct JsonOutput {
 /// weakest that are violated. The exit code is 2 if every verdict is `unknown`, and 0 otherwise.
 pub(crate) fn check(
     title: &str,
-    notes: &[String],
+    mut notes: Vec<String>,
     case: &Case,
-    options: &CheckOptions,
-    svg: Option<&Path>,
-    json: bool,
+    args: &CheckArgs,
     progress: Progress,
 ) -> ExitCode {
-    let lattice = strongest(case, options);
+    let mut lattice = strongest(case, &args.models.options());
+    notes.extend(run_evidence::apply(args, &mut lattice.verdicts(), Some(&mut lattice)));
     drop(progress);
-    if let Some(path) = svg
+    if let Some(path) = &args.models.svg
         && let Err(error) = write(path, &lattice.to_svg())
     {
         return report_usage_error(&error);
     }
     let undecided = lattice.standings.iter().all(|standing| standing.judgement == Judgement::Unknown);
     let outcome = if undecided { Outcome::Unknown } else { Outcome::AsExpected };
-    if json {
+    if args.json {
         let models = lattice.standings.iter().map(|standing| (standing.model, standing.judgement)).collect();
         let (strongest, weakest_broken) = (lattice.strongest(), lattice.weakest_broken());
         print_json(&JsonOutput { strongest, weakest_broken, models, exit_code: outcome.exit_code() });
