@@ -24,6 +24,7 @@ pub struct Records {
     /// The history files of the programs of the `command` workload.
     pub(crate) histories: Vec<PathBuf>,
     /// Whether the records were loaded from a run. Runs of earlier releases may have none.
+    #[cfg_attr(without_legacy, allow(dead_code, reason = "only released functions read it"))]
     pub(crate) is_loaded: bool,
 }
 
