@@ -163,13 +163,13 @@ fn is_conditional(stronger: &str, weaker: &str, options: &CheckOptions) -> bool 
 }
 
 impl Lattice {
-    /// Adds violations that other evidence shows, such as the sessions of a run or its order of writes.
+    /// Replaces passes with verdicts that rest on other evidence, such as the sessions of a run.
     #[doc(hidden)]
-    pub fn add_violations(&mut self, violations: Vec<Verdict>) {
+    pub fn revise_passes(&mut self, revisions: Vec<Verdict>) {
         for standing in self.standings.iter_mut().filter(|standing| standing.judgement == Judgement::Holds) {
-            let violation = violations.iter().find(|violation| violation.checker == standing.model);
+            let revision = revisions.iter().find(|revision| revision.checker == standing.model);
             // A pass that was inferred from a stronger model may have lost its basis.
-            if let Some(verdict) = violation.cloned().or(standing.verdict.take()) {
+            if let Some(verdict) = revision.cloned().or(standing.verdict.take()) {
                 *standing = Standing::checked(standing.model, verdict);
             }
         }

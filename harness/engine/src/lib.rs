@@ -81,6 +81,7 @@ pub mod internal {
     pub use crate::report::unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
     pub use crate::run::run;
     pub use crate::schedule::{load, non_members, timeline};
+    pub use crate::semantics::sessions::likely_sessions;
     pub use crate::verdicts::judge;
     pub use crate::verdicts::missing_evidence::needs_run_evidence;
     pub use crate::verdicts::unexercised::stalled_writes;

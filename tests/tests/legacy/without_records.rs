@@ -106,6 +106,57 @@ fn every_check_of_a_stored_run_finds_a_violation_that_only_its_records_show() {
         assert_eq!([&models[MODEL], &models["monotonic-quorum-reads"]], ["violated"; 2], "{path}");
     }
 
+    fs::copy(&history, place.path().join("copy.jsonl.gz")).unwrap();
+    let is_unknown = |path: &str, options: &[&str], reason: &str| {
+        place.run(&[&["check", path, "--model", MODEL], options].concat()).expect_code(2).expect_output(reason);
+    };
+    is_unknown("copy.jsonl.gz", &[], "directory");
+    is_unknown(&history, &["--memory", "1GiB"], "--memory");
+    is_unknown(&history, &["--format", "json"], "options");
+    assert_ne!(json(&["check", "copy.jsonl.gz", "--strongest", "--json"])["models"][MODEL], "holds");
+
     fs::remove_file(place.latest().join("plan.yaml")).unwrap();
-    place.run(&["check", &history, "--model", MODEL]).expect_code(0).expect_output("can miss a violation");
+    is_unknown(&history, &[], "plan.yaml");
+}
+
+#[test]
+fn a_copy_of_a_linearizable_history_passes() {
+    let place = TestDirectory::new();
+    place.file("c.yaml", &campaign_text("quorum"));
+    place.run(&["run", "c.yaml", "--sim", "--seed", "1"]).expect_code(0);
+    let history = plain_or_compressed(&RunDirectory::open(&place.latest()).history());
+    fs::copy(history, place.path().join("copy.jsonl.gz")).unwrap();
+
+    place.run(&["check", "copy.jsonl.gz", "--model", MODEL]).expect_code(0);
+}
+
+#[test]
+fn a_history_does_not_pass_because_a_client_continued_as_another_process() {
+    let place = TestDirectory::new();
+    let history = |last_value: u64| {
+        let operations = [
+            (1, "write", "ok", 1),
+            (1, "write", "ok", 2),
+            (0, "read", "ok", 2),
+            (0, "write", "info", 3),
+            (2, "read", "ok", last_value),
+            (1, "read", "ok", 2),
+            (9, "read", "ok", 1),
+        ];
+        let events = operations.iter().flat_map(|&(process, f, outcome, value)| {
+            [(process, f, "invoke", (f == "write").then_some(value)), (process, f, outcome, Some(value))]
+        });
+        let line = |(index, (process, f, kind, value))| {
+            let event = serde_json::json!({
+                "index": index, "time": index, "type": kind, "process": process, "f": f, "key": "k", "value": value,
+            });
+            format!("{event}\n")
+        };
+        events.enumerate().map(line).collect::<String>()
+    };
+
+    for (last_value, code) in [(1, 2), (2, 0)] {
+        place.file("history.jsonl", &history(last_value));
+        place.run(&["check", "history.jsonl", "--model", MODEL]).expect_code(code);
+    }
 }

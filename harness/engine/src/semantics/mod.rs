@@ -1,6 +1,6 @@
 //! Derives the [`Semantics`] of a run from its plan and its records.
 
-mod sessions;
+pub(crate) mod sessions;
 #[cfg(test)]
 mod tests;
 mod write_order;

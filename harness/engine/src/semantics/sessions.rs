@@ -3,6 +3,7 @@
 //! A session has one slot. It ends early only if the subject limits its guarantees to a connection, or
 //! if the client's process or connection was discarded together with any session token in it.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use hearsay_checkers::record::{Datum, Process};
@@ -66,6 +67,46 @@ fn lost_state(client: &Client, step: &Step<'_>, is_old_run: bool) -> Ends {
         _ if client.built_in() == Some("zookeeper") => Ends::OwnSession,
         _ => Ends::Nothing,
     }
+}
+
+/// Returns the sessions that a history without a plan has if a run numbered its processes. A run adds
+/// its number of slots to the process of an indeterminate operation, so that number is taken to be the
+/// distance that explains the most processes.
+pub fn likely_sessions(case: &Case) -> BTreeMap<OpIndex, ProcessId> {
+    /// Every distance is tried for this many indeterminate operations.
+    const SAMPLED: usize = 32;
+
+    let steps = steps(case);
+    let mut first_steps = SortedMap::new();
+    let mut last_steps = SortedMap::new();
+    for step in &steps {
+        first_steps.entry(step.process).or_insert(step.index);
+        last_steps.insert(step.process, step);
+    }
+
+    let mut successors: SortedMap<u64, usize> = SortedMap::new();
+    for retired in last_steps.values().filter(|step| step.outcome == Outcome::Info).take(SAMPLED) {
+        for (process, _) in first_steps.iter().filter(|(it, first)| **it > retired.process && **first > retired.index) {
+            *successors.entry(process - retired.process).or_default() += 1;
+        }
+    }
+    // The processes of one slot never overlap.
+    let is_sequential = |slots: u64| {
+        let previous = |process: u64| last_steps.get(&process.checked_sub(slots)?);
+        first_steps.iter().all(|(process, first)| previous(*process).is_none_or(|last| last.index < *first))
+    };
+    let mut candidates = Vec::from_iter(successors.into_iter().map(|(slots, count)| (Reverse(count), slots)));
+    candidates.sort_unstable();
+    let Some((_, slots)) = candidates.into_iter().find(|(_, slots)| is_sequential(*slots)) else {
+        return BTreeMap::new();
+    };
+
+    let mut firsts = SortedMap::new();
+    let sessions = steps.iter().filter_map(|step| {
+        let session = *firsts.entry(step.process % slots).or_insert(step.process);
+        (session != step.process).then_some((step.index, ProcessId(session)))
+    });
+    sessions.collect()
 }
 
 /// Numbers each session like its first process, unless an earlier session has that number.

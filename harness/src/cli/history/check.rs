@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use hearsay_checkers::{Case, STALENESS, Verdict};
+use hearsay_checkers::{Case, STALENESS, UnknownChecker, Verdict};
 use hearsay_engine::Records;
 use hearsay_engine::blame::reports_data_loss;
 use hearsay_engine::exit::Outcome;
@@ -15,10 +15,10 @@ use hearsay_engine::internal::judge::{judge_run, judge_without_plan, options_of}
 use hearsay_engine::internal::{Circumstances, Results, RunReport};
 use hearsay_engine::programs::expected_verdicts;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind};
-use hearsay_engine::store::{RunDirectory, load_case, load_json};
+use hearsay_engine::store::{RunDirectory, StoreError, load_case, load_json};
 use hearsay_inputs::model_program;
-use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_plan::internal::Plan;
+use hearsay_plan::{FORBIDDEN_LOGS, PlanError};
 use hearsay_report::internal::render_judgement;
 use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 use serde::Serialize;
@@ -71,6 +71,19 @@ pub(super) struct CheckResult {
     problems: Vec<Problem>,
 }
 
+/// The reason why a stored run cannot be checked.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum RunError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Plan(#[from] PlanError),
+    #[error(transparent)]
+    Model(#[from] UnknownChecker),
+    #[error("{0}")]
+    Diagram(String),
+}
+
 /// Runs `hearsay check`.
 pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     let Some(path) = args.paths.iter().find(|path| is_run(path)) else {
@@ -106,7 +119,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
         return match load_case(path) {
             Ok(case) => {
                 let title = format!("hearsay check {}, commit {}", path.display(), hearsay_engine::commit());
-                strongest::check(&title, case.history.notes.clone(), &case, args, progress)
+                strongest::check(&title, &case.history.notes, (&case, None), args, progress)
             }
             Err(error) => {
                 drop(progress);
@@ -132,8 +145,8 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
 }
 
 /// Loads a stored run, checks its history, and combines the verdicts with its stored problems.
-pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
-    let case = load_case(path).map_err(|error| error.to_string())?;
+pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, RunError> {
+    let case = load_case(path)?;
     let plan = load_plan(path)?;
     let ended = case.phases.last().map_or(0, |phase| phase.to);
     let options = |checker: &str| match &plan {
@@ -141,7 +154,7 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, St
         None => args.models.options(),
     };
     let run = RunDirectory::open(path);
-    let records = Records::load(&run).map_err(|error| error.to_string())?;
+    let records = Records::load(&run)?;
     let mut expect = expectations(args, &case, plan.as_ref(), &records);
     if args.model.is_empty() && args.models.options().staleness_ms_max.is_some() {
         expect.entry(STALENESS.to_owned()).or_insert(Expectation::Holds);
@@ -156,14 +169,14 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, St
         }
         None => judge_without_plan(&case, &expect, &options, &[]),
     };
-    let mut verdicts = verdicts.map_err(|error| error.to_string())?;
+    let mut verdicts = verdicts?;
     if let Some(svg) = &args.models.svg {
         // Prefer an unexpected verdict for the diagram.
         let mut diagram_verdicts: Vec<&JudgedVerdict> = verdicts.iter().collect();
         diagram_verdicts.sort_by_key(|judged| judged.outcome == Outcome::AsExpected);
         let diagram_verdicts: Vec<Verdict> =
             diagram_verdicts.into_iter().map(|judged| judged.verdict.clone()).collect();
-        strongest::draw(svg, &case, &args.models.options(), &diagram_verdicts)?;
+        strongest::draw(svg, &case, &args.models.options(), &diagram_verdicts).map_err(RunError::Diagram)?;
     }
     // Keep the run's own problems. Checking again cannot make an ineffective fault take effect.
     let mut problems = Vec::new();
@@ -214,12 +227,12 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, St
     })
 }
 
-fn load_plan(path: &Path) -> Result<Option<Plan>, String> {
+fn load_plan(path: &Path) -> Result<Option<Plan>, RunError> {
     let plan = RunDirectory::open(path).plan();
     if !path.is_dir() || !plan.exists() {
         return Ok(None);
     }
-    Plan::load(&plan).map(Some).map_err(|error| error.to_string())
+    Ok(Some(Plan::load(&plan)?))
 }
 
 /// Returns the expectations of the named models. The default is the plan's models or, without a
@@ -253,18 +266,16 @@ fn expectations(
 
 /// Returns the run's verdict on forbidden log lines. The stored logs cannot be checked again,
 /// because they have no times, may have been truncated, and have the password removed.
-fn stored_log_verdict(path: &Path) -> Result<Option<Verdict>, String> {
-    let report: Option<RunReport> =
-        load_json(&RunDirectory::open(path).verdict()).map_err(|error| error.to_string())?;
+fn stored_log_verdict(path: &Path) -> Result<Option<Verdict>, RunError> {
+    let report: Option<RunReport> = load_json(&RunDirectory::open(path).verdict())?;
     let mut verdicts = report.into_iter().flat_map(|report| report.verdicts).map(|judged| judged.verdict);
     Ok(verdicts.find(|verdict| verdict.checker == FORBIDDEN_LOGS))
 }
 
 /// Returns the run's stored problems and its results on restarts, limits and unavailable faults, which
 /// cannot be derived from the history. Its measurements are also reused.
-fn stored_results(path: &Path) -> Result<(Vec<Problem>, Results), String> {
-    let report: Option<RunReport> =
-        load_json(&RunDirectory::open(path).verdict()).map_err(|error| error.to_string())?;
+fn stored_results(path: &Path) -> Result<(Vec<Problem>, Results), RunError> {
+    let report: Option<RunReport> = load_json(&RunDirectory::open(path).verdict())?;
     Ok(match report {
         Some(report) => {
             let mut results = report.results();

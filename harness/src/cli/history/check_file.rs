@@ -30,7 +30,8 @@ use super::check::CheckArgs;
 use super::input::Input;
 use super::jepsen_store::Comparison;
 use super::progress::Progress;
-use super::{run_evidence, strongest};
+use super::run_evidence::{self, Files};
+use super::strongest;
 use crate::cli::output::{Verbosity, print_json, print_result, report_usage_error, verbosity};
 
 /// The result, as `--json` prints it.
@@ -244,7 +245,8 @@ fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String
     request.accepts_unknown = args.models.memory.is_some();
     let mut loaded = check_or_load(args, &input, &request)?;
     if let Some(Checked { mut verdicts, mut lattice, linearizations, .. }) = loaded.checked {
-        loaded.notes.extend(run_evidence::apply(args, &mut verdicts, lattice.as_mut()));
+        let files = Files { input: &input, is_native: loaded.format.is_none() };
+        run_evidence::apply(args, Some(files), &mut verdicts, lattice.as_mut());
         let checked: Vec<String> = verdicts.iter().map(|verdict| verdict.checker.clone()).collect();
         loaded.notes.extend(input.test_settings.note(&checked).filter(|_| args.model.is_empty()));
         let result = CheckResult::new(args, &input, loaded.format, loaded.notes, verdicts).with_orders(linearizations);
@@ -270,7 +272,8 @@ fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String
             return Err(input.error(&format!("{}\nhelp: {}", doubt.reason, Doubt::HELP.to_lowercase())));
         }
         let title = format!("hearsay check {}, commit {}", input.name(), hearsay_engine::commit());
-        let code = strongest::check(&title, loaded.notes, &loaded.case, args, progress);
+        let files = Files { input: &input, is_native: loaded.format.is_none() };
+        let code = strongest::check(&title, &loaded.notes, (&loaded.case, Some(files)), args, progress);
         return Ok(Finished::Printed(code));
     }
 
@@ -445,7 +448,7 @@ fn check_loaded(
     };
     let Findings { mut verdicts, mut lattice, information, note } = findings;
     notes.extend(note);
-    notes.extend(run_evidence::apply(args, &mut verdicts, lattice.as_mut()));
+    run_evidence::apply(args, Some(Files { input, is_native: format.is_none() }), &mut verdicts, lattice.as_mut());
 
     if doubt.is_some_and(|doubt| doubt.apply(&mut verdicts)) {
         lattice = None;

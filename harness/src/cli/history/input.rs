@@ -190,6 +190,11 @@ impl Input {
         self.files.iter().flat_map(|(_, file)| file.notes()).cloned().collect()
     }
 
+    /// Returns the text of each file.
+    pub(super) fn texts(&self) -> impl Iterator<Item = impl std::io::BufRead> {
+        self.files.iter().map(|(_, file)| std::io::BufReader::new(file.reader()))
+    }
+
     fn reader(&self) -> Reader<'_> {
         let empty = Reader::new(&self.settings);
         self.files.iter().fold(empty, |reader, (name, file)| reader.file(name, file.bytes(), || file.reader()))

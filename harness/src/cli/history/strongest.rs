@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::check::CheckArgs;
 use super::progress::Progress;
-use super::run_evidence;
+use super::run_evidence::{self, Files};
 use crate::cli::output::{print, print_json, report_usage_error};
 
 /// The result, as `--json` prints it.
@@ -25,15 +25,15 @@ struct JsonOutput {
 
 /// Checks every register model or isolation level, and prints the strongest that hold and the
 /// weakest that are violated. The exit code is 2 if every verdict is `unknown`, and 0 otherwise.
-pub(crate) fn check(
+pub(super) fn check(
     title: &str,
-    mut notes: Vec<String>,
-    case: &Case,
+    notes: &[String],
+    (case, files): (&Case, Option<Files<'_>>),
     args: &CheckArgs,
     progress: Progress,
 ) -> ExitCode {
     let mut lattice = strongest(case, &args.models.options());
-    notes.extend(run_evidence::apply(args, &mut lattice.verdicts(), Some(&mut lattice)));
+    run_evidence::apply(args, files, &mut lattice.verdicts(), Some(&mut lattice));
     drop(progress);
     if let Some(path) = &args.models.svg
         && let Err(error) = write(path, &lattice.to_svg())
