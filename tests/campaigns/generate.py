@@ -7,6 +7,7 @@ The profile `wide` varies every setting in clusters of all sizes. The profile `p
 campaigns on both sides of each condition of `hearsay promises`, which check every guaranteed model.
 The profile `restores` adds `restore` faults to those campaigns.
 The profile `zones` spreads those campaigns over zones, with local levels, faults on zones and failover.
+The profile `waits` combines zones, churn, slow links and short wipes, so that faults must wait for the cluster.
 The profile `anomalies` is the exception: its campaigns expect more than the node guarantees, so that
 tests/tests/oracle can count the violations that the checkers find.
 """
@@ -453,9 +454,33 @@ def zone_campaign(seed: int, nodes_max: int) -> Section:
     schedule, phases = result["faults"], result["phases"]
     schedule["kinds"] += zone_faults(rng)
     phases["faults"] = f"{int(phases['faults'].removesuffix('ms')) + 4200}ms"
-    # A restore delays later faults until its node has caught up, which takes longer across zones.
-    phases["healed"] = "10s" if any("restore" in kind for kind in schedule["kinds"]) else "2s"
     return result | {"campaign": f"zones-{seed}", "zones": zones}
+
+
+def wait_campaign(seed: int, nodes_max: int) -> Section:
+    rng = random.Random(f"waits {seed}")
+    names = ["east", "west", "north"][: rng.choice([2, 2, 3])]
+    nodes = min(len(names) * rng.choice([3, 3, 4]), max(nodes_max, 3 * len(names)))
+    churn = rng.sample(["join", "replace", "retire"] if nodes > 3 * len(names) else ["join", "replace"], rng.randint(1, 2))
+
+    kinds: dict[str, Section] = {name: {"for": ["500ms", "2s"]} for name in churn}
+    kinds["wipe"] = {"for": ["100ms", "500ms"], "quiet": "500ms", "at_least": 2, "weight": 0}
+    kinds["links"] = {"latency": rng.choice(["20ms", "100ms"]), "jitter": "20ms", "loss": rng.choice(["0%", "3%"]), "for": ["4s", "10s"]}
+    outage = rng.choice(["partition", "crash", "pause"])
+    kinds[outage] = {"target": "zone", "for": ["1s", "4s"]} | ({} if outage == "partition" else {"nodes": rng.choice(["one", "all"])})
+
+    level = rng.choice(["local-quorum", "quorum"])
+    load = {"keys": 5, "key_life": "2s", "clients": 3, "rate": 20, "read_level": level, "write_level": level}
+    listed = [{name: keys} for name, keys in kinds.items()]
+    spares = sum(name != "retire" for name in churn)
+    return {
+        "campaign": f"waits-{seed}",
+        "cluster": {"nodes": nodes, "vnodes": 2, "conflict": rng.choice(["lww", "dcc"])},
+        "zones": {"names": names, "replication": 3, "latency": rng.choice(["5ms", "40ms", "100ms"])},
+        "workload": {"register": load},
+        "phases": {"warmup": "1s", "faults": "16s", "healed": "2s"},
+        "faults": {"between": ["200ms", "1s"], "max_concurrent": rng.randint(1, 3), "spares": spares, "kinds": listed},
+    }
 
 
 PROFILES: dict[str, Callable[[int, int], Section]] = {
@@ -463,6 +488,7 @@ PROFILES: dict[str, Callable[[int, int], Section]] = {
     "promises": promise_campaign,
     "restores": restore_campaign,
     "zones": zone_campaign,
+    "waits": wait_campaign,
     "anomalies": anomaly_campaign,
 }
 

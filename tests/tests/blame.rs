@@ -99,13 +99,16 @@ fn a_corrupt_reply_to_a_readiness_check_counts() {
 }
 
 #[test]
-fn a_version_that_starts_after_the_workload_is_not_tested() {
+fn the_workload_lasts_until_a_slow_upgrade_has_ended() {
     require!(python);
 
     let subject = format!("{IDLE}\nupgrade: {{start: [sleep, 601]}}");
     let campaign =
         "phases: {warmup: 1s, faults: 1s}\nfaults: {between: 100ms, kinds: [upgrade: {for: 500ms, gap: 1500ms}]}";
-    workspace(&subject, campaign).run(&RUN).expect_code(2).expect_output("the new version was not tested");
+    // The store has a single register, so it cannot show a repair.
+    let output = workspace(&subject, campaign).run(&[&RUN[..], &["--set", "cold_keys=0"]].concat());
+    output.expect_code(2).expect_output("did not test anti-entropy").expect_output("extended the run by");
+    assert!(!output.stdout.contains("the new version was not tested"), "{}", output.stdout);
 }
 
 #[test]

@@ -245,7 +245,7 @@ fn a_failed_start_is_unknown_if_no_shard_delivers_results() {
     let test = Fixture::new();
     test.create_subject("import absent_library");
     let mut command = test.command(&format!("--shards 1 -- run {WITHOUT_FAULTS} --seeds 1"));
-    output(command.env("MISHAP", "truncated")).expect_code(2).expect_output("may never have started");
+    output(command.env("MISHAP", "truncated")).expect_code(2).expect_output("no shard delivered its results");
 }
 
 #[test]

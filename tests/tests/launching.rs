@@ -49,7 +49,7 @@ fn run(place: &TestDirectory, fault: &str) -> ProcessOutput {
 }
 
 #[test]
-fn only_an_exit_of_the_main_program_is_a_violation() {
+fn an_exit_before_the_workload_is_an_error_of_the_setup() {
     require!(python);
 
     for (prelude, keys, code, text) in [
@@ -60,7 +60,7 @@ fn only_an_exit_of_the_main_program_is_a_violation() {
             "command 2 of `prepare`",
         ),
         ("", "start: ['{data}/missing']\nprepare: [['true']]", 70, "cannot run"),
-        ("sys.exit(127)", "prepare: [['true']]", 1, "exited unexpectedly"),
+        ("sys.exit(127)", "prepare: [['true']]", 70, "exited unexpectedly"),
     ] {
         run(&workspace(prelude, keys), "crash: {nodes: one, for: 300ms}").expect_code(code).expect_output(text);
     }

@@ -19,6 +19,7 @@ mod custom_workload;
 mod disks;
 mod end_to_end;
 mod everyday;
+mod evidence;
 mod exploration;
 mod getting_started;
 mod gossip;

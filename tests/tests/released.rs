@@ -23,8 +23,9 @@ fn read(path: &Path) -> String {
 fn a_campaign_and_a_seed_give_the_released_plan() {
     let workdir = TestDirectory::new();
     let campaign = released_directory().join("every-fault.yaml").display().to_string();
-    workdir.run(&["run", &campaign, "--sim", "--seed", "2"]).expect_code(0);
-    assert_eq!(read(&workdir.latest().join("plan.yaml")), read(&released_directory().join("run/plan.yaml")));
+    workdir.run(&["run", &campaign, "--sim", "--seed", "2", "--set", "cold_keys=0"]).expect_code(0);
+    let plan = read(&workdir.latest().join("plan.yaml")).replace("    settings:\n      cold_keys: 0\n", "");
+    assert_eq!(plan, read(&released_directory().join("run/plan.yaml")));
 }
 
 #[test]

@@ -203,7 +203,7 @@ impl CustomSpec {
     pub fn generate(&self, nodes: u16, load_ms: u64, seed: u64) -> Vec<GeneratedOperation> {
         let kinds = Weighted::new(self.operations.iter().map(|operation| (operation, u64::from(operation.weight))));
         let (random, keys) = (stream(seed, "custom", 0), &self.load.weighted_keys());
-        let mut sources = Sources { random, keys, first_key: 0, last_unique: 0 };
+        let mut sources = Sources { random, keys, first_key: 0, last_unique: self.load.settings.first_value() - 1 };
         let has_independent_keys = self.has_independent_keys();
         let mut operations = self.load.generate(nodes, load_ms, seed);
         // Unique values increase over time, which makes histories easier to read.

@@ -169,7 +169,7 @@ impl RegisterSpec {
         form_bursts(self, seed, &mut operations);
         self.retire_keys(&mut operations);
         self.add_cold_keys(&mut operations);
-        assign_write_values(&mut operations);
+        assign_write_values(&mut operations, self.settings.first_value());
         operations
     }
 
@@ -324,8 +324,7 @@ pub(crate) fn key_number(key: &str) -> u64 {
 }
 
 /// Numbers the written values from 1 in time order, over all clients and keys.
-fn assign_write_values(operations: &mut [GeneratedOperation]) {
-    let mut next = 1;
+fn assign_write_values(operations: &mut [GeneratedOperation], mut next: u64) {
     for operation in by_time(operations) {
         if let Action::Write { value, .. } = &mut operation.action {
             *value = next;

@@ -30,6 +30,8 @@ pub enum Setting {
     Bursts,
     /// The number of keys that are rarely used.
     ColdKeys,
+    /// The first unique value, which is 1 unless the workload continues another. No file has this setting.
+    FirstValue,
     /// The time for which a client holds a lock.
     Hold,
     /// The time after which a lock expires.
@@ -48,6 +50,7 @@ impl Setting {
         match self {
             Setting::Bursts => "bursts",
             Setting::ColdKeys => "cold_keys",
+            Setting::FirstValue => "first_value",
             Setting::Hold => "hold",
             Setting::Lease => "lease",
             Setting::Sessions => "sessions",
@@ -90,6 +93,10 @@ impl Settings {
             Value::Number(number) => Some(*number),
             Value::Word(_) => None,
         }
+    }
+
+    pub(crate) fn first_value(&self) -> u64 {
+        self.get(Setting::FirstValue).unwrap_or(1)
     }
 
     /// Returns the lease of a lock, in milliseconds.

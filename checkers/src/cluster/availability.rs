@@ -24,14 +24,15 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Kingsbury, Jepsen: checker/stats and checker/perf",
     domain: Domain::Run,
     order: TimeOrder::Any,
-    check,
+    check: |case, options| check(case, options, &[]),
 };
 
 /// The phases in which no fault is active.
 const FAULT_FREE_PHASES: [&str; 3] = ["warmup", "healed", "final-reads"];
 
-/// Computes the statistics, records them as evidence, and compares them with the limits.
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
+/// Computes the statistics, records them as evidence, and compares them with the limits. `prevented` has
+/// the planned times of the operations that never started because of an outage. They count as failures.
+pub fn check(case: &Case, options: &CheckOptions, prevented: &[u64]) -> Verdict {
     let bounds = &options.availability;
     let mut verdict = Verdict::new(CHECKER.name);
     let operations = &collect_operations(case);
@@ -47,6 +48,10 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             by_node_or_function.entry(("node", node)).or_default().add(operation);
         }
         by_node_or_function.entry(("function", operation.f)).or_default().add(operation);
+    }
+    for phase in prevented.iter().filter_map(|time| phase_of(&case.phases, *time)) {
+        total.prevented += 1;
+        by_phase.entry(&phase.name).or_default().prevented += 1;
     }
     total.record_evidence(&mut verdict, "all");
     by_phase.iter_mut().for_each(|(phase, share)| share.record_evidence(&mut verdict, &format!("phase.{phase}")));
@@ -183,6 +188,7 @@ struct Stats {
     ok: u64,
     fail: u64,
     info: u64,
+    prevented: u64,
     /// The latencies of successful operations, in nanoseconds.
     latencies: Vec<u64>,
 }
@@ -198,7 +204,7 @@ impl Stats {
     }
 
     fn total_count(&self) -> u64 {
-        self.ok + self.fail + self.info
+        self.ok + self.fail + self.info + self.prevented
     }
 
     fn share(&self) -> f64 {
@@ -212,8 +218,12 @@ impl Stats {
     }
 
     fn describe(&self) -> String {
+        let prevented = match self.prevented {
+            0 => String::new(),
+            count => format!(", and an outage prevented {count} from starting"),
+        };
         let successes = format!(
-            "{} of {} succeeded ({})",
+            "{} of {} succeeded ({}){prevented}",
             self.ok,
             counted(self.total_count(), "operation"),
             percent(self.share())
@@ -230,6 +240,9 @@ impl Stats {
         verdict.count(format!("{name}.ok"), self.ok);
         verdict.count(format!("{name}.fail"), self.fail);
         verdict.count(format!("{name}.info"), self.info);
+        if self.prevented > 0 {
+            verdict.count(format!("{name}.prevented"), self.prevented);
+        }
         if self.total_count() > 0 {
             verdict.measure(format!("{name}.success_share"), self.share());
         }

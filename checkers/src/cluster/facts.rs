@@ -69,6 +69,12 @@ pub struct Outage {
     /// The directed pairs whose packets were dropped. List them only if the node that the history
     /// names for a request sends it directly to the replicas.
     pub blocked: BTreeSet<(u16, u16)>,
+    /// Whether the fault was a partition between nodes.
+    #[doc(hidden)]
+    pub separates: bool,
+    /// The nodes that may have caught up only because the fault started a process.
+    #[doc(hidden)]
+    pub catching_up: BTreeSet<u16>,
 }
 
 /// Returns the number in a node's name, such as `n3`.

@@ -1,7 +1,8 @@
 //! Counts the keys that prove that the system repairs its replicas by itself.
 //!
 //! A key counts if a replica lacked a change because of a fault, and had it later, and no client used
-//! the key in between. A later write would have replaced the value, and a read may repair it.
+//! the key in between. A later write would have replaced the value, and a read may repair it. If a
+//! restart can explain the arrival, the key shows only that a node *catches up* when it starts.
 
 use std::collections::BTreeMap;
 
@@ -36,12 +37,13 @@ pub(crate) struct Repairs<'a> {
     scans: SortedMap<&'a str, u64>,
     keys: SortedSet<&'a str>,
     deleted_keys: SortedSet<&'a str>,
+    caught_up_keys: SortedSet<&'a str>,
 }
 
 impl<'a> Repairs<'a> {
     pub(crate) fn new(history: &'a History, facts: &'a Facts<'a>) -> Repairs<'a> {
-        let (uses, scans, keys, deleted_keys) = Default::default();
-        let mut repairs = Repairs { facts, uses, scans, keys, deleted_keys };
+        let (uses, scans, keys, deleted_keys, caught_up_keys) = Default::default();
+        let mut repairs = Repairs { facts, uses, scans, keys, deleted_keys, caught_up_keys };
         for operation in history.operations.iter().take_while(|_| !facts.outages.is_empty()) {
             let ended = operation.completed.unwrap_or(operation.invoked.saturating_add(facts.client_timeout));
             if operation.f == Function::Scan {
@@ -75,7 +77,7 @@ impl<'a> Repairs<'a> {
     /// Counts the key of an arrival if that was a repair. `usable` returns the time between two
     /// moments in which the machine did not delay the nodes.
     pub(crate) fn add(&mut self, arrival: &Arrival<'a>, usable: impl Fn(u64, u64) -> u64) {
-        let Arrival { change, lacked_at, seen, .. } = *arrival;
+        let Arrival { change, node, lacked_at, seen, .. } = *arrival;
         let key = change.key.as_str();
         let uses = self.uses_before(key, seen);
         let Some(((_, used_until), visible_at)) = uses.last().zip(arrival.visible_at) else { return };
@@ -90,7 +92,11 @@ impl<'a> Repairs<'a> {
                 || (unused_since < outage.period.end && self.withheld_until(outage, arrival).is_some_and(proves_repair))
         });
         if is_repair {
-            self.keys.insert(key);
+            let explains = |outage: &Outage| {
+                outage.catching_up.contains(&node) && change.invoked <= outage.period.end && outage.period.start <= seen
+            };
+            let keys = if self.facts.outages.iter().any(explains) { &mut self.caught_up_keys } else { &mut self.keys };
+            keys.insert(key);
             self.deleted_keys.extend(matches!(change.f, Function::Delete | Function::Remove).then_some(key));
         }
     }
@@ -130,9 +136,21 @@ impl<'a> Repairs<'a> {
             .then_some(outage.period.end)
     }
 
-    /// Returns whether the run had faults but shows no repair.
-    pub(crate) fn is_untested(&self) -> bool {
-        !self.facts.outages.is_empty() && self.keys.is_empty()
+    /// Explains why the run has not tested convergence. Only a partition needs a repair without a restart.
+    pub(crate) fn untested(&self) -> Option<&'static str> {
+        if self.facts.outages.is_empty() || !self.keys.is_empty() {
+            None
+        } else if self.caught_up_keys.is_empty() {
+            Some(
+                "No key is known to have needed repair, so the run did not test anti-entropy. Set `key_life: 1s` in \
+                 the workload, and use faults that make replicas miss writes, such as `partition` or `crash`.",
+            )
+        } else {
+            self.facts.outages.iter().any(|outage| outage.separates).then_some(
+                "A restart can explain every repair, so the run did not test anti-entropy. Lengthen the partitions \
+                 or `phases.faults`, or set `key_life: 1s` in the workload.",
+            )
+        }
     }
 
     /// Records the counts, and returns the sentences to append to the explanation of a pass.
@@ -141,18 +159,14 @@ impl<'a> Repairs<'a> {
             return String::new();
         }
         evidence.insert("keys_repaired".to_owned(), self.keys.len() as f64);
+        evidence.insert("keys_caught_up".to_owned(), self.caught_up_keys.len() as f64);
         evidence.insert("deletes_repaired".to_owned(), self.deleted_keys.len() as f64);
 
-        let keys = counted(self.keys.len() as u64, "key");
-        let repaired = format!(" The nodes repaired {keys} without a later write or read");
-        match (self.keys.len(), self.deleted_keys.len()) {
-            (0, _) => {
-                " No key is known to have needed repair, so the run did not test anti-entropy. Set `key_life: 1s` \
-                in the workload, and use faults that make replicas miss writes, such as `partition` or `crash`."
-                    .to_owned()
-            }
-            (_, 0) => format!("{repaired}, but no delete."),
-            (_, deletes) => format!("{repaired}, including {}.", counted(deletes as u64, "delete")),
+        let keys = |keys: &SortedSet<&str>| counted(keys.len() as u64, "key");
+        match (self.keys.is_empty(), self.caught_up_keys.is_empty()) {
+            (true, true) => String::new(),
+            (true, false) => format!(" Restarted nodes caught up on {}.", keys(&self.caught_up_keys)),
+            (false, _) => format!(" The nodes repaired {} without a later write, read or restart.", keys(&self.keys)),
         }
     }
 }

@@ -194,8 +194,8 @@ pub fn check_with(state: &State, changes: &Changes, facts: &Facts<'_>) -> Verdic
 
     let repairs = find_repairs(state, changes, facts, &keys);
     conclusion.summary += &repairs.report(&mut conclusion.evidence);
-    if repairs.is_untested() {
-        conclusion.untested.get_or_insert_with(|| conclusion.summary.clone());
+    if let Some(reason) = repairs.untested() {
+        conclusion.untested.get_or_insert_with(|| format!("{} {reason}", conclusion.summary));
     }
     let has_success = |from| {
         changes.history.operations.iter().any(|read: &Operation| read.invoked >= from && read.outcome == Outcome::Ok)

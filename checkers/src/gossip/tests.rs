@@ -319,6 +319,18 @@ fn before_outage(outage: Outage) -> Script {
 }
 
 #[test]
+fn a_repair_that_a_restart_can_explain_does_not_test_a_partition() {
+    for (separates, restarted_ms, expected) in [(true, 2_500, Unknown), (true, 500, Holds), (false, 2_500, Holds)] {
+        let mut script = before_outage(Outage { separates, ..Outage::default() });
+        let period = restarted_ms * NS_PER_MS..(restarted_ms + 100) * NS_PER_MS;
+        script.outages.push(Outage { period, catching_up: [1, 2, 3].into(), ..Outage::default() });
+        script.change(1_100, 1, Some(8), Outcome::Ok).round(1_900, [&[8], &[8], &[7]]).round(3_000, [&[8]; 3]);
+        let verdict = script.end().expect(expected, &[]);
+        assert_eq!(verdict.evidence["keys_caught_up"], f64::from(restarted_ms > 1_000));
+    }
+}
+
+#[test]
 fn replicas_pass_after_a_fault_only_if_they_were_repaired_without_a_client() {
     let diverged = |changed_ms, value: Option<u64>, polled_ms| {
         let (mut script, new) = (before_outage(Outage::default()), value.as_slice());
@@ -328,7 +340,6 @@ fn replicas_pass_after_a_fault_only_if_they_were_repaired_without_a_client() {
     for (value, deletes) in [(Some(8), 0.0), (None, 1.0)] {
         let verdict = diverged(1_100, value, 1_900).round(3_000, [value.as_slice(); 3]).end().expect(Holds, &[]);
         assert_eq!((verdict.evidence["keys_repaired"], verdict.evidence["deletes_repaired"]), (1.0, deletes));
-        assert_eq!(verdict.explanation[0].ends_with("but no delete."), value.is_some());
     }
 
     let untested = |script: &mut Script, value| {

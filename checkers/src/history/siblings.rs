@@ -7,9 +7,12 @@ pub fn encode_siblings(values: &[u64]) -> String {
     format!("{} siblings: {values:?}", values.len())
 }
 
+/// The text that precedes the values in a list of siblings.
+pub const SIBLINGS_MARKER: &str = " siblings: [";
+
 /// Parses a list of siblings. Returns `None` for any other text.
 pub(crate) fn parse(text: Option<&str>) -> Option<Vec<u64>> {
-    let list = text?.split_once(" siblings: [")?.1.strip_suffix(']')?;
+    let list = text?.split_once(SIBLINGS_MARKER)?.1.strip_suffix(']')?;
     list.split(", ").map(|number| number.parse().ok()).collect()
 }
 

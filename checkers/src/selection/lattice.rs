@@ -163,13 +163,16 @@ fn is_conditional(stronger: &str, weaker: &str, options: &CheckOptions) -> bool 
 }
 
 impl Lattice {
-    /// Replaces passes with verdicts that rest on other evidence, such as the sessions of a run.
+    /// Replaces verdicts with others that rest on more evidence, such as the sessions of a run.
     #[doc(hidden)]
-    pub fn revise_passes(&mut self, revisions: Vec<Verdict>) {
-        for standing in self.standings.iter_mut().filter(|standing| standing.judgement == Judgement::Holds) {
-            let revision = revisions.iter().find(|revision| revision.checker == standing.model);
-            // A pass that was inferred from a stronger model may have lost its basis.
-            if let Some(verdict) = revision.cloned().or(standing.verdict.take()) {
+    pub fn revise(&mut self, revisions: &[Verdict]) {
+        let find = |model: &str| revisions.iter().find(|revision| revision.checker == model);
+        for standing in &mut self.standings {
+            // A result that was inferred from another model may have lost its basis.
+            let has_lost_basis = standing.follows_from.is_some_and(|source| find(source).is_some());
+            let own = standing.verdict.clone().or_else(|| has_lost_basis.then(|| Verdict::new(standing.model)));
+            let own = own.filter(|_| has_lost_basis || standing.judgement == Judgement::Holds);
+            if let Some(verdict) = find(standing.model).cloned().or(own) {
                 *standing = Standing::checked(standing.model, verdict);
             }
         }

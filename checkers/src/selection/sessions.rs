@@ -56,9 +56,21 @@ pub fn judge_with_semantics(
     let plain = |case: &Case| Ok(judge(case, &[model], options)?.remove(0));
     let applies =
         |checker: &&Checker| depends_on_sessions(model) || checker.name == monotonic_quorum_reads::CHECKER.name;
-    // These options reinterpret the history, which only the general route can do.
-    let is_as_recorded = options.clock_error == 0 && options.nil_reads != Some(NilReads::Unknown);
-    let Some(checker) = find(model).filter(applies).filter(|_| is_as_recorded) else { return plain(case) };
+    let Some(checker) = find(model).filter(applies) else { return plain(case) };
+    // These options reinterpret the history, which only the general route can do. It lacks the semantics.
+    if options.clock_error > 0 || options.nil_reads == Some(NilReads::Unknown) {
+        let verdict = plain(case)?;
+        let as_recorded = CheckOptions { clock_error: 0, nil_reads: None, orders: None, ..options.clone() };
+        let recorded = judge_with_semantics(case, model, &as_recorded, semantics)?;
+        return Ok(match (verdict.judgement, recorded.judgement) {
+            (Judgement::Holds, Judgement::Violated) | (Judgement::Violated, Judgement::Holds) => {
+                let reason = "The run's sessions and order of writes give another verdict, and they cannot be \
+                    combined with `--clock-error` or `--nil-reads`. Omit those options.";
+                Verdict::new(model).unknown(Reason::Ambiguous, reason)
+            }
+            _ => verdict,
+        });
+    }
 
     let has_registers = !case.history.operations.is_empty() && !case.history.has_collections;
     if has_registers && checker.register_properties().is_some() {

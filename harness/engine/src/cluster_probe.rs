@@ -47,6 +47,10 @@ pub struct ClusterProbe<'a> {
     requests: Cell<Option<AbortHandle>>,
     /// Whether a fault on connections is about to be injected.
     is_suspended: Cell<bool>,
+    /// The time of the latest request of a verification that each node answered.
+    answered: RefCell<BTreeMap<NodeId, u64>>,
+    /// The third-party nodes for which the schedule waits, so that they are asked even during a fault.
+    pub(super) awaited: RefCell<BTreeSet<NodeId>>,
     /// The environment that extends the timeouts by the delays of the machine.
     environment: Option<&'a dyn Environment>,
 }
@@ -72,6 +76,8 @@ impl<'a> ClusterProbe<'a> {
             latest_requests: Mutex::default(),
             requests: Cell::new(None),
             is_suspended: Cell::new(false),
+            answered: RefCell::default(),
+            awaited: RefCell::default(),
             environment: None,
         }
     }
@@ -102,7 +108,21 @@ impl<'a> ClusterProbe<'a> {
     /// Forgets the earlier polls. The clock restarts with the workload, so their times would lie in the future.
     pub(crate) async fn restart_clock(&self) {
         self.latest_poll.set(0);
+        self.answered.take();
         self.latest_requests.lock().await.clear();
+    }
+
+    /// Returns whether a node has answered a request that a verification sent at or after `time`.
+    pub(super) fn has_answered_since(&self, node: NodeId, time: u64) -> bool {
+        self.answered.borrow().get(&node).is_some_and(|asked| *asked >= time)
+    }
+
+    /// Sends a request of a verification, and records whether the node answered.
+    async fn ask_node<T>(&self, node: NodeId, request: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+        let asked = self.primitives.now();
+        let answer = request.await?;
+        self.answered.borrow_mut().insert(node, asked);
+        Ok(answer)
     }
 
     /// Cancels the requests of verifications, which a fault on connections would count as its effect. No request
@@ -151,7 +171,8 @@ impl<'a> ClusterProbe<'a> {
 
     /// Requests the status of each node. Stored data and counters may be omitted.
     pub(super) async fn brief_statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
-        Self::query_each(nodes, async |node| extract_status(node, self.primitives.brief_status(node).await?)).await
+        let status = async |node| extract_status(node, self.primitives.brief_status(node).await?);
+        Self::query_each(nodes, |node| self.ask_node(node, status(node))).await
     }
 
     /// Requests the status of each node. Merkle roots may be omitted.
@@ -218,17 +239,32 @@ impl<'a> ClusterProbe<'a> {
     /// # Errors
     /// Returns the requirements that were still unmet after `within`.
     pub async fn prove(&self, required: &Requirements, within: Duration) -> Proof {
+        self.poll_until_met(required, within, true).await
+    }
+
+    /// Works like [`ClusterProbe::prove`], but the time in which a fault is active does not count, because
+    /// that fault may prevent the recovery. The faults must therefore end without waiting for the result.
+    pub(super) async fn prove_between_faults(&self, required: &Requirements, within: Duration) -> Proof {
+        self.poll_until_met(required, within, false).await
+    }
+
+    async fn poll_until_met(&self, required: &Requirements, within: Duration, counts_faults: bool) -> Proof {
         let began = self.primitives.now();
+        let (mut counted, mut previous) = (0, began);
         loop {
+            let was_calm = self.injector.in_force().is_empty();
             let missing = self.poll(required, began).await;
-            let waited = Duration::from_nanos(self.primitives.now().saturating_sub(began));
+            let now = self.primitives.now();
             if missing.is_empty() {
-                return Ok(waited);
+                return Ok(Duration::from_nanos(now.saturating_sub(began)));
             }
 
-            let extension =
-                self.environment.map_or(0, |environment| environment.extension(began, within.as_nanos() as u64));
-            if waited >= within + Duration::from_nanos(extension) {
+            if counts_faults || (was_calm && self.injector.in_force().is_empty()) {
+                counted += now.saturating_sub(previous);
+            }
+            previous = now;
+            let limit = within.as_nanos() as u64;
+            if counted >= limit + self.environment.map_or(0, |environment| environment.extension(began, limit)) {
                 return Err(format!("after {:.0} s of waiting: {}", within.as_secs_f64(), summary(&missing)));
             }
             self.await_next_poll().await;
@@ -284,23 +320,27 @@ impl<'a> ClusterProbe<'a> {
 
         let active = self.injector.active();
         let is_disrupted = self.is_suspended.get() || self.injector.disrupts_connections();
-        if !active.blocked.is_empty() || !active.absent.is_empty() || is_disrupted {
+        let is_obstructed = !active.blocked.is_empty() || !active.absent.is_empty() || is_disrupted;
+        let serving = required.ready.iter().chain(&required.linked).chain(&required.reached);
+        let mut serving: BTreeSet<NodeId> = serving.chain(required.restarted_from.keys()).copied().collect();
+        serving.retain(|node| !self.non_members.borrow().contains(*node));
+        if is_obstructed {
+            serving.retain(|node| !is_disrupted && self.awaited.borrow().contains(node));
+        }
+
+        let stale = serving.iter().copied().filter(|node| latest.get(node).is_none_or(|(at, _)| *at < fresh_from));
+        let reach = async |node| (self.primitives.now(), self.ask_node(node, self.primitives.reach(node)).await);
+        let (results, requests) = abortable(Self::query_each(stale, reach));
+        self.requests.set(Some(requests));
+        let Ok(results) = results.await else { return vec!["another fault interrupted the check".to_owned()] };
+
+        latest.extend(results);
+        if is_obstructed {
             return vec![
                 "another fault is active, and a third-party node can only be checked while no fault is active"
                     .to_owned(),
             ];
         }
-        let serving = required.ready.iter().chain(&required.linked).chain(&required.reached);
-        let mut serving: BTreeSet<NodeId> = serving.chain(required.restarted_from.keys()).copied().collect();
-        serving.retain(|node| !self.non_members.borrow().contains(*node));
-
-        let stale = serving.iter().copied().filter(|node| latest.get(node).is_none_or(|(at, _)| *at < fresh_from));
-        let results = Self::query_each(stale, async |node| (self.primitives.now(), self.primitives.reach(node).await));
-        let (results, requests) = abortable(results);
-        self.requests.set(Some(requests));
-        let Ok(results) = results.await else { return vec!["another fault interrupted the check".to_owned()] };
-
-        latest.extend(results);
         unreached(&serving.into_iter().map(|node| (node, latest[&node].1.clone())).collect())
     }
 

@@ -12,6 +12,7 @@ use hearsay_core::NodeId;
 use super::metrics::Sample;
 use super::{FaultLine, UnstartedOperations};
 use crate::client::Failover;
+use crate::client::pace::Pace;
 use crate::gossip::{Observation, Reply, Topic};
 use crate::store::Observed;
 use hearsay_faults::{HarnessResult, Primitives};
@@ -58,6 +59,12 @@ pub trait Environment {
 
     /// Returns the routes of the clients, if they can fail over to other zones.
     fn failover(&self) -> Option<&Failover> {
+        None
+    }
+
+    /// Returns the pace that the clients follow. Without it, waits do not extend the run.
+    #[doc(hidden)]
+    fn pace(&self) -> Option<&Pace> {
         None
     }
 

@@ -4,14 +4,16 @@
 use std::cell::LazyCell;
 
 use hearsay_checkers::{
-    Case, EventType, Judgement, Opportunity, Reason, Verdict, export, implies, judge, lost_writes, opportunities,
+    Case, Judgement, Opportunity, Reason, Verdict, export, implies, judge, lost_writes, opportunities,
 };
 use hearsay_plan::internal::Plan;
-use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_workloads::internal::WorkloadSpec;
 use hearsay_workloads::{DataType, single_append_steps};
 use serde_json::Value;
 
+use crate::collection_repairs::require_repairs;
 use crate::ending::final_reads::{checks_commits, require_every_key};
+use crate::report::coverage::OPPORTUNITIES_PREFIX;
 use crate::report::{JudgedVerdict, required_outcome};
 
 /// The other models that a lost write violates, provided that its key is read again.
@@ -82,16 +84,10 @@ fn require_subject_evidence(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerd
             add_note(verdict, "In the workload, raise `rate`, lower `keys`, or put both reads and writes in `mix`.");
         }
 
+        require_repairs(plan, case, verdict);
+
         if subject.maelstrom().is_some() && verdict.judgement == Judgement::Holds && loss.is_some() {
             add_note(verdict, "The final reads lack acknowledged writes, which this model allows.");
-        }
-
-        if let Some(note) = blind_spot(plan, &verdict.checker).filter(|_| verdict.judgement == Judgement::Holds) {
-            add_note(verdict, note);
-        }
-
-        if verdict.judgement == Judgement::Holds && has_unchecked_refusals(case, verdict) {
-            add_note(verdict, "No refusal was checked, because no `cas` failed with `precondition-failed`.");
         }
 
         let corrupt = i64::MAX.to_string();
@@ -109,18 +105,6 @@ fn require_subject_evidence(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerd
     }
 }
 
-/// Describes a bug that the plan's workload cannot reveal to a model.
-fn blind_spot(plan: &Plan, model: &str) -> Option<&'static str> {
-    let settings = &plan.workload.load().settings;
-    if plan.faults.is_empty() && settings.get(Setting::Lease) >= Some(settings.get(Setting::Hold).unwrap_or(0)) {
-        return Some("Lease expiry was not tested: add faults, or set `hold` above `lease`.");
-    }
-
-    let has_real_time = matches!(model, "strict-serializable" | "strong-snapshot-isolation");
-    let note = "This model allows the loss of a write whose transaction did not read the key; `list-append` finds it.";
-    (plan.workload.data_type() == Some(DataType::RwRegister) && !has_real_time).then_some(note)
-}
-
 /// Returns whether a workload without counts of opportunities had too few writes to test a model.
 fn lacks_writes(plan: &Plan, is_vacuous: bool) -> bool {
     let has_mix = matches!(
@@ -133,11 +117,10 @@ fn lacks_writes(plan: &Plan, is_vacuous: bool) -> bool {
 /// Adds the counts to a verdict, and makes it `unknown` if the model could not have failed.
 fn add_opportunities(verdict: &mut Verdict, counts: &[Opportunity], requires_essential: bool) {
     for Opportunity { anomaly, count, .. } in counts {
-        verdict.evidence.insert(format!("opportunities_{}", anomaly.replace('-', "_")), *count as f64);
+        verdict.evidence.insert(format!("{OPPORTUNITIES_PREFIX}{}", anomaly.replace('-', "_")), *count as f64);
     }
 
-    let (tested, untested): (Vec<&Opportunity>, Vec<_>) = counts.iter().partition(|found| found.count > 0);
-    let could_fail = !requires_essential || tested.iter().any(|found| found.is_essential);
+    let could_fail = !requires_essential || counts.iter().any(|found| found.is_essential && found.count > 0);
     if !could_fail && let Some(Opportunity { needs, help, .. }) = counts.first() {
         if verdict.judgement == Judgement::Holds {
             verdict.judgement = Judgement::Unknown;
@@ -147,16 +130,6 @@ fn add_opportunities(verdict: &mut Verdict, counts: &[Opportunity], requires_ess
         verdict
             .explanation
             .push(format!("The run did not test this model, which needs {needs}. In the workload, {help}."));
-        return;
-    }
-
-    if verdict.judgement == Judgement::Holds && !tested.is_empty() {
-        let counts: Vec<String> = tested.iter().map(|found| format!("{} {}", found.anomaly, found.count)).collect();
-        add_note(verdict, &format!("Opportunities: {}.", counts.join(", ")));
-    }
-    if !untested.is_empty() {
-        let names: Vec<&str> = untested.iter().map(|found| found.anomaly).collect();
-        add_note(verdict, &format!("Not tested: {}.", names.join(", ")));
     }
 }
 
@@ -167,14 +140,6 @@ pub(crate) fn add_note(verdict: &mut Verdict, note: &str) {
         (Judgement::Holds, [shown, ..]) | (Judgement::Unknown, [.., shown]) => *shown = format!("{shown} {note}"),
         _ => verdict.explanation.push(note.to_owned()),
     }
-}
-
-/// Whether some compare-and-sets failed, and none stated a reason that `linearizable` could check.
-fn has_unchecked_refusals(case: &Case, verdict: &Verdict) -> bool {
-    let mut records = case.recording.iter().flat_map(|recording| &recording.records);
-    verdict.checker == "linearizable"
-        && !verdict.evidence.contains_key("refusals_judged")
-        && records.any(|record| record.kind == EventType::Fail && &*record.f == "cas")
 }
 
 /// Replaces a verdict whose search gave up, if a model that implies it holds. The order of register

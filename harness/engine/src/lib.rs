@@ -22,6 +22,7 @@
 pub mod blame;
 pub mod client;
 mod cluster_probe;
+mod collection_repairs;
 pub mod convergence;
 mod ending;
 mod environment;
@@ -39,6 +40,7 @@ mod observation;
 mod observer;
 mod outcome;
 pub mod overload;
+mod prevented;
 pub mod programs;
 pub mod proof;
 mod records;
@@ -69,15 +71,17 @@ pub use version::{COMMIT, commit, set_commit};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::blame::rules::Circumstances;
+    pub use crate::client::pace::Pace;
     pub use crate::ending::{end_state, final_reads, pending};
     pub use crate::evidence::require_evidence;
     pub use crate::gossip::curves::curves;
     pub use crate::outcome::tombstones_collected;
     pub use crate::reply_error::ReplyError;
+    pub use crate::report::coverage::{Coverage, Gap, ModelCoverage};
     pub use crate::report::expectations::outcome_of;
     pub use crate::report::results::Results;
     pub use crate::report::staleness::StalenessMeasurement;
-    pub use crate::report::types::RunReport;
+    pub use crate::report::types::{PreventedOperations, RunReport};
     pub use crate::report::unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
     pub use crate::run::run;
     pub use crate::schedule::{load, non_members, timeline};

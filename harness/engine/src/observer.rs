@@ -1,9 +1,10 @@
 //! Polls the nodes for their local state while the workload runs, and afterward until they agree.
 
-use std::cell::RefCell;
+use std::cell::{Cell, Ref, RefCell};
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::pin::pin;
+use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -17,7 +18,9 @@ use hearsay_plan::internal::Plan;
 use hearsay_workloads::internal::WorkloadSpec;
 
 use crate::convergence::watch_time;
-use crate::gossip::{Faults, Item, Observation, PolledKeys, Reply, Topic, facts_of, polled_nodes, setup};
+use crate::gossip::{
+    Faults, Item, OPAQUE_FAULTS, Observation, PolledKeys, Reply, Topic, facts_of, polled_nodes, setup,
+};
 use crate::records::Records;
 use crate::semantics::derive_semantics;
 use crate::units::NS_PER_MS;
@@ -29,8 +32,10 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const FINAL_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 /// The number of rounds after the deadline, as long as a node does not answer.
 const LATE_ROUNDS_MAX: u32 = 2;
-/// The kinds of fault whose effects on the nodes are not known in advance.
-const OPAQUE_FAULTS: [&str; 2] = ["custom", "upgrade"];
+/// A node that needs longer than this for each key is polled for only a few keys during the workload.
+const SLOW_KEY: u64 = 50 * NS_PER_MS;
+/// The duration of such a poll, which has to fit in a fault.
+const SLOW_POLL: u64 = 1_000 * NS_PER_MS;
 
 /// Polls the nodes of a run and stores their answers.
 pub(crate) struct Observer<'a> {
@@ -39,7 +44,9 @@ pub(crate) struct Observer<'a> {
     probe: &'a ClusterProbe<'a>,
     topic: Topic,
     interval: Duration,
-    keys: PolledKeys<'a>,
+    keys: RefCell<PolledKeys>,
+    /// The number of operations after the planned end that `keys` includes.
+    added_operations: Cell<usize>,
     state: RefCell<State>,
 }
 
@@ -55,8 +62,17 @@ impl<'a> Observer<'a> {
             WorkloadSpec::Membership(membership) => Duration::from_millis(membership.interval_ms.clamp(1, 60_000)),
             _ => INTERVAL,
         };
-        let keys = PolledKeys::of(plan);
-        Some(Observer { plan, environment, probe, topic, interval, keys, state: State::new(setup(plan)).into() })
+        let keys = RefCell::<PolledKeys>::default();
+        keys.borrow_mut().add(&plan.operations);
+        let state = State::new(setup(plan)).into();
+        Some(Observer { plan, environment, probe, topic, interval, keys, added_operations: Cell::new(0), state })
+    }
+
+    fn keys(&self) -> Ref<'_, PolledKeys> {
+        if let Some(pace) = self.environment.pace() {
+            pace.read_added(|added| self.keys.borrow_mut().add(&added[self.added_operations.replace(added.len())..]));
+        }
+        self.keys.borrow()
     }
 
     fn primitives(&self) -> &dyn Primitives {
@@ -116,14 +132,24 @@ impl<'a> Observer<'a> {
     async fn keep_polling(&self, node: NodeId) -> HarnessResult<Infallible> {
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms());
         let (mut previous, mut cursor) = (0, 0);
+        // The least time per key in any poll, so that a fault or a stall does not make the node slow.
+        let mut time_per_key: Option<u64> = None;
         loop {
             let began = self.primitives().now();
             let is_up = self.state.borrow().faults().is_up(Node(node.0));
             // A restart can change any key.
             let is_serving = is_up && self.state.borrow().is_serving(Node(node.0));
-            let scope = is_serving.then(|| self.keys.some(previous, began, &mut cursor)).flatten();
+            let slow_time = time_per_key.filter(|time| *time > SLOW_KEY);
+            let few = slow_time.map(|time| self.keys().newest_cold(began, SLOW_POLL.div_ceil(time) as usize));
+            let scope = few.filter(|keys| !keys.is_empty());
+            let scope = scope.or_else(|| is_serving.then(|| self.keys().some(previous, began, &mut cursor)).flatten());
+            let count = scope.as_ref().map_or_else(|| self.keys().all(began).len(), Vec::len) as u64;
             let has_answered = is_up && self.poll(node, timeout, began, scope).await?;
-            previous = if has_answered { began } else { previous };
+            if has_answered {
+                previous = began;
+                let time = self.primitives().now().saturating_sub(began).checked_div(count);
+                time_per_key = time_per_key.into_iter().chain(time.filter(|_| self.topic == Topic::Replicas)).min();
+            }
 
             // A large answer is slow, and the node must have time for its clients.
             let took = Duration::from_nanos(self.primitives().now().saturating_sub(began));
@@ -138,26 +164,31 @@ impl<'a> Observer<'a> {
         node: NodeId,
         timeout: Duration,
         horizon: u64,
-        scope: Option<Vec<&str>>,
+        scope: Option<Vec<Rc<str>>>,
     ) -> HarnessResult<bool> {
         let asked = self.primitives().now();
+        let was_serving = self.state.borrow().is_serving(Node(node.0));
         let reply = if self.primitives().nodes_tell() {
             self.view_of_own_node(node).await.map_or_else(Reply::Silent, Reply::Items)
         } else {
-            let keys = scope.clone().unwrap_or_else(|| self.keys.all(horizon));
-            self.environment.inspect(node, self.topic, &keys, timeout).await
+            let keys = scope.clone().unwrap_or_else(|| self.keys().all(horizon));
+            self.environment.inspect(node, self.topic, &Vec::from_iter(keys.iter().map(|key| &**key)), timeout).await
         };
         let time = self.primitives().now();
         let observation = match reply {
-            Reply::Items(_) if scope.is_some() && !self.state.borrow().is_serving(Node(node.0)) => return Ok(false),
+            Reply::Items(_) if scope.is_some() && was_serving && !self.state.borrow().is_serving(Node(node.0)) => {
+                return Ok(false);
+            }
             Reply::Items(items) => {
                 let (added, mut removed) = self.state.borrow().difference(Node(node.0), items);
                 if let Some(keys) = scope {
-                    removed.retain(|item| item.key().is_some_and(|key| keys.binary_search(&key).is_ok()));
+                    removed.retain(|item| {
+                        item.key().is_some_and(|key| keys.binary_search_by(|it| (**it).cmp(key)).is_ok())
+                    });
                     self.record(&Observation::Scope {
                         time,
                         node,
-                        keys: keys.into_iter().map(str::to_owned).collect(),
+                        keys: keys.iter().map(ToString::to_string).collect(),
                     })?;
                 }
                 Observation::Answer { time, asked, node, added, removed }

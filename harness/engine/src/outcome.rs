@@ -6,7 +6,6 @@ use hearsay_checkers::{FaultWindow, FinalState, Phase, Verdict};
 
 use crate::report::{FaultReport, Problem, ProblemKind, Simulation, VersionSpan};
 use crate::store::Observed;
-use hearsay_plan::Phases;
 use hearsay_plan::internal::{Fault, Plan};
 
 /// The results of a run, before its history is checked.
@@ -77,9 +76,8 @@ impl RunOutcome {
     }
 
     /// Notes that no operation ran in the healed phase, because the cluster recovered too late.
-    pub(super) fn note_late_recovery(&mut self, planned: &Phases, recovered_at: Option<u64>) {
-        let late = recovered_at.and_then(|at| at.checked_sub(planned.load_ms() * 1_000_000));
-        if let Some(late) = late.filter(|_| planned.healed_ms > 0) {
+    pub(super) fn note_late_recovery(&mut self, recovered_at: Option<u64>, load_ended: u64) {
+        if let Some(late) = recovered_at.and_then(|at| at.checked_sub(load_ended)) {
             self.notes.push(format!(
                 "weaker evidence: the cluster recovered {:.1} s after the workload ended, so only the final reads ran \
                  afterward; raise `phases.healed`",
@@ -100,8 +98,7 @@ impl RunOutcome {
 }
 
 /// Returns the actual phases up to `ended`. The healed phase begins when recovery was verified.
-pub(super) fn phases_until(planned: &Phases, healed: Option<u64>, ended: u64) -> Vec<Phase> {
-    let warmup = planned.warmup_ms * 1_000_000;
+pub(super) fn phases_until(warmup: u64, healed: Option<u64>, ended: u64) -> Vec<Phase> {
     let healed = healed.unwrap_or(u64::MAX);
     let bounds = [("warmup", 0, warmup), ("faults", warmup, healed), ("healed", healed, u64::MAX)];
     let until_the_end = bounds.into_iter().filter(|&(_, from, _)| from < ended);

@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use hearsay_checkers::{Case, OpIndex, Outcome};
+use hearsay_checkers::record::Process;
+use hearsay_checkers::{Case, OpIndex, Outcome, ProcessId};
 
 /// One operation.
 pub(crate) struct Span<'a> {
@@ -12,6 +13,8 @@ pub(crate) struct Span<'a> {
     /// The time from the invocation to the completion. It is empty if there is no completion.
     pub(crate) time: Range<u64>,
     pub(crate) node: Option<&'a str>,
+    /// The process of a client.
+    pub(crate) process: Option<ProcessId>,
     pub(crate) is_ok: bool,
 }
 
@@ -22,6 +25,7 @@ pub(crate) fn spans(case: &Case) -> Vec<Span<'_>> {
         f: operation.f.as_str(),
         time: operation.invoked..operation.completed.unwrap_or(operation.invoked),
         node: operation.node.as_deref(),
+        process: Some(operation.process),
         is_ok: operation.outcome == Outcome::Ok,
     });
 
@@ -37,6 +41,7 @@ pub(crate) fn spans(case: &Case) -> Vec<Span<'_>> {
             f: if only_reads { "read" } else { operation.f() },
             time: invoked..operation.completion.and_then(|record| record.time).unwrap_or(invoked),
             node: operation.invocation.node.as_deref(),
+            process: if let Process::Client(number) = operation.process() { Some(ProcessId(*number)) } else { None },
             is_ok: operation.is_ok(),
         }
     });

@@ -7,9 +7,8 @@ use std::{fs, io};
 use hearsay_batch::reports::merge;
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_engine::report::ProblemKind;
-use hearsay_engine::store::{RunDirectory, plain_or_compressed};
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::batch::{CampaignTally, Finding, Night, problem_name};
+use hearsay_report::batch::{CampaignTally, Night, problem_name};
 use tempfile::TempDir;
 
 use crate::Error;
@@ -128,13 +127,9 @@ impl<'a> Results<'a> {
         }
 
         for tally in &mut batch.campaigns {
-            let never_started = !self.batch.is_simulated && reclassify_failed_starts(tally);
-            if never_started {
+            if !self.batch.is_simulated && never_started(tally) {
                 self.notes
                     .insert(format!("The nodes of {} did not start in any pod. {FAILED_START_HELP}", tally.campaign));
-            }
-            if never_started || (!self.batch.is_simulated && tally.runs() == 0) {
-                self.discard_unretrieved_exits(&tally.campaign);
             }
             self.keep_unretrieved_findings(tally);
             if let Some(error) = &self.error {
@@ -154,17 +149,6 @@ impl<'a> Results<'a> {
         batch.notes.extend(self.notes);
         matrix.update_outcomes(&batch);
         Finished { batch, matrix, error: self.error }
-    }
-
-    /// Turns the exits of nodes in lost pods into notes, for a campaign whose nodes did not start in
-    /// any retrieved shard. Such a campaign cannot pass, and the cause may be the image.
-    fn discard_unretrieved_exits(&mut self, campaign: &str) {
-        for (pod, status) in &mut self.unretrieved {
-            let lost = status.tallies.iter_mut().find(|lost| lost.campaign == campaign);
-            if lost.and_then(|lost| lost.problems.remove(problem_name(ProblemKind::NodeDied))).is_some() {
-                self.notes.insert(format!("Nodes exited in the pod {pod}. They may never have started."));
-            }
-        }
     }
 
     /// Adds the failures that only a lost pod has seen. Real runs are not deterministic, so the
@@ -203,25 +187,9 @@ impl<'a> Results<'a> {
     }
 }
 
-/// Makes a campaign a failure of the harness if its nodes only ever exited before the workload began.
-/// The pods may lack a file or a library that the user's machine has. Returns whether that applies.
-fn reclassify_failed_starts(tally: &mut CampaignTally) -> bool {
-    let has_only_exits = tally.by_outcome.keys().eq([&Outcome::Violation])
-        && tally.checkers.values().all(|check| check.outcome != Outcome::Violation);
-    let exits = tally.problems.get_mut(problem_name(ProblemKind::NodeDied)).filter(|_| has_only_exits);
-    let never_began = |finding: &Finding| {
-        let run = RunDirectory::open(Path::new(&finding.example.directory));
-        run.verdict().exists() && !plain_or_compressed(&run.history()).exists()
-    };
-    let Some(exits) = exits.filter(|exits| !exits.findings.is_empty() && exits.findings.values().all(never_began))
-    else {
-        return false;
-    };
-
-    // Under its own name, the finding cannot make a later crash look known.
-    let renamed = |finding| ("before the workload".to_owned(), Finding { outcome: Outcome::HarnessFailed, ..finding });
-    exits.findings = std::mem::take(&mut exits.findings).into_values().map(renamed).collect();
-    (exits.outcome, tally.outcome) = (Outcome::HarnessFailed, Outcome::HarnessFailed);
-    tally.by_outcome = [(Outcome::HarnessFailed, tally.runs())].into();
-    true
+/// Returns whether the cluster of a campaign failed to start in every run. The pods may lack a file or a
+/// library that the user's machine has.
+fn never_started(tally: &CampaignTally) -> bool {
+    let failed_starts = tally.problems.get(problem_name(ProblemKind::Cluster));
+    failed_starts.is_some_and(|check| check.findings.values().any(|finding| finding.runs >= tally.runs()))
 }

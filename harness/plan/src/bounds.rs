@@ -30,3 +30,10 @@ pub fn is_campaign_name(name: &str) -> bool {
     let is_allowed = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || c == b'-';
     (1..=NAME_LENGTH_MAX).contains(&name.len()) && name.bytes().all(is_allowed) && !name.starts_with('-')
 }
+
+/// The maximum number of broadcasts in a run of Hearsay's node. The seed varies their number around its mean.
+pub(crate) const BROADCASTS_MAX: u64 = 30_000;
+const _: () = assert!(BROADCASTS_MAX + 2_000 < hearsay_core::dissemination::INBOX_MAX as u64);
+
+/// The maximum of `cold_keys`.
+pub(crate) const COLD_KEYS_MAX: u64 = 10_000;

@@ -15,6 +15,7 @@
 mod argument_size;
 mod bounds;
 pub mod campaign;
+mod continuation;
 mod diagnostic;
 pub mod disk;
 mod file;
@@ -67,9 +68,12 @@ pub use zones::{Zone, Zones};
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::continuation::Continuation;
     pub use crate::make::make_plan;
     pub use crate::manual_fault::ManualFault;
-    pub use crate::ring::{members_at_end, topology_at_end};
+    pub use crate::ring::{Coordinators, members_at_end, topology_at_end};
+    pub use crate::schedule::separates_nodes;
+    pub use crate::subject::standard::Omission;
     pub use crate::swarm::make_swarm_plan;
     pub use crate::trials::{PromiseTrial, scenario_trials};
     pub use crate::types::{Plan, PlannedFault};

@@ -3,12 +3,13 @@
 //! A *spare* is a node that is not a member initially and can join later.
 
 use hearsay_core::NodeId;
+use hearsay_workloads::internal::WorkloadSpec;
 
 use super::PlannedOperation;
 use super::file::FORMAT;
-use super::ring::redirect_operations_to_members;
+use super::ring::Coordinators;
 use super::routing::{route_to_home_zones, route_to_replicas, set_large_cluster_defaults};
-use super::schedule::{Generated, generate_faults};
+use super::schedule::{Generated, generate_faults, isolate_restored_nodes};
 use crate::campaign::internal::Campaign;
 use crate::internal::Plan;
 
@@ -17,17 +18,6 @@ use crate::internal::Plan;
 pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
     let nodes = campaign.nodes();
     let spares = campaign.faults.as_ref().map_or(0, |schedule| schedule.spares);
-    let serves_clients = |node: &NodeId| campaign.subject.as_ref().is_none_or(|subject| subject.serves_clients(*node));
-    let servers: Vec<NodeId> = (1..=nodes + spares).map(NodeId).filter(serves_clients).collect();
-    let server_count = u16::try_from(servers.len()).expect("the number of nodes fits in a u16");
-    let generated = campaign.workload.generate(server_count, campaign.phases.load_ms(), seed);
-    let operations = generated.into_iter().map(|operation| PlannedOperation {
-        at_ms: operation.at_ms,
-        client: operation.client,
-        node: servers[usize::from(operation.node)],
-        action: operation.action,
-    });
-
     let schedule = campaign.faults.as_ref();
     let Generated { faults, leader_faults, triggers } =
         schedule.map(|schedule| generate_faults(schedule, campaign, seed)).unwrap_or_default();
@@ -58,8 +48,9 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         triggers,
         waits: Vec::new(),
         record_events: false,
-        operations: operations.collect(),
+        operations: Vec::new(),
     };
+    plan.operations = generate_operations(&plan, &plan.workload, plan.phases.load_ms());
 
     plan.zones.add_spares((nodes + 1..=nodes + spares).map(NodeId), &plan.ring_changes());
     if plan.checks_logs() {
@@ -69,11 +60,35 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         crate::loaded_targets::aim_at_loaded_nodes(&mut plan);
     }
     set_large_cluster_defaults(&mut plan);
-    route_to_home_zones(&mut plan);
-    route_to_replicas(&mut plan);
-    redirect_operations_to_members(&mut plan);
+    route_operations(&mut plan);
+
+    isolate_restored_nodes(&mut plan, campaign);
 
     let problems = plan.validate();
     assert!(problems.is_empty(), "campaign {} with seed {seed} gives a bad plan: {problems:#?}", campaign.name);
     plan
+}
+
+/// Generates `load_ms` of a workload for the nodes and the seed of a plan.
+pub(crate) fn generate_operations(plan: &Plan, workload: &WorkloadSpec, load_ms: u64) -> Vec<PlannedOperation> {
+    let nodes = (1..=u16::MAX).map(NodeId).take(plan.cluster.members.len() + usize::from(plan.spares));
+    let servers: Vec<NodeId> = nodes.filter(|node| plan.serves_clients(*node)).collect();
+    let server_count = u16::try_from(servers.len()).expect("the number of nodes fits in a u16");
+    let operations =
+        workload.generate(server_count, load_ms, plan.seed).into_iter().map(|operation| PlannedOperation {
+            at_ms: operation.at_ms,
+            client: operation.client,
+            node: servers[usize::from(operation.node)],
+            action: operation.action,
+        });
+    operations.collect()
+}
+
+/// Chooses the coordinator of each operation.
+pub(crate) fn route_operations(plan: &mut Plan) {
+    route_to_home_zones(plan);
+    route_to_replicas(plan);
+    if let Some(coordinators) = Coordinators::of(plan) {
+        plan.operations.iter_mut().for_each(|operation| coordinators.redirect(operation.at_ms, &mut operation.node));
+    }
 }

@@ -303,52 +303,63 @@ fn first_spare(spares: &BTreeSet<NodeId>) -> NodeId {
     *spares.first().expect("the campaign was checked: there are enough spare nodes")
 }
 
-/// Redirects operations to nodes that are expected to be members at that time. A retiring node
-/// receives requests until the midpoint of its change.
-pub(super) fn redirect_operations_to_members(plan: &mut Plan) {
-    if plan.spares == 0 && !plan.faults.iter().any(|planned| planned.fault.changes_ring()) {
-        return;
-    }
+/// The nodes that take requests at each time of a plan. A retiring node takes them until the midpoint of
+/// its change.
+#[derive(Debug)]
+pub struct Coordinators {
+    available_from: BTreeMap<u64, Vec<NodeId>>,
+    zones: Zones,
+}
 
-    // Each event is (time in milliseconds, node, whether the node starts or stops taking requests).
-    let mut events: Vec<(u64, NodeId, bool)> = Vec::new();
-    for planned in &plan.faults {
-        let at_ms = planned.at_ms;
-        match planned.fault.ring_change() {
-            Some(RingChange::Join(node)) => events.push((at_ms + STARTUP_MS, node, true)),
-            Some(RingChange::Retire(node)) => events.push((at_ms + planned.duration_ms / 2, node, false)),
-            Some(RingChange::Replace { node, by }) => {
-                // A returning node hands over only the keys that it stores.
-                let returns = matches!(planned.fault, Fault::ReplaceAndReturn { .. })
-                    && !plan.workload.kind().is_fully_replicated();
-                let gone_ms = if returns { planned.until_ms() } else { at_ms };
-                events.extend([(gone_ms, node, false), (at_ms + STARTUP_MS, by, true)]);
+impl Coordinators {
+    /// Returns `None` if all nodes take requests all the time.
+    pub fn of(plan: &Plan) -> Option<Coordinators> {
+        if plan.spares == 0 && !plan.faults.iter().any(|planned| planned.fault.changes_ring()) {
+            return None;
+        }
+
+        // Each event is (time in milliseconds, node, whether the node starts or stops taking requests).
+        let mut events: Vec<(u64, NodeId, bool)> = Vec::new();
+        for planned in &plan.faults {
+            let at_ms = planned.at_ms;
+            match planned.fault.ring_change() {
+                Some(RingChange::Join(node)) => events.push((at_ms + STARTUP_MS, node, true)),
+                Some(RingChange::Retire(node)) => events.push((at_ms + planned.duration_ms / 2, node, false)),
+                Some(RingChange::Replace { node, by }) => {
+                    // A returning node hands over only the keys that it stores.
+                    let returns = matches!(planned.fault, Fault::ReplaceAndReturn { .. })
+                        && !plan.workload.kind().is_fully_replicated();
+                    let gone_ms = if returns { planned.until_ms() } else { at_ms };
+                    events.extend([(gone_ms, node, false), (at_ms + STARTUP_MS, by, true)]);
+                }
+                None => {}
             }
-            None => {}
         }
-    }
-    events.sort_unstable();
+        events.sort_unstable();
 
-    let mut current: BTreeSet<NodeId> = plan.cluster.members.iter().copied().collect();
-    let mut available_from = BTreeMap::from([(0, Vec::from_iter(current.clone()))]);
-    for (at_ms, node, becomes_available) in events {
-        if becomes_available {
-            current.insert(node);
-        } else {
-            current.remove(&node);
+        let mut current: BTreeSet<NodeId> = plan.cluster.members.iter().copied().collect();
+        let mut available_from = BTreeMap::from([(0, Vec::from_iter(current.clone()))]);
+        for (at_ms, node, becomes_available) in events {
+            if becomes_available {
+                current.insert(node);
+            } else {
+                current.remove(&node);
+            }
+            available_from.insert(at_ms, Vec::from_iter(current.clone()));
         }
-        available_from.insert(at_ms, Vec::from_iter(current.clone()));
+
+        Some(Coordinators { available_from, zones: plan.zones.clone() })
     }
 
-    for operation in &mut plan.operations {
-        let (_, available) = available_from.range(..=operation.at_ms).next_back().expect("time 0 has members");
-        // Redirect an operation whose node is unavailable. While the only node of its zone is being replaced,
-        // there is no member, so the operation keeps its node and fails.
-        if available.binary_search(&operation.node).is_err() {
-            let zone = plan.zones.index_of(operation.node);
-            let local = Vec::from_iter(available.iter().filter(|node| plan.zones.index_of(**node) == zone));
+    /// Replaces a node that is unavailable at `at_ms` with another of its zone. While the only node of a
+    /// zone is being replaced, there is no other, so its operations fail.
+    pub fn redirect(&self, at_ms: u64, node: &mut NodeId) {
+        let (_, available) = self.available_from.range(..=at_ms).next_back().expect("time 0 has members");
+        if available.binary_search(node).is_err() {
+            let zone = self.zones.index_of(*node);
+            let local = Vec::from_iter(available.iter().filter(|other| self.zones.index_of(**other) == zone));
             if !local.is_empty() {
-                operation.node = *local[usize::from(operation.node.0) % local.len()];
+                *node = *local[usize::from(node.0) % local.len()];
             }
         }
     }

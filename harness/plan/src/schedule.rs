@@ -14,12 +14,14 @@
 //! - No partition lies entirely inside a fault that stops all of its senders.
 //! - Background faults run concurrently with all others ([`background`]), unless they have a quiet
 //!   time. They then overlap no other fault.
+//! - If a subject must converge, a partition follows its last restart where possible ([`repairs`]).
 //!
 //! The length, gap, targets and order of a fault come from random streams that are keyed by its
 //! variant and occurrence number. Removing a kind from the campaign therefore leaves the other
 //! faults unchanged, except that they move closer together.
 
 mod background;
+mod repairs;
 mod triggered;
 
 use std::collections::BTreeMap;
@@ -34,9 +36,11 @@ use rand::{Rng, RngExt};
 use super::Phases;
 use super::ring::assign_members;
 use crate::campaign::internal::{Campaign, FaultKind, FaultSchedule, Variant};
-use crate::campaign::{FAULTS_MAX, Span};
+use crate::campaign::{FAULTS_MAX, Span, expects_convergence};
 use crate::internal::{Fault, PlannedFault};
 use crate::targets::Cluster;
+pub(crate) use repairs::isolate_restored_nodes;
+pub use repairs::separates_nodes;
 use triggered::{Triggered, sample_trigger};
 
 /// The fault phase counts as full after this many consecutive random faults fail to fit.
@@ -70,6 +74,9 @@ pub(super) fn generate_faults(schedule: &FaultSchedule, campaign: &Campaign, see
     let required = sample_required(schedule, &mut sampler);
     let mut timeline = place_required(schedule, phases, &required);
     fill(schedule, &mut sampler, &mut timeline, (FAULTS_MAX - all.len()) / schedule.faults_per_entry());
+    if campaign.subject.is_some() && expects_convergence(&campaign.expect) {
+        repairs::end_with_partition(&mut timeline, schedule, phases, required.len());
+    }
     background::move_out_of_outages(&mut all, &timeline);
     all.append(&mut timeline.placed);
     let crashes: Vec<Placed> = all.iter_mut().filter_map(Placed::take_provoking_crash).collect();
@@ -108,6 +115,8 @@ struct SampledFault {
     /// Whether membership changes overlap no other fault. A subject's commands may wait for a quorum,
     /// and no fault is healed while they run.
     isolates_changes: bool,
+    /// Whether the fault starts after all earlier faults have ended.
+    is_last: bool,
     duration: Span,
     quiet_ms: u64,
     /// The length, sampled from `duration`.
@@ -140,6 +149,7 @@ impl FaultSampler<'_> {
             follows_zone: self.cluster.follows_zone(kind),
             at_leader: kind.target.as_ref().map_or(schedule.at_leader, |target| *target == Target::Leader),
             isolates_changes: self.cluster.subject.is_some(),
+            is_last: false,
             duration: kind.duration,
             quiet_ms: kind.quiet_ms,
             length_ms: sample_span(kind.duration, &mut stream(self.seed, "fault-length", index)),
@@ -252,6 +262,8 @@ impl Placed {
 /// The faults placed in the fault phase so far, sorted by start time.
 struct Timeline {
     placed: Vec<Placed>,
+    /// The sample of each placed fault.
+    samples: Vec<SampledFault>,
     at_once: u32,
     from_ms: u64,
     until_ms: u64,
@@ -262,6 +274,7 @@ impl Timeline {
     fn new(schedule: &FaultSchedule, phases: &Phases, at_once: u32) -> Timeline {
         Timeline {
             placed: Vec::new(),
+            samples: Vec::new(),
             at_once,
             from_ms: phases.faults_from_ms(),
             until_ms: phases.faults_until_ms(),
@@ -285,6 +298,7 @@ impl Timeline {
             return false;
         }
         self.placed.push(Placed::new(sampled.clone(), from_ms));
+        self.samples.push(sampled.clone());
         true
     }
 
@@ -294,6 +308,7 @@ impl Timeline {
         let near: Vec<&Placed> = self.placed.iter().filter(|placed| clear_ms(placed) > from_ms).collect();
         let excluded = near.iter().filter(|placed| {
             exclude_each_other(&placed.fault, &sampled.fault)
+                || sampled.is_last
                 || placed.fault.is_background()
                 || sampled.fault.is_background()
                 || (placed.fault.disrupts_connections() && (sampled.at_leader || runs_commands(&sampled.fault)))

@@ -218,12 +218,12 @@ impl Plan {
         self.subject.as_ref().is_none_or(|subject| subject.serves_clients(node))
     }
 
-    /// Returns notes on the faults and deletes that a subject's standard campaign omits. A plan counts
-    /// as standard if it has the name of its subject.
-    pub fn untested_faults(&self) -> Vec<String> {
+    /// Returns the faults, operations and workloads that a subject's standard campaign omits. A plan
+    /// counts as standard if it has the name of its subject.
+    pub fn omissions(&self) -> Vec<crate::internal::Omission> {
         let faults: Vec<&str> = self.faults.iter().map(|planned| planned.fault.kind()).collect();
         let subject = self.subject.as_ref().filter(|subject| subject.name == self.campaign);
-        subject.map_or_else(Vec::new, |subject| subject.untested(&self.workload, self.cluster.members.len(), &faults))
+        subject.map_or_else(Vec::new, |subject| subject.omissions(&self.workload, self.cluster.members.len(), &faults))
     }
 
     /// Returns the names of the read level and the write level, as the clients receive them.

@@ -7,7 +7,7 @@ mod table;
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::judge::shell_word;
-use hearsay_engine::internal::{Results, RunReport, StalenessMeasurement};
+use hearsay_engine::internal::{Coverage, Results, RunReport, StalenessMeasurement};
 use hearsay_engine::report::marks::{marks_count, marks_line};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind, Simulation, VersionSpan};
 use hearsay_workloads::Expectation;
@@ -24,6 +24,8 @@ const UNVERIFIED_CHARS_MAX: usize = 80;
 /// A longer list of a fault's nodes moves to the evidence column, so that it does not widen every
 /// row.
 const NODES_CHARS_MAX: usize = 24;
+
+pub(crate) const OPPORTUNITIES_HEADING: &str = "Opportunities to fail (operations or keys)";
 
 /// Returns the first line of a report: campaign, seed and commit.
 pub fn header(campaign: &str, seed: u64, commit: &str) -> String {
@@ -115,6 +117,7 @@ impl Layout {
         let models: Vec<&str> = report.verdicts.iter().map(|judged| judged.verdict.checker.as_str()).collect();
         text.add_section("Verdicts (see report.txt or use --verbose for the evidence)");
         text.item(&format!("holds: {}", models.join(", ")));
+        text.gaps(&report.coverage);
         text.end_run(report, false)
     }
 
@@ -289,8 +292,13 @@ impl ReportWriter {
         }
         table.align_numbers();
         self.table("Operations", &table);
-        if report.operations_skipped > 0 {
-            self.item(&format!("planned operations skipped because they were overdue: {}", report.operations_skipped));
+        let prevented = report.operations_prevented.total;
+        if prevented > 0 {
+            self.item(&format!("planned operations that an outage prevented: {prevented}"));
+        }
+        if let skipped @ 1.. = report.operations_skipped.saturating_sub(prevented) {
+            let other = if prevented > 0 { "other " } else { "" };
+            self.item(&format!("{other}planned operations skipped because they were overdue: {skipped}"));
         }
         if report.operations_remaining > 0 {
             self.item(&format!(
@@ -351,9 +359,25 @@ impl ReportWriter {
         self.gossip(&results.verdicts);
         self.staleness(results.any_staleness(), with_curves);
         self.add_verdict_table(&results.verdicts);
+        self.opportunities(&results.coverage);
+        self.gaps(&results.coverage);
         if !results.unavailable.kinds.is_empty() {
             self.add_section(crate::unavailable::HEADING);
             crate::unavailable::sentences(&results.unavailable).for_each(|sentence| self.item(sentence));
+        }
+    }
+
+    fn opportunities(&mut self, coverage: &Coverage) {
+        let counted = Vec::from_iter(coverage.models.iter().filter(|covered| !covered.opportunities.is_empty()));
+        if !counted.is_empty() {
+            self.add_section(OPPORTUNITIES_HEADING);
+            counted.iter().for_each(|it| self.item(&format!("{}: {}", it.model, it.describe_opportunities())));
+        }
+    }
+
+    fn gaps(&mut self, coverage: &Coverage) {
+        for (title, gap) in coverage.gaps() {
+            self.add_section(&format!("Not tested: {title}. {}", gap.explanation));
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use hearsay_checkers::EventType;
 use hearsay_engine::UnstartedOperations;
 use hearsay_engine::client::{Next, Sessions};
 use hearsay_plan::PlannedOperation;
@@ -60,7 +61,10 @@ pub(super) async fn drive<C: Client>(
         let due = recorder.start() + Duration::from_nanos(wake_at.unwrap_or(now));
         tokio::select! {
             biased;
-            Some((completion, session, client)) = calls.next() => {
+            Some((completion, session, mut client)) = calls.next() => {
+                if let Some(schedule) = client.schedule().filter(|_| completion.kind() == EventType::Ok) {
+                    schedule.report_success();
+                }
                 recorder.record(completion)?;
                 sessions.end(session);
                 free.insert(session, client);

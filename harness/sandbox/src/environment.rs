@@ -34,7 +34,7 @@ use crate::recorder::{Recorder, RecorderError, RecorderWriter};
 use hearsay_engine::client::Failover;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::gossip::{Observation, Reply, Topic};
-use hearsay_engine::internal::load::Load;
+use hearsay_engine::internal::Pace;
 use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::report::ProblemKind;
@@ -61,6 +61,7 @@ const INTERRUPTED_STOP_TIMEOUT: Duration = Duration::from_secs(2);
 struct ProcessEnvironment<'a, S> {
     plan: &'a Plan,
     failover: Option<Failover>,
+    pace: Pace,
     directory: &'a RunDirectory,
     system: &'a S,
     machine: Machine,
@@ -163,6 +164,7 @@ async fn start_run_and_stop<S: System>(
     let processes = ProcessEnvironment {
         plan,
         failover: Failover::from_plan(plan),
+        pace: Pace::new(plan),
         directory,
         system: &system,
         machine,
@@ -313,6 +315,10 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         self.failover.as_ref()
     }
 
+    fn pace(&self) -> Option<&Pace> {
+        Some(&self.pace)
+    }
+
     fn begin_load(&self) -> HarnessResult<()> {
         self.system.nodes().begin_stage(Stage::BeforeFaults);
         let (recorder, writer) = Recorder::create(&self.directory.history(), Instant::now()).map_err(harness_error)?;
@@ -335,7 +341,7 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
 
     async fn clients(&self) -> HarnessResult<UnstartedOperations> {
         let stop = self.stop.subscribe();
-        load::run(&Load::from_plan(self.plan), self.plan, self.failover(), self.system, self.recorder(), &stop)
+        load::run(self.plan, &self.pace, self.failover(), self.system, self.recorder(), &stop)
             .await
             .map_err(harness_error)
     }
@@ -352,9 +358,15 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         if self.plan.workload.command().is_some() {
             return self.system.finish_programs(self.recorder().start()).await.map_err(harness_error);
         }
-        crate::final_reads::run(self.plan, self.directory, self.system, self.recorder(), &self.monitor)
-            .await
-            .map_err(harness_error)
+        crate::final_reads::run(
+            &self.pace.executed(self.plan),
+            self.directory,
+            self.system,
+            self.recorder(),
+            &self.monitor,
+        )
+        .await
+        .map_err(harness_error)
     }
 
     async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {

@@ -10,6 +10,7 @@ use super::system::{Client, System};
 use crate::recorder::{Recorder, RecorderError};
 use hearsay_engine::UnstartedOperations;
 use hearsay_engine::client::Failover;
+use hearsay_engine::internal::Pace;
 use hearsay_engine::internal::load::{Load, operations_by_client};
 use hearsay_plan::internal::Plan;
 
@@ -18,18 +19,22 @@ use hearsay_plan::internal::Plan;
 /// # Errors
 /// Returns an error if a client's task panics or is canceled.
 pub(super) async fn run<S: System>(
-    load: &Load,
     plan: &Plan,
+    pace: &Pace,
     failover: Option<&Failover>,
     system: &S,
     recorder: &Recorder,
     stop: &watch::Receiver<Option<Stop>>,
 ) -> anyhow::Result<UnstartedOperations> {
+    let load = Load::from_plan(plan);
     let mut clients = JoinSet::new();
     for (client, mut operations) in operations_by_client(plan) {
         let session = |slot| system.client((slot, load.slots()), load.settings(), std::mem::take(&mut operations));
         let mut sessions: Vec<_> = load.session_slots(client).map(session).collect();
-        sessions.iter_mut().filter_map(Client::schedule).for_each(|schedule| schedule.set_failover(failover));
+        for schedule in sessions.iter_mut().filter_map(Client::schedule) {
+            schedule.set_failover(failover);
+            schedule.follow(pace, client);
+        }
         clients.spawn(drive(sessions, recorder.clone(), load.timeout(), stop.clone()));
     }
     let mut undone = UnstartedOperations::default();

@@ -127,7 +127,6 @@ pub struct Cluster {
     assertions: Arc<AssertionFiles>,
     factory: ClientFactory,
     plain_disks: Option<String>,
-    untested_faults: Vec<String>,
     /// The keys on which all nodes must converge at the end, and the timeout for convergence.
     convergence: Option<(BTreeSet<String>, Duration)>,
 }
@@ -221,21 +220,9 @@ impl Cluster {
         let within = Duration::from_millis(plan.phases.converge_within_ms);
         let convergence = plan.expect.contains_key("eventual").then(|| (keys_of(plan), within));
         let (inspector, factory) = (Inspector::default(), ClientFactory::new(plan));
-        let untested_faults = plan.untested_faults();
         let programs = Programs::new((plan, directory), &operator, &assertions, &scripts.display().to_string())?;
         Ok((
-            Cluster {
-                network,
-                nodes,
-                operator,
-                inspector,
-                programs,
-                assertions,
-                factory,
-                plain_disks,
-                untested_faults,
-                convergence,
-            },
+            Cluster { network, nodes, operator, inspector, programs, assertions, factory, plain_disks, convergence },
             died,
         ))
     }
@@ -399,8 +386,7 @@ impl System for Cluster {
     }
 
     async fn notes(&self) -> Vec<String> {
-        let untested = self.factory.untested_deletes().into_iter().chain(self.untested_faults.clone());
-        self.operator.image_notes().await.into_iter().chain(untested).collect()
+        self.operator.image_notes().await.into_iter().chain(self.factory.untested_deletes()).collect()
     }
 
     fn plain_disks(&self) -> Option<&str> {

@@ -111,12 +111,40 @@ fn every_check_of_a_stored_run_finds_a_violation_that_only_its_records_show() {
         place.run(&[&["check", path, "--model", MODEL], options].concat()).expect_code(2).expect_output(reason);
     };
     is_unknown("copy.jsonl.gz", &[], "directory");
-    is_unknown(&history, &["--memory", "1GiB"], "--memory");
+    is_unknown("copy.jsonl.gz", &["--format", "json"], "directory");
+    assert_ne!(json(&["check", "store/latest", "--model", MODEL, "--clock-error", "1us", "--json"])["exit_code"], 0);
+    is_unknown(&history, &["--memory", "1GB"], "--memory");
     is_unknown(&history, &["--format", "json"], "options");
     assert_ne!(json(&["check", "copy.jsonl.gz", "--strongest", "--json"])["models"][MODEL], "holds");
 
     fs::remove_file(place.latest().join("plan.yaml")).unwrap();
     is_unknown(&history, &[], "plan.yaml");
+}
+
+#[test]
+fn no_check_of_a_history_with_siblings_contradicts_its_run() {
+    hearsay_tests::run_as_computation();
+    let mut found = Vec::new();
+    for level in ["one", "quorum"] {
+        let place = TestDirectory::new();
+        let text = campaign_text(level).replace("read_repair: blocking", "conflict: dcc").replace("holds}", "any}");
+        place.file("c.yaml", &text);
+        place.run(&["run", "c.yaml", "--sim", "--seed", "1"]).expect_code(0);
+        let history = plain_or_compressed(&RunDirectory::open(&place.latest()).history()).display().to_string();
+        fs::copy(&history, place.path().join("copy.jsonl.gz")).unwrap();
+
+        for model in [MODEL, "read-your-writes", "monotonic-writes"] {
+            let code = |path: &str| {
+                let output = place.run(&["check", path, "--model", model, "--json"]).stdout;
+                serde_json::from_str::<Value>(&output).unwrap()["exit_code"].as_u64().unwrap()
+            };
+            let of_run = code("store/latest");
+            assert_eq!(code(&history), of_run, "{level} {model}");
+            assert!([of_run, 2].contains(&code("copy.jsonl.gz")), "{level} {model}");
+            found.push(of_run);
+        }
+    }
+    assert!(found.contains(&0) && found.contains(&1), "{found:?}");
 }
 
 #[test]
@@ -137,6 +165,7 @@ fn a_history_does_not_pass_because_a_client_continued_as_another_process() {
         let operations = [
             (1, "write", "ok", 1),
             (1, "write", "ok", 2),
+            (1, "read", "ok", 2),
             (0, "read", "ok", 2),
             (0, "write", "info", 3),
             (2, "read", "ok", last_value),

@@ -93,7 +93,7 @@ fn generate(spec: &DataSpec, operations: &mut [GeneratedOperation], seed: u64) {
     };
     let length_max = spec.load.settings.get(Setting::TxnLength).unwrap_or(default.txn_length_max.into()).max(1);
     let (mut random, popularity) = (stream(seed, "transaction", 0), spec.load.weighted_keys());
-    let (mut pool, mut values) = (KeyPool::new(&spec.load), 1_u64..);
+    let (mut pool, mut values) = (KeyPool::new(&spec.load), spec.load.settings.first_value()..);
 
     let has_pairs = spec.load.keys > 1 && length_max > 1 && spec.load.settings.get(Setting::Bursts) > Some(0);
     let is_together = |first: &&mut GeneratedOperation, second: &&mut GeneratedOperation| {

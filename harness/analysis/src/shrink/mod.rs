@@ -35,6 +35,7 @@ mod sweep;
 mod times;
 mod trial;
 mod vary;
+mod waits;
 mod witness;
 
 #[cfg(test)]
@@ -59,5 +60,6 @@ pub mod internal {
     pub use super::search::Search;
     pub use super::times::with_more_time;
     pub use super::trial::Trial;
+    pub use super::waits::as_executed;
     pub use super::witness::witness_with_records;
 }

@@ -17,6 +17,7 @@ use hearsay_workloads::{Action, Expectation, LIMITS, RESTARTS};
 
 use super::Anomaly;
 use super::anomaly::has_crash;
+use super::waits::without_waits;
 
 /// The maximum number of keys that get a focus when the verdict names no operations.
 const FOCUSES_MAX: usize = 6;
@@ -90,7 +91,7 @@ pub fn witness_with_records(
             let verdict = judge_run((plan, case, records), &expect, &options, &[]).ok()?.pop()?.verdict;
             let same = |found: &KindCount| found.kind == *kind;
             (verdict.judgement == Judgement::Violated && verdict.kinds.iter().any(same))
-                .then(|| witness_from_verdict(plan, case, &verdict))
+                .then(|| witness_from_verdict(plan, &without_waits(plan, case), &verdict))
         }
     }
 }

@@ -138,8 +138,8 @@ impl TraceInput {
         // Another build may compute the hash differently, so its run is compared by its contents.
         if report.commit != hearsay_engine::commit()
             && let (Some(Ok(case)), Some(replayed)) = (&simulated.case, &simulated.ran.simulation)
-            // Earlier releases did not watch the replicas after the final reads.
-            && ((replayed.events, replayed.virtual_ns) == (simulation.events, simulation.virtual_ns) || replayed.virtual_ns > simulation.virtual_ns)
+            // Earlier releases did not watch the replicas after the final reads, and had fewer timers.
+            && replayed.virtual_ns >= simulation.virtual_ns
             && load_case(&self.path).map_err(input_error)?.history == case.history
         {
             return Ok(());

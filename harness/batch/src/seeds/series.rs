@@ -140,7 +140,9 @@ impl Series {
 
     /// Renders the summary as text.
     pub fn text(&self) -> String {
-        text(&self.summary, self.seed_loop.seeds.count(), &self.seed_loop.replay, &unavailable_clause(&[self.tally()]))
+        let tally = self.tally();
+        let gaps: String = tally.gaps().iter().map(|gap| format!("\n{gap}\n")).collect();
+        gaps + &text(&self.summary, self.seed_loop.seeds.count(), &self.seed_loop.replay, &unavailable_clause(&[tally]))
     }
 
     /// Sends the tally, if a parent process expects one.

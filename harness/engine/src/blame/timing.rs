@@ -1,5 +1,7 @@
 //! Decides whether the delays of a run overlap a failure and are long enough to explain it.
 
+use std::ops::Range;
+
 use hearsay_checkers::{Case, Verdict};
 use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_plan::internal::Plan;
@@ -10,8 +12,9 @@ use super::failure::Failure;
 use crate::client::CORRUPT_KIND;
 use crate::facts::runtimes::Severity;
 use crate::forbidden_logs::MATCH_TIMES;
+use crate::prevented::prevented_operations;
 use crate::schedule::load::availability;
-use crate::spans::{Span, spans};
+use crate::spans::spans;
 use crate::units::NS_PER_MS;
 
 /// Returns whether the delays can cause this failure in a correct system.
@@ -58,7 +61,8 @@ pub(super) fn precedes_faults(case: &Case, verdict: &Verdict) -> bool {
 /// successful.
 fn explains_failed_operations(delays: &Delays, plan: &Plan, case: &Case) -> bool {
     let (bounds, operations) = (availability(plan), spans(case));
-    let was_delayed = |Span { time, .. }: &Span<'_>| {
+    let prevented = prevented_operations(plan, case);
+    let was_delayed = |time: &Range<u64>| {
         delays.covers(time.clone(), 25)
             || delays.covers(time.start.saturating_sub(2 * SECOND)..time.start, 25)
             || delays.may_have_triggered(time.end)
@@ -70,7 +74,10 @@ fn explains_failed_operations(delays: &Delays, plan: &Plan, case: &Case) -> bool
             _ => bounds.success_share_calm_min,
         };
         let in_phase = || operations.iter().filter(|operation| (phase.from..phase.to).contains(&operation.time.start));
-        let (all, good) = (in_phase().count(), in_phase().filter(|span| span.is_ok || was_delayed(span)).count());
+        let prevented = || prevented.iter().filter(|prevented| (phase.from..phase.to).contains(&prevented.due));
+        let all = in_phase().count() + prevented().count();
+        let good = in_phase().filter(|span| span.is_ok || was_delayed(&span.time)).count()
+            + prevented().filter(|prevented| was_delayed(&prevented.blocker)).count();
         (all as u64) < bounds.operations_min || good as f64 >= required * all as f64
     })
 }

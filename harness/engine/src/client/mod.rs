@@ -3,6 +3,7 @@
 
 mod collections;
 mod failover;
+pub(crate) mod pace;
 mod process;
 mod publish;
 mod replies;

@@ -1,12 +1,13 @@
 //! Derives verdicts from the operations whose reply could not be used.
 //!
-//! A *corrupt reply* is a successful reply with a value that no client can have written. It violates
-//! every model of the data, including a model that ignores that operation. A *malformed result*
-//! lacks the form that its operation requires. The client may be at fault, so it only prevents a pass.
+//! A *corrupt reply* is a successful reply with a value that no client can have written. It fails the run,
+//! even if no model examines that operation. The models that it does not affect keep their own results.
+//! A *malformed result* lacks the form that its operation requires. The client may be at fault, so it
+//! only prevents a pass.
 
 use hearsay_checkers::{Case, Judgement, KindCount, OpIndex, Reason, Verdict};
 use hearsay_plan::internal::Plan;
-use hearsay_workloads::MEMBERSHIP;
+use hearsay_workloads::{Expectation, MEMBERSHIP};
 
 use crate::facts::legacy;
 use crate::reply_error::ReplyError;
@@ -23,6 +24,7 @@ const NOT_ABOUT_VALUES: [&str; 6] =
 struct Marked {
     count: u64,
     first: OpIndex,
+    all: Vec<OpIndex>,
     /// The first operation, as the subject of a sentence.
     name: String,
     /// The text after the first operation's mark.
@@ -36,17 +38,46 @@ pub(crate) fn require_valid_replies(plan: &Plan, case: &Case, verdicts: &mut [Ju
         .or_else(|| (!is_subject).then(|| find(case, |error| error.strip_prefix(legacy::CORRUPT_AT_NODE)))?);
     let malformed = is_subject.then(|| find(case, |error| ReplyError::MalformedResult.decode(error))).flatten();
 
-    for JudgedVerdict { expectation, outcome, verdict } in verdicts {
+    // The client of a subject discards the rest of a corrupt collection, which a model would report as lost.
+    let discards_data = is_subject && (case.history.operations.is_empty() || case.history.has_collections);
+    let is_about_values = |judged: &&mut JudgedVerdict| !NOT_ABOUT_VALUES.contains(&judged.verdict.checker.as_str());
+    let mut verdicts = Vec::from_iter(verdicts.iter_mut().filter(is_about_values));
+    for judged in &mut verdicts {
+        let verdict = &judged.verdict;
         let is_violated = verdict.judgement == Judgement::Violated;
-        *verdict = match (&corrupt, &malformed) {
-            _ if NOT_ABOUT_VALUES.contains(&verdict.checker.as_str()) => continue,
-            // A subject's client discards the rest of a corrupt reply, which a model would report as lost.
-            (Some(corrupt), _) if is_subject || !is_violated || verdict.liveness => corrupt.violation(&verdict.checker),
-            (_, Some(malformed)) if !is_violated => malformed.doubt(&verdict.checker),
+        let revised = match (&corrupt, &malformed) {
+            (Some(corrupt), _) if is_violated && (discards_data || corrupt.explains(verdict)) => corrupt,
+            (Some(corrupt), _) if !is_violated && judged.expectation == Expectation::Violated => corrupt,
+            (_, Some(malformed)) if !is_violated => {
+                revise(judged, malformed.doubt(&verdict.checker));
+                continue;
+            }
             _ => continue,
         };
-        *outcome = required_outcome(*expectation, verdict);
+        revise(judged, revised.violation(&verdict.checker));
     }
+
+    // One model that must hold has to fail the run, and to name the reply.
+    let Some(corrupt) = corrupt else { return };
+    if verdicts.iter().any(|judged| judged.expectation == Expectation::Holds) {
+        verdicts.retain(|judged| judged.expectation == Expectation::Holds);
+    }
+    if !verdicts.iter().any(|judged| judged.verdict.kinds.iter().any(|found| found.kind == CORRUPT_KIND)) {
+        let has_own_violation = |judged: &JudgedVerdict| judged.verdict.judgement == Judgement::Violated;
+        if let Some(judged) = verdicts.iter_mut().min_by_key(|judged| has_own_violation(judged)) {
+            let mut violation = corrupt.violation(&judged.verdict.checker);
+            if has_own_violation(judged) {
+                violation.explanation.append(&mut judged.verdict.explanation);
+                violation.kinds.append(&mut judged.verdict.kinds);
+            }
+            revise(judged, violation);
+        }
+    }
+}
+
+fn revise(judged: &mut JudgedVerdict, verdict: Verdict) {
+    judged.outcome = required_outcome(judged.expectation, &verdict);
+    judged.verdict = verdict;
 }
 
 fn find(case: &Case, decode: fn(&str) -> Option<&str>) -> Option<Marked> {
@@ -55,7 +86,10 @@ fn find(case: &Case, decode: fn(&str) -> Option<&str>) -> Option<Marked> {
         let Some(detail) = error.and_then(decode) else { return };
         let key = key.map(|key| format!(" of {key}")).unwrap_or_default();
         let name = format!("The `{f}`{key} at {} ({first})", node.unwrap_or("a node"));
-        found.get_or_insert_with(|| Marked { count: 0, first, name, detail: detail.to_owned() }).count += 1;
+        let found =
+            found.get_or_insert_with(|| Marked { count: 0, first, all: Vec::new(), name, detail: detail.to_owned() });
+        found.count += 1;
+        found.all.push(first);
     };
 
     for op in &case.history.operations {
@@ -71,6 +105,11 @@ fn find(case: &Case, decode: fn(&str) -> Option<&str>) -> Option<Marked> {
 }
 
 impl Marked {
+    /// Returns whether a counterexample has one of these operations.
+    fn explains(&self, verdict: &Verdict) -> bool {
+        verdict.operations.iter().any(|operation| self.all.contains(operation))
+    }
+
     fn violation(&self, checker: &str) -> Verdict {
         let sentence = format!("{} got a successful reply with a corrupt value: {}.", self.name, self.detail);
         Verdict {

@@ -8,9 +8,11 @@
 use std::collections::VecDeque;
 
 use hearsay_checkers::ProcessId;
+use hearsay_core::NodeId;
 use hearsay_plan::PlannedOperation;
 
 use super::failover::Failover;
+use super::pace::Pace;
 
 /// The operations that one client has yet to start.
 #[derive(Debug)]
@@ -22,6 +24,10 @@ pub struct Schedule {
     overdue_skip_ms: u64,
     skipped: u64,
     failover: Option<Failover>,
+    /// The pace of the run, and the index of the client.
+    pace: Option<(Pace, u32)>,
+    /// The node and the start of the latest operation.
+    latest: Option<(NodeId, u64)>,
     detour_ns: [u64; 2],
 }
 
@@ -42,25 +48,64 @@ impl Schedule {
     pub fn new((slot, slots): (u64, u64), overdue_skip_ms: u64, operations: VecDeque<PlannedOperation>) -> Schedule {
         assert!(slot < slots, "client slot {slot} of {slots}");
         assert!(operations.iter().is_sorted_by_key(|operation| operation.at_ms), "operations must be sorted by time");
-        Schedule { slot, slots, retired: 0, operations, overdue_skip_ms, skipped: 0, failover: None, detour_ns: [0; 2] }
+        Schedule {
+            slot,
+            slots,
+            retired: 0,
+            operations,
+            overdue_skip_ms,
+            skipped: 0,
+            failover: None,
+            pace: None,
+            latest: None,
+            detour_ns: [0; 2],
+        }
     }
 
     /// Takes the operation that is due at `now`, in nanoseconds since the start of the run.
     pub fn next(&mut self, now: u64) -> Due {
+        let pause = self.pace.as_ref().map_or(0, |(pace, _)| pace.pause());
+        let load_time = now.saturating_sub(pause);
         loop {
-            let Some(first) = self.operations.front() else { return Due::Never };
-            let due = first.at_ms.saturating_mul(1_000_000);
-            if due > now {
-                return Due::At(due);
-            }
-            let mut operation = self.operations.pop_front().expect("the queue is not empty");
-            if (now - due) / 1_000_000 > self.overdue_skip_ms {
+            let mut operation = match self.take(load_time) {
+                Due::Now(operation) => operation,
+                Due::At(due) => return Due::At(due.saturating_add(pause)),
+                Due::Never => return Due::Never,
+            };
+            if (load_time - operation.at_ms * 1_000_000) / 1_000_000 > self.overdue_skip_ms {
                 self.skipped += 1;
                 continue;
             }
+            if let Some((pace, _)) = &self.pace {
+                pace.redirect(now, &mut operation);
+            }
             let detour_ns = self.failover.as_ref().and_then(|failover| failover.reroute(now, &mut operation));
             self.detour_ns = detour_ns.unwrap_or_default();
+            self.latest = Some((operation.node, now));
             return Due::Now(operation);
+        }
+    }
+
+    fn take(&mut self, now: u64) -> Due {
+        match (self.operations.front().map(|first| first.at_ms.saturating_mul(1_000_000)), &self.pace) {
+            (Some(due), _) if due > now => Due::At(due),
+            (Some(_), _) => self.operations.pop_front().map_or(Due::Never, Due::Now),
+            (None, Some((pace, client))) => pace.next_added(*client, now),
+            (None, None) => Due::Never,
+        }
+    }
+
+    /// Makes the operations of `client` follow the pace of the run. They then last until the client is stopped.
+    #[doc(hidden)]
+    pub fn follow(&mut self, pace: &Pace, client: u32) {
+        self.pace = Some((pace.clone(), client));
+    }
+
+    /// Reports that the latest operation succeeded, which shows that its node serves.
+    #[doc(hidden)]
+    pub fn report_success(&self) {
+        if let (Some((pace, _)), Some((node, started))) = (&self.pace, self.latest) {
+            pace.record_success(node, started);
         }
     }
 

@@ -8,12 +8,13 @@ use hearsay_core::Key;
 use hearsay_faults::internal::Fault;
 use hearsay_faults::{ActiveFaults, Endpoint};
 use hearsay_plan::Subject;
-use hearsay_plan::internal::{Plan, topology_at_end};
+use hearsay_plan::internal::{Plan, separates_nodes, topology_at_end};
 use hearsay_plan::subject::Deletes;
 use hearsay_support::internal::SortedMap;
 
-use super::NS_PER_MS;
+use super::{NS_PER_MS, OPAQUE_FAULTS};
 use crate::schedule::load::{Load, keys_of};
+use crate::schedule::non_members::all_nodes;
 use crate::semantics::clocks_by_node;
 
 /// The shipped CouchDB client. Released subject files that run it have no `deletes` key.
@@ -38,6 +39,13 @@ pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, semantics: &'a Semantics) -
             plan.at_leader || plan.leader_faults.contains(&window.id) || plan.triggers.contains_key(&window.id);
         let mut outage = if is_aimed { Outage::default() } else { outage(plan, fault) };
         outage.period = window.from..window.to;
+        outage.separates = separates_nodes(fault);
+        if fault.restarts() || fault.changes_ring() || OPAQUE_FAULTS.contains(&fault.kind()) {
+            // A subject's node may repair its peers when it starts.
+            let started = fault.processes().into_iter().chain(fault.ring_change().and_then(|it| it.joining_node()));
+            let nodes = if plan.subject.is_some() || is_aimed { all_nodes(plan) } else { started.collect() };
+            outage.catching_up = nodes.iter().map(|node| node.0).collect();
+        }
         let backup_time = |age_ms: u64| window.from.saturating_sub(age_ms.saturating_mul(NS_PER_MS));
         outage.rolled_back_to = fault.backup_age_ms().map(|age_ms| backup_time(age_ms) + BACKUP_DELAY_MAX);
         facts.outages.push(outage);
@@ -87,5 +95,10 @@ fn owners(plan: &Plan, case: &Case) -> BTreeMap<String, BTreeSet<u16>> {
         let owners = topology.natural().replicas(&Key(key.as_bytes().to_vec())).iter().map(|node| node.0).collect();
         (key, owners)
     };
-    keys_of(plan).into_iter().map(with_owners).collect()
+    // The history also has the keys that were used after the planned end.
+    let mut keys = keys_of(plan);
+    let planned_end = plan.phases.load_ms() * NS_PER_MS;
+    let late = case.history.operations.iter().rev().take_while(|operation| operation.invoked >= planned_end);
+    keys.extend(late.filter(|operation| !operation.f.is_read()).map(|operation| operation.key.clone()));
+    keys.into_iter().map(with_owners).collect()
 }

@@ -36,6 +36,9 @@ use crate::observation::checked_nodes;
 use crate::schedule::non_members::{NonMembers, all_nodes};
 use crate::units::NS_PER_MS;
 
+/// The kinds of fault whose effects on the nodes are not known in advance.
+pub(crate) const OPAQUE_FAULTS: [&str; 2] = ["custom", "upgrade"];
+
 /// The local state for which a run polls its nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]

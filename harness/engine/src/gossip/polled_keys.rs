@@ -1,10 +1,10 @@
 //! Chooses the registers that a poll reads. Each key costs one request, so a poll during the workload
 //! reads the keys that are in use and only a few of the others.
 
-use std::collections::BTreeSet;
+use std::rc::Rc;
 
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::SortedSet;
+use hearsay_plan::PlannedOperation;
+use hearsay_support::internal::{SortedMap, SortedSet};
 use hearsay_workloads::Action;
 
 use super::NS_PER_MS;
@@ -14,42 +14,68 @@ const ROTATING_KEYS: usize = 32;
 /// The time after a planned change for which its key is in use.
 const IN_USE: u64 = 1_000 * NS_PER_MS;
 
+/// A key is cold this long after its last planned use, even if its clients are late.
+const COLD_AFTER: u64 = 1_500 * NS_PER_MS;
+
 /// The registers that a plan changes. Times are in nanoseconds.
-pub(crate) struct PolledKeys<'a> {
+#[derive(Default)]
+pub(crate) struct PolledKeys {
     /// The time and the key of each change, sorted by time.
-    changes: Vec<(u64, &'a str)>,
+    changes: Vec<(u64, Rc<str>)>,
     /// The first change of each key.
-    first_changes: Vec<(u64, &'a str)>,
+    first_changes: Vec<(u64, Rc<str>)>,
+    /// The time of the last operation on each key that changes.
+    last_uses: SortedMap<Rc<str>, u64>,
 }
 
-fn until<'c, 'a>(changes: &'c [(u64, &'a str)], time: u64) -> &'c [(u64, &'a str)] {
+fn until(changes: &[(u64, Rc<str>)], time: u64) -> &[(u64, Rc<str>)] {
     &changes[..changes.partition_point(|(at, _)| *at <= time)]
 }
 
-impl<'a> PolledKeys<'a> {
-    pub(crate) fn of(plan: &'a Plan) -> PolledKeys<'a> {
-        let changes = plan.operations.iter().filter_map(|operation| match &operation.action {
-            Action::Write { key, .. } | Action::Delete { key } => Some((operation.at_ms * NS_PER_MS, key.as_str())),
+impl PolledKeys {
+    /// Adds operations that are later than all earlier ones.
+    pub(crate) fn add(&mut self, operations: &[PlannedOperation]) {
+        let changes = operations.iter().filter_map(|operation| match &operation.action {
+            Action::Write { key, .. } | Action::Delete { key } => Some((operation.at_ms * NS_PER_MS, Rc::from(&**key))),
             _ => None,
         });
-        let (mut changes, mut seen) = (Vec::from_iter(changes), BTreeSet::new());
+        let mut changes: Vec<(u64, Rc<str>)> = changes.collect();
         changes.sort_unstable();
-        let first_changes = changes.iter().copied().filter(|(_, key)| seen.insert(*key)).collect();
-        PolledKeys { changes, first_changes }
+        self.first_changes
+            .extend(changes.iter().filter(|(_, key)| self.last_uses.insert(key.clone(), 0).is_none()).cloned());
+        self.changes.append(&mut changes);
+        for operation in operations {
+            if let Some(last_use) = self.last_uses.get_mut(&Rc::from(operation.action.key())) {
+                *last_use = (operation.at_ms * NS_PER_MS).max(*last_use);
+            }
+        }
     }
 
     /// Returns every key that may have changed by `now`.
-    pub(crate) fn all(&self, now: u64) -> Vec<&'a str> {
-        until(&self.first_changes, now).iter().map(|(_, key)| *key).collect()
+    pub(crate) fn all(&self, now: u64) -> Vec<Rc<str>> {
+        until(&self.first_changes, now).iter().map(|(_, key)| key.clone()).collect()
+    }
+
+    /// Returns the `count` keys that went cold last, in sorted order. If a node can answer for only a few
+    /// keys during a fault, these are the most likely to need a repair.
+    pub(crate) fn newest_cold(&self, now: u64, count: usize) -> Vec<Rc<str>> {
+        let is_cold = |key: &&Rc<str>| self.last_uses.get(*key).is_some_and(|last_use| last_use + COLD_AFTER <= now);
+        let mut keys = SortedSet::new();
+        for key in until(&self.changes, now).iter().rev().map(|(_, key)| key).filter(is_cold) {
+            if keys.insert(key.clone()) && keys.len() == count {
+                break;
+            }
+        }
+        keys.into_iter().collect()
     }
 
     /// Returns the sorted keys for a node that was last polled at `previous`, or `None` if that is
     /// all of them. `cursor` is the node's position in the rotation.
-    pub(crate) fn some(&self, previous: u64, now: u64, cursor: &mut usize) -> Option<Vec<&'a str>> {
+    pub(crate) fn some(&self, previous: u64, now: u64, cursor: &mut usize) -> Option<Vec<Rc<str>>> {
         let all = until(&self.first_changes, now);
         let rotating = all[*cursor..].iter().chain(all).take(ROTATING_KEYS);
         let in_use = until(&self.changes, now).iter().rev().take_while(|(at, _)| at + IN_USE >= previous);
-        let keys: SortedSet<&str> = rotating.chain(in_use).map(|(_, key)| *key).collect();
+        let keys: SortedSet<Rc<str>> = rotating.chain(in_use).map(|(_, key)| key.clone()).collect();
 
         *cursor = (*cursor + ROTATING_KEYS) % all.len().max(1);
         (keys.len() < all.len()).then(|| keys.into_iter().collect())

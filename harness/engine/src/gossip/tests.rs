@@ -58,11 +58,13 @@ fn only_a_corrupt_answer_is_the_fault_of_the_node() {
 fn a_poll_of_many_replicas_reads_the_keys_in_use_and_the_others_in_turn() {
     let text = "campaign: c\ncluster: {nodes: 3}\nworkload: {register: {keys: 10, key_life: 1s, rate: 200}}\nphases: {warmup: 60s}";
     let plan = make_plan(&campaign::internal::parse("c.yaml", text).unwrap(), 1);
-    let (keys, now, mut cursor) = (PolledKeys::of(&plan), 60_000 * NS_PER_MS, 0);
+    let mut keys = PolledKeys::default();
+    keys.add(&plan.operations);
+    let (now, mut cursor) = (60_000 * NS_PER_MS, 0);
     assert_eq!(keys.some(0, 0, &mut cursor), None);
 
     let polls: Vec<_> = (0..20).map(|_| keys.some(now, now, &mut cursor).unwrap()).collect();
-    assert!(polls.iter().all(|poll| poll.len() < 50 && poll.contains(&"k599")), "{polls:?}");
+    assert!(polls.iter().all(|poll| poll.len() < 50 && poll.contains(&"k599".into())), "{polls:?}");
     assert_eq!(BTreeSet::from_iter(polls.concat()), BTreeSet::from_iter(keys.all(now)));
 }
 

@@ -107,7 +107,7 @@ impl From<RunReport> for current::RunReport {
             marks,
             problems,
         } = value;
-        let Results { verdicts, unavailable, staleness } = verdicts.into();
+        let Results { verdicts, unavailable, staleness, coverage } = verdicts.into();
         current::RunReport {
             outcome,
             exit_code,
@@ -133,6 +133,8 @@ impl From<RunReport> for current::RunReport {
             problems,
             unavailable,
             staleness,
+            coverage,
+            operations_prevented: Default::default(),
         }
     }
 }
@@ -172,8 +174,10 @@ impl From<current::RunReport> for RunReport {
             problems,
             unavailable,
             staleness,
+            coverage,
+            operations_prevented: _,
         } = value;
-        let verdicts = Results { verdicts, unavailable, staleness }.into();
+        let verdicts = Results { verdicts, unavailable, staleness, coverage }.into();
         RunReport {
             outcome,
             exit_code,

@@ -1,5 +1,6 @@
 //! The report of a run: [`RunReport`], which is stored as `verdict.json`.
 
+pub(crate) mod coverage;
 pub(crate) mod expectations;
 pub mod marks;
 mod operations;

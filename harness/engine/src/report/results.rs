@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::coverage::Coverage;
 use super::expectations::outcome_of;
 use super::staleness::StalenessMeasurement;
 use super::types::RunReport;
@@ -19,6 +20,8 @@ pub struct Results {
     pub unavailable: UnavailableFaults,
     /// The staleness of the reads, if the campaign does not check the `staleness` model.
     pub staleness: Option<StalenessMeasurement>,
+    /// The account of what the run tested, which has its own field in JSON.
+    pub coverage: Coverage,
 }
 
 impl Results {
@@ -42,6 +45,7 @@ impl RunReport {
             verdicts: self.verdicts.clone(),
             unavailable: self.unavailable.clone(),
             staleness: self.staleness.clone(),
+            coverage: self.coverage.clone(),
         }
     }
 

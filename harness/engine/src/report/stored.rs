@@ -21,7 +21,7 @@ pub(crate) fn is_measurement(entry: &JudgedVerdict) -> bool {
 
 impl From<Results> for Vec<JudgedVerdict> {
     fn from(results: Results) -> Vec<JudgedVerdict> {
-        let Results { verdicts: mut entries, unavailable, staleness } = results;
+        let Results { verdicts: mut entries, unavailable, staleness, .. } = results;
         if !unavailable.kinds.is_empty() {
             let kinds = unavailable.kinds.iter();
             let verdict = Verdict {
@@ -72,7 +72,7 @@ impl Serialize for RunReport {
 impl<'de> Deserialize<'de> for RunReport {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<RunReport, D::Error> {
         let stored = RunReport::deserialize(deserializer)?;
-        let Results { verdicts, unavailable, staleness } = stored.verdicts.into();
+        let Results { verdicts, unavailable, staleness, .. } = stored.verdicts.into();
         Ok(RunReport { verdicts, unavailable, staleness, ..stored })
     }
 }
@@ -87,9 +87,9 @@ mod tests {
         let fault =
             |kind: &str| UnavailableFault { kind: kind.to_owned(), count: 2, explanation: format!("no {kind}") };
         Results {
-            verdicts: Vec::new(),
             unavailable: UnavailableFaults { kinds: vec![fault("links"), fault("power-cut")], are_required },
             staleness: Some(StalenessMeasurement::new(Verdict::new(STALENESS))),
+            ..Results::default()
         }
     }
 

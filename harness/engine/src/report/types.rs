@@ -8,6 +8,7 @@ use hearsay_checkers::{Phase, Verdict};
 use hearsay_workloads::Expectation;
 use serde::{Deserialize, Serialize};
 
+use super::coverage::Coverage;
 use super::staleness::StalenessMeasurement;
 use super::unavailable::UnavailableFaults;
 use crate::exit::Outcome;
@@ -58,6 +59,12 @@ pub struct RunReport {
     pub operations_skipped: u64,
     /// Planned operations that were still waiting when the workload ended.
     pub operations_remaining: u64,
+    /// The skipped or remaining operations that an outage prevented.
+    #[serde(default, skip_serializing_if = "PreventedOperations::is_zero")]
+    pub operations_prevented: PreventedOperations,
+    /// The account of what the run tested.
+    #[serde(default, skip_serializing_if = "Coverage::is_empty")]
+    pub coverage: Coverage,
     /// The checkers' verdicts.
     pub verdicts: Vec<JudgedVerdict>,
     /// The kinds of faults that the machine could not inject.
@@ -74,6 +81,21 @@ pub struct RunReport {
     pub marks: BTreeMap<String, u64>,
     /// The problems other than verdicts.
     pub problems: Vec<Problem>,
+}
+
+/// The numbers of planned operations that never started, because an outage blocked their clients.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PreventedOperations {
+    /// All such operations of the fault phase.
+    pub total: u64,
+    /// The operations that were due while a fault was active.
+    pub in_faults: u64,
+}
+
+impl PreventedOperations {
+    fn is_zero(&self) -> bool {
+        self.total == 0
+    }
 }
 
 /// The details of a simulated run.

@@ -15,13 +15,13 @@
 //! - `ask` sends a request to a node.
 
 mod final_state;
+mod load_end;
 mod nemesis;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::pin::pin;
 use std::time::Duration;
 
-use futures::channel::oneshot;
 use futures::future::{Either, LocalBoxFuture, join3, select};
 use hearsay_checkers::{FinalState, Phase};
 use hearsay_core::NodeId;
@@ -37,11 +37,9 @@ use crate::report::ProblemKind;
 use crate::units::NS_PER_MS;
 use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::internal::Plan;
-use nemesis::Nemesis;
+use load_end::Stage;
+use nemesis::{LIMIT_HELP, Nemesis, ScheduleEnd, recovery_limit};
 
-/// The maximum time to wait for the cluster to recover after all faults are healed. A subject
-/// gets `converge_within` instead if that is longer.
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The number of nodes sampled at once. Thousands of statuses would not fit in the CPU cache.
 const SAMPLED_AT_ONCE: usize = 256;
 /// The number of samples of a node's counters above which a long run samples less often.
@@ -57,22 +55,31 @@ pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFutu
 async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcome {
     let mut outcome = RunOutcome::default();
     let probe = ClusterProbe::in_environment(plan, environment);
+    let began = environment.primitives().now();
     let startup = async {
         environment.set_up().await?;
         let readiness = probe.wait_until_healthy(environment.ready_within()).await;
         readiness.map_err(|missing| format!("the cluster was not ready to serve {missing}"))?;
+        let startup = Duration::from_nanos(environment.primitives().now().saturating_sub(began));
         environment.prepare_clients().await;
-        Ok::<(), String>(())
+        Ok::<Duration, String>(startup)
     };
-    match unless_ended(environment, startup).await {
+    let startup = match unless_ended(environment, startup).await {
         None => return outcome,
         Some(Err(message)) => {
             outcome.problem(ProblemKind::Cluster, message);
             return outcome;
         }
-        Some(Ok(_)) => {}
-    }
-    let run = Run { plan, environment, probe: &probe, sampling_error: RefCell::default() };
+        Some(Ok(startup)) => startup,
+    };
+    let run = Run {
+        plan,
+        environment,
+        probe: &probe,
+        startup,
+        stage: Cell::new(Stage::Faults),
+        sampling_error: RefCell::default(),
+    };
     if let Err(error) = run.execute(&mut outcome).await {
         outcome.problem(ProblemKind::Harness, error.to_string());
     }
@@ -82,11 +89,23 @@ async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcom
     outcome
 }
 
+/// The reason why the cluster is not in its planned state after the faults.
+#[derive(Debug, thiserror::Error)]
+enum NotRecovered {
+    #[error("all faults were healed, but the cluster had not recovered {0}; {LIMIT_HELP}")]
+    TimedOut(String),
+    #[error("the run ended early, because the next change of the members could have destroyed the last copy of data")]
+    Abandoned,
+}
+
 /// A run in progress.
 struct Run<'a> {
     plan: &'a Plan,
     environment: &'a dyn Environment,
     probe: &'a ClusterProbe<'a>,
+    /// The time that the cluster needed to start.
+    startup: Duration,
+    stage: Cell<Stage>,
     /// The error that stopped the sampling of counters.
     sampling_error: RefCell<Option<HarnessError>>,
 }
@@ -107,15 +126,10 @@ impl Run<'_> {
     /// Runs the faults and the clients concurrently, waits for convergence and performs the final
     /// reads. The nemesis injects and heals the faults.
     async fn run_phases(&self, outcome: &mut RunOutcome) -> HarnessResult<()> {
-        let mut nemesis = Nemesis::new(self.plan, self.environment, self.probe);
+        let mut nemesis = Nemesis::new(self.plan, self.environment, self.probe, self.startup);
         let observer = Observer::new(self.plan, self.environment, self.probe);
-        let (executing, executed) = oneshot::channel();
-        let load = join3(
-            self.execute_faults(&mut nemesis, executing),
-            self.environment.clients(),
-            self.announce_phases(executed),
-        );
-        let ((faults, unstarted_operations, ()), polled) = match &observer {
+        let load = join3(self.execute_faults(&mut nemesis), self.environment.clients(), self.time_load());
+        let ((faults, unstarted_operations, load_stopped), polled) = match &observer {
             Some(observer) => observer.during(load).await,
             None => (load.await, Ok(())),
         };
@@ -126,25 +140,28 @@ impl Run<'_> {
         outcome.notes.extend(self.environment.failover().map(Failover::note));
         nemesis.report_untested_faults(outcome);
         nemesis.report_unfired_triggers(outcome);
-        nemesis.report_overruns(outcome, self.plan.phases.load_ms());
+        nemesis.report_overruns(outcome, load_stopped);
+        nemesis.report_waits(outcome);
+        let warmup_ended = self.plan.phases.warmup_ms * NS_PER_MS + nemesis.warmup_extension;
         outcome.faults = nemesis.into_reports();
 
-        let recovered_at = faults.as_ref().ok().and_then(|recovered_at| recovered_at.as_ref().ok().copied().flatten());
-        outcome.phases = phases_until(&self.plan.phases, recovered_at, load_ended);
+        let recovered_at = if let Stage::Recovered(at) = self.stage.get() { Some(at) } else { None };
+        outcome.phases = phases_until(warmup_ended, recovered_at, load_ended);
         outcome.note_faults();
         // Drivers run until the cluster has recovered, however late that is.
         let has_programs = self.plan.workload.command().is_some();
-        outcome.note_late_recovery(&self.plan.phases, recovered_at.filter(|_| !has_programs));
+        if !has_programs && self.plan.phases.healed_ms > 0 {
+            outcome.note_late_recovery(recovered_at, load_stopped);
+        }
         // Store the observations so far, in case a later step fails.
         self.environment.keep_observed(&outcome.observed(self.now()))?;
 
         // `undone` counts the planned operations that never started.
         outcome.undone = unstarted_operations?;
-        if let Err(missing) = faults? {
-            let message = format!("all faults were healed, but the cluster had not recovered {missing}");
-            outcome.problem(ProblemKind::HealNotProven, message);
-            if has_programs {
-                // A check would mistake the outage for a violation.
+        if let Err(failure) = faults? {
+            outcome.problem(ProblemKind::HealNotProven, failure.to_string());
+            // A check would mistake the outage, or the nodes that never joined, for a violation.
+            if has_programs || matches!(failure, NotRecovered::Abandoned) {
                 return Ok(());
             }
         }
@@ -183,57 +200,59 @@ impl Run<'_> {
         self.environment.primitives().now()
     }
 
-    /// Executes the faults and verifies that the cluster recovers. Returns the time of recovery,
-    /// `None` if the run ended early, or the unmet requirements. Drops `executing` after the last fault.
-    async fn execute_faults(
-        &self,
-        nemesis: &mut Nemesis<'_>,
-        executing: oneshot::Sender<()>,
-    ) -> HarnessResult<Result<Option<u64>, String>> {
-        nemesis.run().await?;
-        drop(executing);
-
-        let recovery = async {
-            if !self.plan.is_paced() {
-                self.environment.primitives().sleep_until(self.plan.phases.faults_until_ms() * NS_PER_MS).await;
-            }
-            // Some systems reconnect to a peer only after a long delay, which their campaigns allow for.
-            let allowed_ms = self.plan.subject.as_ref().map_or(0, |_| self.plan.phases.converge_within_ms);
-            // The verification of the last fault may have used a part of that time.
-            let used_ms = (self.now() / NS_PER_MS).saturating_sub(self.plan.phases.load_ms());
-            let allowed = Duration::from_millis(allowed_ms.saturating_sub(used_ms));
-            self.probe.wait_until_healthy(RECOVERY_TIMEOUT.max(allowed)).await
-        };
-        Ok(match unless_ended(self.environment, recovery).await {
-            None => Ok(None),
-            Some(recovery) => recovery.inspect(|_| self.environment.cluster_recovered()).map(|_| Some(self.now())),
-        })
+    /// Executes the faults and verifies that the cluster recovers. [`Run::stage`] follows the progress.
+    async fn execute_faults(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<Result<(), NotRecovered>> {
+        let result = self.execute_and_recover(nemesis).await;
+        if !matches!(self.stage.get(), Stage::Recovered(_)) {
+            self.stage.set(Stage::Failed);
+        }
+        result
     }
 
-    /// Announces each phase and ends the workload after the last one. The fault phase of a paced plan
-    /// ends as soon as its faults are `executed`.
-    async fn announce_phases(&self, mut executed: oneshot::Receiver<()>) {
-        let phases = self.plan.phases;
-        let mut until_ms = 0;
-        for (name, duration_ms) in
-            [("warm-up", phases.warmup_ms), ("faults", phases.faults_ms), ("healed", phases.healed_ms)]
-        {
-            self.environment.phase(name, Some(Duration::from_millis(duration_ms)));
-            until_ms += duration_ms;
-            let end = self.environment.primitives().sleep_until(until_ms * NS_PER_MS);
-            let end = async {
-                if name == "faults" && self.plan.is_paced() {
-                    select(end, &mut executed).await;
-                    until_ms = self.now() / NS_PER_MS;
-                } else {
-                    end.await;
-                }
-            };
-            if unless_ended(self.environment, end).await.is_none() {
-                break;
+    async fn execute_and_recover(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<Result<(), NotRecovered>> {
+        let end = nemesis.run().await?;
+        self.stage.set(if end == ScheduleEnd::Complete { Stage::Recovery } else { Stage::Failed });
+        let faults_end = if self.plan.is_paced() { self.now() } else { nemesis.faults_end().max(self.now()) };
+        nemesis.finish(end == ScheduleEnd::Interrupted).await?;
+        if end == ScheduleEnd::Abandoned {
+            return Ok(Err(NotRecovered::Abandoned));
+        }
+
+        let recovery = async {
+            self.environment.primitives().sleep_until(faults_end).await;
+            // The verifications of single faults may have used a part of the time.
+            let limit = recovery_limit(self.plan, self.startup);
+            let used = Duration::from_nanos(self.now().saturating_sub(faults_end));
+            self.probe.wait_until_healthy(limit.saturating_sub(used).max(limit / 6)).await
+        };
+        match unless_ended(self.environment, recovery).await {
+            None => {}
+            Some(Err(missing)) => return Ok(Err(NotRecovered::TimedOut(missing))),
+            Some(Ok(_)) => {
+                self.environment.cluster_recovered();
+                self.stage.set(Stage::Recovered(self.now()));
+                self.environment.phase("healed", Some(Duration::from_millis(self.plan.phases.healed_ms)));
             }
         }
+        Ok(Ok(()))
+    }
+
+    /// Announces the first phases and ends the workload after the last. Returns the time of that end.
+    async fn time_load(&self) -> u64 {
+        let phases = self.plan.phases;
+        let announcements = async {
+            self.environment.phase("warm-up", Some(Duration::from_millis(phases.warmup_ms)));
+            self.environment.primitives().sleep_until(phases.warmup_ms * NS_PER_MS).await;
+            if phases.faults_ms > 0 {
+                self.environment.phase("faults", Some(Duration::from_millis(phases.faults_ms)));
+            }
+            std::future::pending::<()>().await;
+        };
+        unless_ended(self.environment, select(pin!(announcements), pin!(self.await_load_end()))).await;
+
         self.environment.end_load();
+        self.environment.pace().inspect(|pace| pace.end(self.now()));
+        self.now()
     }
 
     /// Periodically samples the counters of all available nodes. A failure stops only the sampling,

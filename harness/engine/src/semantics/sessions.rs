@@ -101,12 +101,14 @@ pub fn likely_sessions(case: &Case) -> BTreeMap<OpIndex, ProcessId> {
         return BTreeMap::new();
     };
 
-    let mut firsts = SortedMap::new();
-    let sessions = steps.iter().filter_map(|step| {
-        let session = *firsts.entry(step.process % slots).or_insert(step.process);
-        (session != step.process).then_some((step.index, ProcessId(session)))
-    });
-    sessions.collect()
+    let mut sessions = SortedMap::new();
+    for process in first_steps.keys().copied() {
+        let is_retired = |previous: &u64| last_steps.get(previous).is_some_and(|last| last.outcome == Outcome::Info);
+        if let Some(previous) = process.checked_sub(slots).filter(is_retired) {
+            sessions.insert(process, sessions.get(&previous).copied().unwrap_or(previous));
+        }
+    }
+    steps.iter().filter_map(|step| Some((step.index, ProcessId(*sessions.get(&step.process)?)))).collect()
 }
 
 /// Numbers each session like its first process, unless an earlier session has that number.

@@ -4,6 +4,7 @@
 mod flapping;
 mod toy;
 mod triggers;
+mod waits;
 
 use hearsay_core::NodeId;
 use hearsay_plan::campaign;

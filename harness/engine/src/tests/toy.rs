@@ -21,7 +21,7 @@ use hearsay_plan::internal::Plan;
 
 use super::flapping::{self, Replicas};
 use crate::gossip::{Observation, Reply, Topic};
-use crate::internal::run;
+use crate::internal::{Pace, run};
 use crate::metrics::Sample;
 use crate::store::Observed;
 use crate::{Environment, FaultLine, RunOutcome, UnstartedOperations};
@@ -39,6 +39,10 @@ pub(super) struct Toy {
     pub(super) hangs: bool,
     /// The time that killing a node takes, in nanoseconds.
     pub(super) kill_delay: u64,
+    /// The time that a restarted node needs before it serves, in nanoseconds.
+    pub(super) boot: u64,
+    pub(super) serves_from: RefCell<BTreeMap<NodeId, u64>>,
+    pub(super) pace: Option<Pace>,
     /// The time that connecting to a node takes, in nanoseconds. Other callers wait meanwhile.
     pub(super) connect_delay: u64,
     pub(super) connection: futures::lock::Mutex<()>,
@@ -106,7 +110,8 @@ impl Primitives for Toy {
         let _held = self.connection.lock().await;
         self.sleep_until(self.now.get() + self.connect_delay).await;
         let unavailable = if self.never_heals { &self.killed } else { &self.down };
-        if unavailable.borrow().contains(&node) { Err("it is away".to_owned()) } else { Ok(()) }
+        let is_booting = self.serves_from.borrow().get(&node) > Some(&self.now());
+        if is_booting || unavailable.borrow().contains(&node) { Err("it is away".to_owned()) } else { Ok(()) }
     }
     async fn kill(&self, _: &mut Evidence, nodes: &[NodeId], _: KillTime) -> HarnessResult<bool> {
         drop(self.connection.lock().await);
@@ -129,7 +134,10 @@ impl Primitives for Toy {
     fn runs(&self, node: NodeId) -> bool { !self.down.borrow().contains(&node) }
     fn may_end(&self, _: NodeId, _: bool) -> HarnessResult<()> { Ok(()) }
     fn has_unsynced(&self, _: &[NodeId]) -> bool { false }
-    async fn start(&self, _: &mut Evidence, node: NodeId) -> HarnessResult<bool> { Ok(self.down.borrow_mut().remove(&node)) }
+    async fn start(&self, _: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
+        self.serves_from.borrow_mut().insert(node, self.now() + self.boot);
+        Ok(self.down.borrow_mut().remove(&node))
+    }
     async fn block(&self, _: &mut Evidence, _: &BTreeSet<Pair>) -> HarnessResult<bool> { Ok(true) }
     async fn dropped(&self) -> HarnessResult<BTreeMap<Pair, u64>> { Ok(BTreeMap::new()) }
     async fn damage_disk(&self, _: &mut Evidence, _: NodeId, _: u64) -> HarnessResult<u64> { Ok(1) }
@@ -159,6 +167,7 @@ impl Environment for Toy {
     async fn ended_early(&self) { if let Some(time) = self.ended_at { self.sleep_until(time).await } else { pending().await } }
     fn begin_load(&self) -> HarnessResult<()> { self.has_begun.set(true); Ok(()) }
     async fn clients(&self) -> HarnessResult<UnstartedOperations> { Ok(UnstartedOperations::default()) }
+    fn pace(&self) -> Option<&Pace> { self.pace.as_ref() }
     fn end_load(&self) {}
     async fn final_reads(&self) -> HarnessResult<()> { Ok(()) }
     async fn inspect(&self, node: NodeId, _: Topic, _: &[&str], _: Duration) -> Reply { self.replicas.poll(node, self.now()) }

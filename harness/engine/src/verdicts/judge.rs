@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use hearsay_checkers::gossip::{check_acknowledged_writes, check_final_state};
+use hearsay_checkers::internal::check_availability;
 use hearsay_checkers::{
     Case, CheckOptions, Judgement, Operation, Outcome as OperationOutcome, Reason, STALENESS, Semantics,
     UnknownChecker, Verdict, check_staleness, judge, judge_with_semantics,
@@ -14,6 +15,7 @@ use hearsay_core::Conflict;
 use hearsay_workloads::internal::WorkloadSpec;
 use hearsay_workloads::{ASSERTIONS, COMMAND, Expectation, MEMBERSHIP, MODEL_PROGRAM, RESTARTS};
 
+use crate::report::coverage::Coverage;
 use crate::report::expectations::outcome_of;
 use crate::report::types::RunReport;
 use crate::report::unavailable::UnavailableFaults;
@@ -23,7 +25,6 @@ use hearsay_faults::ActiveFaults;
 use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_plan::internal::Plan;
 
-use crate::RunOutcome;
 use crate::blame::rules::Circumstances;
 use crate::ending::final_reads::require_final_reads;
 use crate::exit::Outcome;
@@ -32,6 +33,7 @@ use crate::forbidden_logs::judge_logs;
 use crate::gossip::{self, Topic};
 use crate::metrics::{sampled_counters, sampled_marks};
 use crate::outcome::tombstones_collected;
+use crate::prevented::{count_prevented, prevented_operations};
 use crate::programs::history::WrittenHistory;
 use crate::programs::{expected_verdicts, judge_exits};
 use crate::records::Records;
@@ -44,6 +46,7 @@ use crate::verdicts::staleness;
 use crate::verdicts::unexercised::{
     stuck_node, unexercised_faults, unexercised_operations, unexercised_upgrades, unfinished_phases,
 };
+use crate::{RunOutcome, UnstartedOperations};
 
 /// Returns the verdicts of a history, or of a run whose plan is missing. The verdicts of such a run
 /// name the missing evidence.
@@ -134,6 +137,10 @@ fn judge_planned_operations(
         let mut verdict = match name {
             "convergence" if has_facts => check_final_state(case, &options, &facts),
             "acknowledged-writes" if has_facts => check_acknowledged_writes(case, &options, &facts),
+            "availability" => {
+                let prevented = Vec::from_iter(prevented_operations(plan, case).iter().map(|prevented| prevented.due));
+                check_availability(case, &options, &prevented)
+            }
             STALENESS if settings.bounds_staleness() || options.staleness_ms_max.is_some() => {
                 check_staleness(case, &options, settings.stale_per_million_max())
             }
@@ -326,11 +333,18 @@ pub fn build_report(
     circumstances.facts = records.facts.as_ref();
     run_outcome.notes.extend(circumstances.assign_blame(&mut verdicts, &mut problems));
 
+    // For a Maelstrom node, the start is the first request of the test.
+    if case.is_none() && run_outcome.phases.is_empty() && plan.workload.name() != "maelstrom" {
+        blame_the_setup(&mut problems);
+    }
+
     if outcome_of(&verdicts, &problems) == Outcome::AsExpected {
         problems.extend(unfinished_phases(&run_outcome.phases, &verdicts));
     }
 
     let outcome = outcome_of(&verdicts, &problems);
+    let case = case.and_then(Result::ok);
+    let has_unstarted = run_outcome.undone != UnstartedOperations::default();
     RunReport {
         outcome,
         exit_code: outcome.exit_code(),
@@ -350,12 +364,25 @@ pub fn build_report(
         operations,
         operations_skipped: run_outcome.undone.skipped,
         operations_remaining: run_outcome.undone.remaining,
+        operations_prevented: case
+            .filter(|_| has_unstarted)
+            .map(|case| count_prevented(plan, case))
+            .unwrap_or_default(),
+        coverage: case.map(|case| Coverage::of(plan, case, &verdicts)).unwrap_or_default(),
         verdicts,
         unavailable: UnavailableFaults::default(),
         staleness: measurement,
         pending: run_outcome.pending,
         marks: run_outcome.marks,
         problems,
+    }
+}
+
+/// Turns the exits of a run whose workload never began into errors of its setup.
+fn blame_the_setup(problems: &mut [Problem]) {
+    for problem in problems.iter_mut().filter(|problem| problem.kind == ProblemKind::NodeDied) {
+        problem.kind = ProblemKind::Cluster;
+        problem.message.insert_str(0, "the cluster did not start, so nothing was tested: ");
     }
 }
 

@@ -329,6 +329,7 @@ mod tests {
                     f: "write",
                     time: at..at,
                     node: Some(node),
+                    process: None,
                     is_ok: succeeds(at < 10, node),
                 }
             };
@@ -351,6 +352,7 @@ mod tests {
                     f: "write",
                     time,
                     node: Some(node),
+                    process: None,
                     is_ok: succeeds(step, node),
                 }
             };

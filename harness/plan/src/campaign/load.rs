@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use super::parse::parse_in;
 use super::types::Campaign;
 use crate::inputs;
-use crate::subject::{self, SubjectError, is_subject, standard_campaign};
+use crate::subject::{self, SubjectError, is_subject, standard_campaign, standard_workloads};
 use hearsay_faults::reading::{Mistakes, join};
 
 /// The maximum size of a campaign file, in bytes.
@@ -18,11 +18,11 @@ const FILE_SIZE_MAX: u64 = 1 << 20;
 #[derive(Debug, thiserror::Error)]
 pub enum CampaignError {
     /// The argument is neither the name of a shipped campaign nor a file.
-    #[error("unknown campaign `{name}`\nhelp: {help}", help = help_for_unknown(name))]
+    #[error("unknown campaign `{name}`\nhelp: {help}", help = help_for_unknown(name, known))]
     Unknown {
         /// The requested name.
         name: String,
-        /// The names of the shipped campaigns and subjects.
+        /// The names of the shipped campaigns and subjects, or of the workloads that a subject promises.
         known: String,
     },
     /// The file cannot be read.
@@ -45,7 +45,10 @@ fn shipped_names() -> impl Iterator<Item = &'static str> {
     hearsay_workloads::all_campaigns().iter().chain(hearsay_workloads::subjects()).map(|(name, _)| *name)
 }
 
-fn help_for_unknown(name: &str) -> String {
+fn help_for_unknown(name: &str, known: &str) -> String {
+    if name.rsplit_once(':').is_some_and(|(subject, _)| subject_directory(subject).is_some()) {
+        return format!("after the colon, name a workload for which the subject has `promises`: {known}");
+    }
     match hearsay_checkers::nearest(name, shipped_names()) {
         Some(suggestion) => format!("did you mean `{suggestion}`?"),
         None => "run `hearsay list --all` for the shipped campaigns, or give the path of a file".to_owned(),
@@ -53,7 +56,7 @@ fn help_for_unknown(name: &str) -> String {
 }
 
 /// Loads the shipped campaign with this name, or otherwise the file at this path. For a subject,
-/// returns its standard campaign.
+/// returns its standard campaign, and a suffix such as `:set` chooses the workload.
 ///
 /// # Errors
 ///
@@ -75,11 +78,17 @@ pub(crate) struct Source {
 /// Returns the text of the campaign that [`load`] parses. `nodes` replaces the subject's number of
 /// nodes, on which the faults of a standard campaign depend.
 pub(crate) fn find(name_or_path: &str, nodes: Option<u16>) -> Result<Source, CampaignError> {
+    if let Some((subject, workload)) = name_or_path.rsplit_once(':')
+        && !inputs::exists(Path::new(name_or_path))
+        && let Some(directory) = subject_directory(subject)
+    {
+        return generate_standard_campaign(subject, directory, nodes, Some(workload));
+    }
     if let Some(text) = hearsay_workloads::campaign(name_or_path) {
         return Ok(Source { file: format!("{name_or_path}.yaml"), text: text.to_owned(), directory: PathBuf::new() });
     }
     if hearsay_workloads::subject(name_or_path).is_some() {
-        return generate_standard_campaign(name_or_path, PathBuf::new(), nodes);
+        return generate_standard_campaign(name_or_path, PathBuf::new(), nodes, None);
     }
     let path = Path::new(name_or_path);
     let looks_like_a_path = name_or_path.contains('/') || path.extension().is_some() || inputs::exists(path);
@@ -91,9 +100,18 @@ pub(crate) fn find(name_or_path: &str, nodes: Option<u16>) -> Result<Source, Cam
         .map_err(|source| CampaignError::Unreadable { path: path.to_owned(), source })?;
     let directory = path.parent().map(Path::to_owned).unwrap_or_default();
     if is_subject(&text) {
-        return generate_standard_campaign(name_or_path, directory, nodes);
+        return generate_standard_campaign(name_or_path, directory, nodes, None);
     }
     Ok(Source { file: name_or_path.to_owned(), text, directory })
+}
+
+/// Returns the directory to which a subject's file is relative, or `None` if there is no such subject.
+fn subject_directory(name_or_path: &str) -> Option<PathBuf> {
+    if hearsay_workloads::subject(name_or_path).is_some() {
+        return Some(PathBuf::new());
+    }
+    let path = Path::new(name_or_path);
+    is_subject(&inputs::read(path, FILE_SIZE_MAX).ok()?).then(|| path.parent().map(Path::to_owned).unwrap_or_default())
 }
 
 /// Loads a subject and returns the standard campaign for it.
@@ -101,11 +119,16 @@ fn generate_standard_campaign(
     name_or_path: &str,
     directory: PathBuf,
     nodes: Option<u16>,
+    workload: Option<&str>,
 ) -> Result<Source, CampaignError> {
     let file = Path::new(name_or_path).file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     let mut subject = subject::load(&file, &directory)?;
     subject.nodes = nodes.unwrap_or(subject.nodes);
+    let promised = standard_workloads(&subject);
+    if let Some(workload) = workload.filter(|workload| !promised.contains(workload)) {
+        return Err(CampaignError::Unknown { name: format!("{name_or_path}:{workload}"), known: join(promised) });
+    }
     // Line numbers in errors refer to the generated campaign, not to the subject file.
     let name = format!("the standard campaign of {name_or_path}");
-    Ok(Source { file: name, text: standard_campaign(&subject, &file), directory })
+    Ok(Source { file: name, text: standard_campaign(&subject, &file, workload), directory })
 }

@@ -26,6 +26,7 @@ pub(crate) use keys::workload::{is_setting, keys_of_workload};
 pub use keys::{CAMPAIGN_KEYS, SECTIONS};
 pub use load::CampaignError;
 pub use types::Phases;
+pub(crate) use types::expects_convergence;
 
 pub use hearsay_faults::kinds::LinkRanges;
 pub use hearsay_faults::reading::{KeyDoc, Mistake, Mistakes, Place, Span};

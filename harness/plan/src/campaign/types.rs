@@ -70,6 +70,11 @@ impl Campaign {
     }
 }
 
+/// Returns whether a model must hold that requires the replicas to converge.
+pub(crate) fn expects_convergence(expect: &BTreeMap<String, Expectation>) -> bool {
+    ["convergence", "eventual"].iter().any(|model| expect.get(*model) == Some(&Expectation::Holds))
+}
+
 /// The lengths of the phases of a run, in milliseconds. The times of operations and faults are
 /// relative to the start of the warm-up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

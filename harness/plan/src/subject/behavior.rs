@@ -1,4 +1,5 @@
-//! The keys that qualify a subject's promises: `session`, `write_order`, `deletes`, `survives` and `restart`.
+//! The keys that qualify a subject's promises: `session`, `write_order`, `deletes`, `survives`, `restart`,
+//! `repair_interval` and `storage`.
 //!
 //! A new field would break code that builds a [`Subject`], so [`Levels`](super::Levels) stores them
 //! with the other guarantees. In a file, they are top-level keys.
@@ -7,7 +8,11 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{DeserializeSeed, IntoDeserializer, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::setup::read_ms;
 use super::{RestartPolicy, Subject};
+
+/// The longest `repair_interval`. The fault phase of the standard campaign lasts about ten times as long.
+pub(super) const REPAIR_INTERVAL_MAX_MS: u64 = 300_000;
 
 /// The lifetime of a subject's session guarantees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,6 +63,15 @@ pub(super) enum Survived {
     Replace,
 }
 
+/// The place where a subject keeps its data.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Storage {
+    #[default]
+    Disk,
+    Memory,
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Behavior {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -70,6 +84,18 @@ pub(super) struct Behavior {
     pub(super) survives: Vec<Survived>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) restart: Option<RestartPolicy>,
+    #[serde(rename = "repair_interval", skip_serializing_if = "Option::is_none", serialize_with = "write_duration")]
+    pub(super) repair_interval_ms: Option<u64>,
+    #[serde(skip_serializing_if = "is_disk")]
+    pub(super) storage: Storage,
+}
+
+fn is_disk(storage: &Storage) -> bool {
+    *storage == Storage::Disk
+}
+
+fn write_duration<S: Serializer>(duration_ms: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {
+    duration_ms.map(hearsay_faults::reading::show_ms).serialize(serializer)
 }
 
 fn is_causal(order: &WriteOrder) -> bool {
@@ -150,6 +176,12 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for OtherKeys<A> {
                 "deletes" => self.behavior.deletes = self.map.next_value()?,
                 "survives" => self.behavior.survives = self.map.next_value()?,
                 "restart" => self.behavior.restart = self.map.next_value()?,
+                "repair_interval" => {
+                    let range_ms = 1..=REPAIR_INTERVAL_MAX_MS;
+                    self.behavior.repair_interval_ms =
+                        Some(read_ms::<A::Error>(&self.map.next_value()?, &key, range_ms)?);
+                }
+                "storage" => self.behavior.storage = self.map.next_value()?,
                 _ => return seed.deserialize(key.into_deserializer()).map(Some),
             }
         }

@@ -100,6 +100,12 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
          `reveal-conflicts`, a delete may reveal a value that had lost a conflict, as in CouchDB."),
     key!("survives", Shape::List(&Shape::Word(&["wipe", "restore", "join", "retire", "replace"])), default "[]",
         "Additional faults under which the promises hold. The standard campaign injects them."),
+    key!("repair_interval", Shape::Duration(1, super::behavior::REPAIR_INTERVAL_MAX_MS), unset "at most 2s",
+        "The time between two runs of the system's anti-entropy. The standard campaign allows that time for a \
+         repair after a node has lost data, and before it checks convergence."),
+    key!("storage", Shape::Word(&["disk", "memory"]), default "disk",
+        "The place where a node keeps its data. With `memory`, the standard campaign has no power cuts, and \
+         restarts only one node at a time."),
     key!("levels", Shape::Map(LEVELS_KEYS), default "{}",
         "The system's own consistency levels and their guarantees. The client program receives their names."),
     key!("requires", COMMANDS, default "[]",

@@ -25,7 +25,7 @@ mod programs;
 mod ready;
 mod roles;
 mod setup;
-mod standard;
+pub(crate) mod standard;
 #[cfg(test)]
 mod tests;
 mod texts;
@@ -54,7 +54,7 @@ pub use place::{PLACEHOLDERS, Place};
 pub use ready::Ready;
 pub use roles::Role;
 pub use setup::SetupTimeout;
-pub(crate) use standard::{is_subject, standard_campaign};
+pub(crate) use standard::{is_subject, standard_campaign, standard_workloads};
 pub use upgrade::Upgrade;
 
 /// A program followed by its arguments.

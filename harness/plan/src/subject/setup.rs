@@ -54,23 +54,26 @@ impl Serialize for SetupTimeout {
 
 impl<'de> Deserialize<'de> for SetupTimeout {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<SetupTimeout, D::Error> {
-        let setup_ms = read_ms::<D::Error>(&Node::deserialize(deserializer)?, "setup_within")?;
+        let setup_ms = read_timeout_ms::<D::Error>(&Node::deserialize(deserializer)?, "setup_within")?;
         Ok(SetupTimeout { setup_ms, ..SetupTimeout::default() })
     }
 }
 
-fn read_ms<E: Error>(node: &Node, key: &str) -> Result<u64, E> {
-    Reader::default().duration_ms(node, key, SETUP_WITHIN_MIN_MS..=DURATION_MAX_MS).ok_or_else(|| {
-        let (min, max) = (show_ms(SETUP_WITHIN_MIN_MS), show_ms(DURATION_MAX_MS));
-        E::custom(format!("`{key}` must be a duration from {min} to {max}, such as 90s"))
-    })
+fn read_timeout_ms<E: Error>(node: &Node, key: &str) -> Result<u64, E> {
+    read_ms(node, key, SETUP_WITHIN_MIN_MS..=DURATION_MAX_MS)
+}
+
+pub(super) fn read_ms<E: Error>(node: &Node, key: &str, range_ms: std::ops::RangeInclusive<u64>) -> Result<u64, E> {
+    let (min, max) = (show_ms(*range_ms.start()), show_ms(*range_ms.end()));
+    let error = || E::custom(format!("`{key}` must be a duration from {min} to {max}, such as 90s"));
+    Reader::default().duration_ms(node, key, range_ms).ok_or_else(error)
 }
 
 /// Reads and writes both timeouts as top-level keys of a subject.
 pub(super) mod keys {
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    use super::{Node, SETUP_DEFAULT_MS, STOP_DEFAULT_MS, SetupTimeout, read_ms, show_ms};
+    use super::{Node, SETUP_DEFAULT_MS, STOP_DEFAULT_MS, SetupTimeout, read_timeout_ms, show_ms};
 
     #[derive(Serialize, Deserialize)]
     struct Keys<T> {
@@ -93,8 +96,9 @@ pub(super) mod keys {
         deserializer: D,
     ) -> Result<SetupTimeout, D::Error> {
         let keys = Keys::<Node>::deserialize(deserializer)?;
-        let read =
-            |node: Option<Node>, key, default_ms| node.map_or(Ok(default_ms), |node| read_ms::<D::Error>(&node, key));
+        let read = |node: Option<Node>, key, default_ms| {
+            node.map_or(Ok(default_ms), |node| read_timeout_ms::<D::Error>(&node, key))
+        };
         Ok(SetupTimeout {
             setup_ms: read(keys.setup_within, "setup_within", SETUP_DEFAULT_MS)?,
             stop_ms: read(keys.stop_timeout, "stop_timeout", STOP_DEFAULT_MS)?,

@@ -5,7 +5,7 @@ use hearsay_workloads::COMMAND;
 use hearsay_workloads::internal::WorkloadSpec;
 
 use super::Subject;
-use super::behavior::Survived;
+use super::behavior::{Storage, Survived};
 use super::load::has_key;
 
 /// Keys retire all the time, so every fault leaves some that only anti-entropy can repair. The popular
@@ -21,8 +21,13 @@ pub(crate) fn is_subject(text: &str) -> bool {
     ["start", "client", "roles", "image"].iter().any(|key| has_key(text, key)) && !has_key(text, "campaign")
 }
 
-/// Returns the YAML text of the standard campaign. `path` is the path of the subject file.
-pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
+/// The shortest time that a node gets to recover lost data before the next fault.
+const QUIET_MIN_S: u64 = 4;
+/// The default of `converge_within`.
+const CONVERGE_WITHIN_MIN_S: u64 = 30;
+
+/// Returns the promised workloads that have a standard campaign. The first is the default.
+pub(crate) fn standard_workloads(subject: &Subject) -> Vec<&str> {
     // Prefer a workload whose guarantee any fault can violate.
     let preferred = ["register", "cas", "set", "counter", "list-append"];
     let mut promised = subject.promised_workloads();
@@ -33,33 +38,53 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
         // `shell` and `subject check` need no programs, and `--set` can add them for a run.
         promised.insert(COMMAND);
     }
-    let workload = preferred.into_iter().find(|workload| promised.contains(workload));
-    let workload = workload.or(promised.first().copied()).unwrap_or("register");
+    let first = Vec::from_iter(preferred.into_iter().filter(|workload| promised.remove(workload)));
+    first.into_iter().chain(promised).collect()
+}
+
+/// Returns the YAML text of the standard campaign. `path` is the path of the subject file, and `chosen`
+/// is one of the [`standard_workloads`].
+pub(crate) fn standard_campaign(subject: &Subject, path: &str, chosen: Option<&str>) -> String {
+    let promised = standard_workloads(subject);
+    let workload = chosen.or(promised.first().copied()).unwrap_or("register");
     // A subject without guarantees can still be tried out. It is checked for linearizability, the
     // most commonly intended model.
     let expect = if promised.is_empty() { "expect: {linearizable: holds}\n" } else { "" };
 
     // A gossip layer or a stateless server may write nothing to its disk, and a power cut would then have no effect.
-    let (last_faults, last_fault) = match workload {
-        "membership" | "broadcast" | COMMAND => ("graceful restarts", "leave: {nodes: one"),
-        _ => ("power cuts", "power-cut: {nodes: [one, all]"),
+    let stores_data = !matches!(workload, "membership" | "broadcast" | COMMAND);
+    let is_in_memory = stores_data && subject.levels.behavior.storage == Storage::Memory;
+    let (last_faults, last_fault) = match is_in_memory || !stores_data {
+        true => ("graceful restarts", "leave: {nodes: one"),
+        false => ("power cuts", "power-cut: {nodes: [one, all]"),
     };
+    let repair_s = subject.levels.behavior.repair_interval_ms.unwrap_or(0).div_ceil(1_000);
+    // A repair may just have started, and the next one needs time as well.
+    let quiet_s = QUIET_MIN_S.max(repair_s + repair_s / 4 + 2);
     let needs = Needs::of(subject, workload);
     let survived: Vec<Survived> = Survived::ALL.into_iter().filter(|fault| fault.applies_to(subject)).collect();
     let mut faults = match subject.nodes > 1 && needs.stale_replicas() {
         true => Faults::for_stale_replicas(needs),
         false => Faults::general(subject.nodes, workload, last_fault),
     };
-    faults.add(&survived, workload);
+    if is_in_memory {
+        faults.keep_data_in_memory(subject.nodes, quiet_s);
+    }
+    faults.add(&survived, workload, quiet_s);
+    let converge_within = match 3 * repair_s {
+        seconds if seconds > CONVERGE_WITHIN_MIN_S => format!(", converge_within: {seconds}s"),
+        _ => String::new(),
+    };
 
     format!(
-        "campaign: {name}\n\
+        "campaign: {name}{suffix}\n\
          about: checks the guarantees of {name} under partitions, crashes, pauses and {last_faults}\n\
          subject: {path:?}\n\
          workload:\n  {workload}: {{{load}}}\n\
-         phases: {{warmup: 3s, faults: {seconds}s, healed: 5s}}\n\
+         phases: {{warmup: 3s, faults: {seconds}s, healed: 5s{converge_within}}}\n\
          faults:\n  {settings}\n  kinds:\n    - {kinds}\n{expect}",
         name = subject.name,
+        suffix = chosen.map(|workload| format!("-{workload}")).unwrap_or_default(),
         load = load(subject, workload, needs),
         seconds = faults.seconds,
         settings = faults.settings.join("\n  "),
@@ -106,7 +131,7 @@ fn load(subject: &Subject, workload: &str, needs: Needs) -> String {
 
 /// The length of the fault phase, and the lines of the `faults` section.
 struct Faults {
-    seconds: u32,
+    seconds: u64,
     settings: Vec<String>,
     kinds: Vec<String>,
 }
@@ -143,19 +168,34 @@ impl Faults {
         Faults { seconds: 65, settings, kinds: kinds.map(str::to_owned).into() }
     }
 
-    /// Adds the faults that the subject survives, and the time that they need.
-    fn add(&mut self, survived: &[Survived], workload: &str) {
-        let change_seconds = if workload == "membership" { 10 } else { 5 };
+    /// Replaces the restarts with those that a system survives without files: one node at a time, which
+    /// then gets `quiet_s` to copy the data from the others.
+    fn keep_data_in_memory(&mut self, nodes: u16, quiet_s: u64) {
+        self.kinds.retain(|kind| !["crash:", "power-cut:", "leave:"].iter().any(|name| kind.starts_with(name)));
+        if nodes == 1 {
+            return self.kinds.push("pause: {nodes: one, for: [1s, 4s]}".to_owned());
+        }
+        for name in ["crash", "leave"] {
+            self.kinds.push(format!("{name}: {{nodes: one, for: [500ms, 2s], quiet: {quiet_s}s, weight: 0}}"));
+            self.seconds += 2 * quiet_s;
+        }
+        self.settings.retain(|setting| !setting.starts_with("max_concurrent:"));
+    }
+
+    /// Adds the faults that the subject survives, and the time that they need. A node that has lost data
+    /// gets `quiet_s` to recover it.
+    fn add(&mut self, survived: &[Survived], workload: &str, quiet_s: u64) {
+        let change_s = if workload == "membership" { 10 } else { 5 };
+        let losses = |quiet_s: u64| format!("for: [100ms, 500ms], quiet: {quiet_s}s, at_least: 2, weight: 0");
         for fault in survived {
             let (seconds, parameters) = match fault {
                 // The node returns while clients still use the keys that it has lost. Refilling a
                 // disk can hide earlier divergence, so other faults need time after the last wipe.
-                Survived::Wipe => (35, "for: [100ms, 500ms], quiet: 4s, at_least: 2, weight: 0".to_owned()),
-                // An old backup and a recent one undo different kinds of state.
-                Survived::Restore => {
-                    (35, "age: [1s, 10s], for: [100ms, 500ms], quiet: 4s, at_least: 2, weight: 0".to_owned())
-                }
-                _ => (change_seconds + 6, format!("for: {change_seconds}s, quiet: 3s")),
+                Survived::Wipe => (19 + 4 * quiet_s, losses(quiet_s)),
+                // An old backup and a recent one undo different kinds of state. One of the restored
+                // nodes is cut off for 2 s.
+                Survived::Restore => (27 + 4 * quiet_s, format!("age: [1s, 10s], {}", losses(quiet_s + 2))),
+                _ => (change_s + 2 * (quiet_s - 1), format!("for: {change_s}s, quiet: {}s", quiet_s - 1)),
             };
             self.seconds += seconds;
             self.kinds.push(format!("{}: {{{parameters}}}", fault.name()));
@@ -193,31 +233,50 @@ impl Survived {
     }
 }
 
+/// A part of a subject's promises that its standard campaign does not test.
+#[derive(Debug)]
+pub struct Omission {
+    /// The name of the fault, the operation or the workload.
+    pub name: String,
+    /// The reason, or the way to test it.
+    pub explanation: String,
+}
+
 impl Subject {
-    /// Returns notes on the faults and deletes that a standard campaign with these `faults` omits.
-    pub(crate) fn untested(&self, workload: &WorkloadSpec, members: usize, faults: &[&str]) -> Vec<String> {
-        let is_absent = |fault: &Survived| !faults.contains(&fault.name());
-        let (mut notes, mut undeclared) = (Vec::new(), Vec::new());
-        for fault in Survived::ALL.into_iter().filter(is_absent) {
-            let (name, nodes) = (fault.name(), fault.nodes_min());
+    /// Returns the omissions of a standard campaign with these `faults`.
+    pub(crate) fn omissions(&self, workload: &WorkloadSpec, members: usize, faults: &[&str]) -> Vec<Omission> {
+        let mut omissions = Vec::new();
+        let mut omit = |name: String, explanation: String| omissions.push(Omission { name, explanation });
+        let mut undeclared = Vec::new();
+        for fault in Survived::ALL.into_iter().filter(|fault| !faults.contains(&fault.name())) {
+            let (name, nodes) = (format!("`{}`", fault.name()), fault.nodes_min());
             match (self.levels.behavior.survives.contains(&fault), members >= nodes.into()) {
-                (true, false) => notes.push(format!("Not tested: `{name}`, which needs at least {nodes} nodes.")),
-                (false, true) => undeclared.push(format!("`{name}`")),
+                (true, false) => omit(name, format!("This fault needs at least {nodes} nodes.")),
+                (false, true) => undeclared.push(name),
                 _ => {}
             }
         }
+
+        if members == 1 && self.levels.behavior.storage == Storage::Memory && !faults.contains(&"crash") {
+            omit("restarts".to_owned(), "A single node with `storage: memory` would lose all data.".to_owned());
+        }
         let lacks_deletes = workload.name() == "register" && workload.load().mix.delete == 0;
         if lacks_deletes && self.deletes().is_none() && Needs::of(self, "register").sessions {
-            notes.push(
-                "Not tested: deletes. The standard campaign sends them if the subject declares `deletes`.".to_owned(),
-            );
+            let explanation = "The standard campaign sends them if the subject declares `deletes`.";
+            omit("deletes".to_owned(), explanation.to_owned());
         }
         if !undeclared.is_empty() && Needs::of(self, workload.name()).stale_replicas() {
-            notes.push(format!(
-                "Not tested: {}. The standard campaign injects such a fault if the subject lists it under `survives`.",
-                undeclared.join(", ")
-            ));
+            let explanation = "The standard campaign injects such a fault if the subject lists it under `survives`.";
+            omit(undeclared.join(", "), explanation.to_owned());
         }
-        notes
+
+        let others = Vec::from_iter(standard_workloads(self).into_iter().filter(|other| *other != workload.name()));
+        if let Some(first) = others.first() {
+            omit(
+                format!("the promises for `{}`", others.join("`, `")),
+                format!("A run has one workload. To choose another, add `:{first}` to the subject's name or path."),
+            );
+        }
+        omissions
     }
 }

@@ -190,7 +190,7 @@ fn the_standard_campaign_follows_the_promises() {
         [("linearizable", false, 1, 4), ("convergence", true, 1, 5), ("read-your-writes", false, 2, 5)]
     {
         let campaign = standard(&EVENTUAL.replace("convergence, monotonic-reads", models));
-        assert_eq!(make_plan(&campaign, 1).untested_faults().is_empty(), models == "linearizable");
+        assert_eq!(make_plan(&campaign, 1).omissions().is_empty(), models == "linearizable");
         let faults = campaign.faults.unwrap();
         assert_eq!(
             (campaign.workload.load().mix.delete > 0, faults.at_once, faults.kinds.len()),
@@ -213,7 +213,7 @@ fn the_standard_campaign_injects_or_names_each_survived_fault() {
             for kind in ["wipe", "join", "retire", "replace"] {
                 assert_ne!(
                     of_kind(kind).is_some(),
-                    plan.untested_faults().concat().contains(kind),
+                    plan.omissions().iter().any(|omission| omission.name.contains(kind)),
                     "{nodes} {seed} {kind}"
                 );
             }
@@ -223,6 +223,23 @@ fn the_standard_campaign_injects_or_names_each_survived_fault() {
             let concurrent =
                 plan.faults.iter().filter(|other| other.at_ms < links.until_ms() && links.at_ms < other.until_ms());
             assert_eq!(concurrent.count(), 1, "{nodes} {seed}");
+        }
+    }
+}
+
+#[test]
+fn the_standard_campaign_fits_a_slow_repair_and_a_store_without_files() {
+    for (nodes, interval_s) in [(1, 1), (3, 1), (3, 30), (5, 300)] {
+        let keys = format!("nodes: {nodes}\nstorage: memory\nrepair_interval: {interval_s}s\nsurvives: [wipe, join]");
+        let mut campaign = standard(&format!("{EVENTUAL}{keys}"));
+        campaign.workload.load_mut().rate_per_s = 1;
+        let plan = make_plan(&campaign, 1);
+        assert_eq!(Plan::from_yaml(Path::new("plan.yaml"), &plan.to_yaml()).unwrap(), plan);
+        assert!(plan.phases.converge_within_ms >= 3_000 * interval_s);
+
+        for pair in plan.faults.windows(2).filter(|pair| pair[0].fault.restarts()) {
+            assert!(pair[0].fault.kind() != "power-cut" && pair[0].fault.processes().len() == 1, "{pair:?}");
+            assert!(pair[1].at_ms > pair[0].until_ms() + 1_000 * interval_s, "{pair:?}");
         }
     }
 }

@@ -82,6 +82,7 @@ fn render(
             }
             @if let Some(sites) = sites { (sites.render()) }
             @if !batch.campaigns.is_empty() { (render_campaigns(batch)) }
+            @for gap in batch.campaigns.iter().flat_map(|tally| tally.gaps()) { p.soft { (gap) } }
         }
         footer { "Exit code " (outcome.exit_code()) "." }
     };

@@ -3,6 +3,7 @@
 //!
 //! A violation or a failure to converge is a `failure`. Anything that prevents a verdict is an
 //! `error`. A kind of fault that the machine cannot inject is `skipped`, unless it is required.
+//! The case `coverage` is `skipped` if some runs left a part of a guarantee untested.
 
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use hearsay_engine::programs::GOAL_PREFIX;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::labels::label;
+use super::tally::COVERAGE;
 use super::{Check, Finding, Night};
 
 /// The name of the suite for problems of the batch itself.
@@ -72,7 +74,11 @@ fn status(name: &str, check: &Check) -> TestCaseStatus {
     let message: Vec<String> =
         findings.iter().map(|(kind, finding)| summarize_finding(kind, finding, check.runs)).collect();
     let details: Vec<String> = findings.iter().map(|(kind, finding)| details(kind, finding, check.runs)).collect();
-    let prefix = if name == FAULT_INJECTION { "could not inject " } else { "" };
+    let prefix = match name {
+        FAULT_INJECTION => "could not inject ",
+        COVERAGE => "not tested: ",
+        _ => "",
+    };
     status
         .set_type(sanitize_xml(kind))
         .set_message(sanitize_xml(&format!("{prefix}{}", message.join("; "))))

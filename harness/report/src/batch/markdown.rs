@@ -54,6 +54,9 @@ pub fn markdown_with_matrix(batch: &Night, matrix: &Matrix, bytes_max: usize) ->
         let header = "| campaign | verdict | runs |\n|---|---|---|\n";
         page.table(header, "campaign", tallies.into_iter().map(format_campaign));
     }
+    for gap in batch.campaigns.iter().flat_map(CampaignTally::gaps) {
+        page.push(&format!("{}\n\n", format_cell(&gap)));
+    }
     Some(page.text)
 }
 

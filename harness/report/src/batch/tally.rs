@@ -25,6 +25,9 @@ pub(super) const EXPLANATION_CHARS_MAX: usize = 2_000;
 /// The name of the check that the requested runs took place. Every campaign has this check.
 pub const RUNS: &str = "runs";
 
+/// The name of the check whose findings are the parts that runs did not test. They fail no run.
+pub(super) const COVERAGE: &str = "coverage";
+
 /// The results of a batch of campaigns, such as a nightly run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Night {
@@ -254,6 +257,11 @@ impl CampaignTally {
             }
         }
 
+        for (title, gap) in report.coverage.gaps() {
+            let check = self.checkers.entry(COVERAGE.to_owned()).or_default();
+            check.record_finding(&title, Outcome::AsExpected, example(&gap.explanation));
+        }
+
         for (goal, is_reached) in goals(&report.verdicts) {
             self.checkers.entry(goal.to_owned()).or_default().runs += u64::from(is_reached);
         }
@@ -331,6 +339,17 @@ impl CampaignTally {
     /// Returns the number of runs.
     pub fn runs(&self) -> u64 {
         self.by_outcome.values().sum()
+    }
+
+    /// Returns a paragraph for each part that some runs did not test.
+    #[doc(hidden)]
+    pub fn gaps(&self) -> Vec<String> {
+        let findings = self.checkers.get(COVERAGE).into_iter().flat_map(|check| &check.findings);
+        let describe = |(title, Finding { runs, example, .. }): (&String, &Finding)| {
+            let all = crate::counted(self.runs(), "run");
+            format!("Not tested in {runs} of {all} of {}: {title}. {}", self.campaign, example.said)
+        };
+        findings.map(describe).collect()
     }
 
     /// Describes the runs, such as `2 VIOLATION, 98 as expected`.

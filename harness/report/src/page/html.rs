@@ -24,6 +24,7 @@ use crate::logs::LogExcerpt;
 use crate::unavailable::unavailable_in_run;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::gossip::Curve;
+use hearsay_engine::internal::Coverage;
 use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations};
 
@@ -54,6 +55,7 @@ pub fn render_page(page: &Page<'_>, curves: &[Curve], logs: &[LogExcerpt]) -> St
         }
         main {
             (render_verdict_table(report))
+            (render_coverage(&report.coverage))
             @if !report.unavailable.kinds.is_empty() {
                 section {
                     h2 { (crate::unavailable::HEADING) }
@@ -250,6 +252,25 @@ fn render_ordering_constraints(arrows: &[Arrow]) -> Markup {
         @if !arrows.is_empty() {
             p.soft { "Required order of operations (the numbered arrows on the timeline):" }
             ol.arrows { @for arrow in arrows { li { (arrow.why) } } }
+        }
+    }
+}
+
+/// Renders the opportunities of each model, and the parts that the run did not test.
+fn render_coverage(coverage: &Coverage) -> Markup {
+    let counted = Vec::from_iter(coverage.models.iter().filter(|covered| !covered.opportunities.is_empty()));
+    html! {
+        @if !counted.is_empty() {
+            section {
+                h2 { (crate::text::OPPORTUNITIES_HEADING) }
+                ul { @for covered in counted { li { b { (covered.model) } ": " (covered.describe_opportunities()) } } }
+            }
+        }
+        @if coverage.gaps().next().is_some() {
+            section {
+                h2 { "Not tested" }
+                ul { @for (title, gap) in coverage.gaps() { li { b { (title) } ". " (gap.explanation) } } }
+            }
         }
     }
 }

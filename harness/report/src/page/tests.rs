@@ -39,6 +39,8 @@ fn report() -> RunReport {
         versions: Vec::new(),
         operations_skipped: 0,
         operations_remaining: 0,
+        operations_prevented: Default::default(),
+        coverage: Default::default(),
         verdicts: Vec::new(),
         unavailable: Default::default(),
         staleness: None,

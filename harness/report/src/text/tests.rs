@@ -76,6 +76,8 @@ fn example() -> RunReport {
         versions: Vec::new(),
         operations_skipped: 7,
         operations_remaining: 9,
+        operations_prevented: Default::default(),
+        coverage: Default::default(),
         verdicts: vec![
             JudgedVerdict {
                 expectation: Expectation::Holds,

@@ -172,6 +172,8 @@ fn empty_report(name: String, about: String, outcome: Outcome) -> RunReport {
         versions: Vec::new(),
         operations_skipped: 0,
         operations_remaining: 0,
+        operations_prevented: Default::default(),
+        coverage: Default::default(),
         verdicts: Vec::new(),
         unavailable: Default::default(),
         staleness: None,

@@ -165,6 +165,13 @@ impl MachineTools<'_> {
             evidence.say("There was no unsynced data.");
         }
         // A node without any file may keep its data where no power cut reaches it.
-        Ok(killed && (had_unsynced || disks.iter().any(|(_, disk)| disk.contents().0 > 0)))
+        let has_files = had_unsynced || disks.iter().any(|(_, disk)| disk.contents().0 > 0);
+        if !has_files {
+            evidence.say(
+                "The power cut does not count, because the nodes keep no files in `{data}`. If the system keeps its \
+                 data in memory, set `storage: memory` in the subject file, or remove `power-cut` from the campaign.",
+            );
+        }
+        Ok(killed && has_files)
     }
 }

@@ -13,6 +13,7 @@ use hearsay_checkers::EventType;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 
 use hearsay_engine::client::{CallError, ClientProcess, ClientSettings, Failover, Next, Sessions};
+use hearsay_engine::internal::Pace;
 use hearsay_plan::PlannedOperation;
 
 use crate::connection::{ConnectionId, Party, Side};
@@ -38,6 +39,7 @@ pub(crate) struct Clients {
     /// The number of clients that are not done.
     busy: usize,
     failover: Option<Failover>,
+    pace: Option<Pace>,
 }
 
 /// One simulated client.
@@ -83,7 +85,7 @@ struct Call {
 
 impl Clients {
     /// Creates an empty set of clients with the given request timeout.
-    pub(crate) fn new(timeout_ms: u64, failover: Option<Failover>) -> Clients {
+    pub(crate) fn new(timeout_ms: u64, failover: Option<Failover>, pace: Option<Pace>) -> Clients {
         Clients {
             clients: BTreeMap::new(),
             sessions: BTreeMap::new(),
@@ -92,6 +94,7 @@ impl Clients {
             stopping: false,
             busy: 0,
             failover,
+            pace,
         }
     }
 
@@ -109,7 +112,10 @@ impl Clients {
         let (client, sessions) = (slots[0], Sessions::new(slots.len()));
         for (index, &slot) in slots.iter().enumerate() {
             let mut process = ClientProcess::new(u64::from(slot), slot_count, settings, VecDeque::new());
-            process.schedule().set_failover(self.failover.as_ref().filter(|_| keys.is_none()));
+            if keys.is_none() {
+                process.schedule().set_failover(self.failover.as_ref());
+                self.pace.iter().for_each(|pace| process.schedule().follow(pace, client));
+            }
             let session =
                 Session { client, index, process, connections: BTreeMap::new(), call: None, unanswered: keys.take() };
             assert!(self.sessions.insert(slot, session).is_none(), "a slot has one session");

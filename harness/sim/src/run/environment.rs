@@ -31,6 +31,7 @@ use crate::settings::{MICROSECOND, MILLISECOND, SECOND};
 use crate::world::{ClientEvent, Event, Step, Wake, World};
 use hearsay_engine::client::Failover;
 use hearsay_engine::gossip::Observation;
+use hearsay_engine::internal::Pace;
 use hearsay_engine::internal::final_reads::{FinalReader, final_readers, reads};
 use hearsay_engine::internal::load::{Load, operations_by_client};
 use hearsay_engine::metrics::Sample;
@@ -164,6 +165,7 @@ impl State {
 /// The environment of a simulated run.
 pub(crate) struct Simulation<'a> {
     failover: Option<Failover>,
+    pace: Pace,
     plan: &'a Plan,
     load: Load,
     pub(crate) state: RefCell<State>,
@@ -184,10 +186,11 @@ impl<'a> Simulation<'a> {
     pub(crate) fn new(plan: &'a Plan, world: World) -> Simulation<'a> {
         let (load, failover) = (Load::from_plan(plan), Failover::from_plan(plan));
         let timeout_ms = u64::try_from(load.timeout().as_millis()).unwrap_or(u64::MAX);
+        let pace = Pace::new(plan);
         let state = State {
             world,
             recording: Recording::starting_at(0, 0),
-            clients: Clients::new(timeout_ms, failover.clone()),
+            clients: Clients::new(timeout_ms, failover.clone(), Some(pace.clone())),
             fault_lines: Vec::new(),
             metrics: Vec::new(),
             observations: Vec::new(),
@@ -196,7 +199,7 @@ impl<'a> Simulation<'a> {
             probes: SortedMap::new(),
             next_wait_id: 0,
         };
-        Simulation { failover, plan, load, state: RefCell::new(state), backups: RefCell::default() }
+        Simulation { failover, pace, plan, load, state: RefCell::new(state), backups: RefCell::default() }
     }
 
     /// Runs a future to completion, advancing the world whenever the future waits.
@@ -383,6 +386,10 @@ impl Environment for Simulation<'_> {
         self.failover.as_ref()
     }
 
+    fn pace(&self) -> Option<&Pace> {
+        Some(&self.pace)
+    }
+
     /// Starts the history and the run's clock at the current time.
     fn begin_load(&self) -> HarnessResult<()> {
         let mut state = self.state.borrow_mut();
@@ -432,7 +439,8 @@ impl Environment for Simulation<'_> {
                 }
             });
 
-            for FinalReader { node, slot, keys, .. } in final_readers(self.plan, &recording.needed_keys) {
+            let plan = self.pace.executed(self.plan);
+            for FinalReader { node, slot, keys, .. } in final_readers(&plan, &recording.needed_keys) {
                 let (settings, operations) = reads(slot, self.load.final_settings(), node, &keys);
                 clients.add(world, ([slot], self.load.slots()), settings, operations, Some(keys));
             }

@@ -64,6 +64,10 @@ impl Simulation<'_> {
 
 #[async_trait(?Send)]
 impl Primitives for Simulation<'_> {
+    fn acknowledged_writes(&self) -> u64 {
+        self.state.borrow().recording.acknowledged_writes()
+    }
+
     fn now(&self) -> u64 {
         let state = self.state.borrow();
         state.recording.time(state.world.now())

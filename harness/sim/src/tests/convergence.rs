@@ -44,15 +44,14 @@ fn copies(case: &mut Case) -> (Vec<&mut FinalEntry>, u64) {
 
 #[test]
 fn replicas_show_a_repair_only_on_keys_that_went_cold() {
-    for faults in [PARTITION, "kinds: [crash: {nodes: one, for: 2500ms}]"] {
-        let [hot, _] = verdicts(&plan("nodes: 3", "", faults), |_| ());
-        assert!(
-            hot.judgement == Judgement::Holds && hot.explanation[0].contains("did not test anti-entropy"),
-            "{hot:?}"
-        );
+    for (faults, count) in
+        [(PARTITION, "keys_repaired"), ("kinds: [crash: {nodes: one, for: 2500ms}]", "keys_caught_up")]
+    {
+        let [hot, _] = verdicts(&plan("nodes: 3", "cold_keys: 0", faults), |_| ());
+        assert_eq!((hot.judgement, hot.evidence[count]), (Judgement::Holds, 0.0), "{hot:?}");
 
-        let [cold, _] = verdicts(&plan("nodes: 3", "cold_keys: 40", faults), |_| ());
-        assert!((1.0..cold.evidence["keys_repaired"]).contains(&cold.evidence["deletes_repaired"]), "{cold:?}");
+        let [cold, _] = verdicts(&plan("nodes: 3", "", faults), |_| ());
+        assert!((1.0..cold.evidence[count]).contains(&cold.evidence["deletes_repaired"]), "{cold:?}");
     }
 }
 

@@ -67,6 +67,7 @@ fn a_few_dead_nodes_do_not_stop_the_load_and_each_session_stays_sequential() {
     for client in 0..8 {
         let started = case.history.operations.iter().filter(|started| load.client_of(started.process) == Some(client));
         let planned = plan.operations.iter().filter(|planned| planned.client == client);
+        let started = started.take(planned.clone().count());
         assert!(started.map(|started| started.key.as_str()).eq(planned.map(|planned| planned.action.key())));
     }
 }

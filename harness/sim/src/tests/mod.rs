@@ -7,6 +7,7 @@ mod datagrams;
 mod defaults;
 mod degraded_links;
 mod disks;
+mod evidence;
 mod large_loads;
 mod links;
 mod processes;
@@ -14,6 +15,7 @@ mod ring;
 mod runs;
 mod scale;
 mod settings;
+mod waits;
 mod zones;
 
 use hearsay_soak as soak;

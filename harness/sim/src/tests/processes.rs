@@ -179,7 +179,7 @@ fn a_wipe_leaves_an_empty_disk_and_a_paused_node_can_be_killed() {
 fn outcome_of_a_write(disturb: impl Fn(&mut World, u64)) -> (EventType, String) {
     let mut world = settled(1, Settings::default());
     let mut recording = Recording::starting_at(world.now(), 0);
-    let mut clients = Clients::new(2_000, None);
+    let mut clients = Clients::new(2_000, None, None);
     let settings = ClientSettings {
         kind: hearsay_workloads::DataKind::Register,
         causal: false,

@@ -6,7 +6,6 @@ use super::*;
 use crate::internal::simulate;
 use crate::world::node::Process;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::ProblemKind;
 use hearsay_faults::RingChange;
 use hearsay_plan::campaign;
 use hearsay_plan::internal::{Fault, make_plan};
@@ -54,7 +53,7 @@ fn ring_changes_is_as_expected() {
 
 /// The join's planned duration ends before any node can have learned of it.
 #[test]
-fn a_ring_change_takes_effect_if_nodes_learn_of_it_before_verification_times_out() {
+fn a_ring_change_takes_effect_if_nodes_learn_of_it_after_its_planned_end() {
     let mut plan = make_plan(&campaign::internal::load("ring-changes").unwrap(), 1);
     plan.operations.clear();
     plan.faults.retain(|planned| planned.fault.kind() == "join");
@@ -64,12 +63,11 @@ fn a_ring_change_takes_effect_if_nodes_learn_of_it_before_verification_times_out
     assert!(ran.faults[0].bit && ran.faults[0].healed && ran.problems.is_empty(), "{ran:#?}");
     assert_eq!(ran.faults[0].bit_evidence, format!("{spare} normal according to 6 of 6 nodes"));
 
-    // The joining node loses power before it sends anything, and restarts too late.
+    // The joining node loses power before it sends anything, and restarts much later.
     let cut = Fault::PowerCut { nodes: vec![spare], hold_ms: 40, torn: false, seed: 0 };
     plan.faults.push(PlannedFault::new("cut".to_owned(), 3_001, 70_000, cut));
     let ran = simulate(&plan, Settings::default()).ran;
-    assert!(!ran.faults[0].bit && ran.faults[1].bit, "{ran:#?}");
-    assert_eq!(ran.problems[0].kind, ProblemKind::FaultDidNotBite);
+    assert!(ran.faults[0].bit && ran.faults[1].bit, "{ran:#?}");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use hearsay_analysis::shrink::internal::{Search, Trial, choose, render};
+use hearsay_analysis::shrink::internal::{Search, Trial, as_executed, choose, render};
 use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, PlanSize, Shrunk, Simulator};
 use hearsay_batch::watch_signals;
 use hearsay_engine::facts::Facts;
@@ -299,6 +299,8 @@ fn load_target(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget,
     };
 
     let anomaly = choose(&name, &report, &facts, &choice).map_err(|error| error.to_string())?;
+    let reproduces = |executed: &Plan| real || simulator.shows(executed, &anomaly).is_some();
+    let plan = as_executed(&plan, &report).filter(reproduces).unwrap_or(plan);
     // The saved name must keep referring to the same run.
     let name = if args.run.is_dir() { plan_dir.display().to_string() } else { name };
     Ok(ShrinkTarget { name, plan_dir, plan, anomaly, real })

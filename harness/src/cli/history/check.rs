@@ -12,7 +12,7 @@ use hearsay_engine::blame::reports_data_loss;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::forbidden_logs::judge_logs;
 use hearsay_engine::internal::judge::{judge_run, judge_without_plan, options_of};
-use hearsay_engine::internal::{Circumstances, Results, RunReport};
+use hearsay_engine::internal::{Circumstances, Coverage, Results, RunReport};
 use hearsay_engine::programs::expected_verdicts;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind};
 use hearsay_engine::store::{RunDirectory, StoreError, load_case, load_json};
@@ -68,6 +68,8 @@ pub(super) struct CheckResult {
     notes: Vec<String>,
     #[serde(rename = "verdicts")]
     pub(super) results: Results,
+    #[serde(skip_serializing_if = "Coverage::is_empty")]
+    coverage: Coverage,
     problems: Vec<Problem>,
 }
 
@@ -215,7 +217,8 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, Ru
     circumstances.facts = records.facts.as_ref();
     let overload = circumstances.assign_blame(&mut verdicts, &mut problems);
 
-    let results = Results { verdicts, ..reused };
+    let coverage = plan.as_ref().map(|plan| Coverage::of(plan, &case, &verdicts)).unwrap_or_default();
+    let results = Results { verdicts, coverage: coverage.clone(), ..reused };
     let outcome = results.outcome(&problems);
     Ok(CheckResult {
         path: path.display().to_string(),
@@ -223,6 +226,7 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, Ru
         exit_code: outcome.exit_code(),
         notes: notes.into_iter().chain(overload).collect(),
         results,
+        coverage,
         problems,
     })
 }

@@ -245,7 +245,7 @@ fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String
     request.accepts_unknown = args.models.memory.is_some();
     let mut loaded = check_or_load(args, &input, &request)?;
     if let Some(Checked { mut verdicts, mut lattice, linearizations, .. }) = loaded.checked {
-        let files = Files { input: &input, is_native: loaded.format.is_none() };
+        let files = Files { input: &input, format: loaded.format };
         run_evidence::apply(args, Some(files), &mut verdicts, lattice.as_mut());
         let checked: Vec<String> = verdicts.iter().map(|verdict| verdict.checker.clone()).collect();
         loaded.notes.extend(input.test_settings.note(&checked).filter(|_| args.model.is_empty()));
@@ -272,7 +272,7 @@ fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String
             return Err(input.error(&format!("{}\nhelp: {}", doubt.reason, Doubt::HELP.to_lowercase())));
         }
         let title = format!("hearsay check {}, commit {}", input.name(), hearsay_engine::commit());
-        let files = Files { input: &input, is_native: loaded.format.is_none() };
+        let files = Files { input: &input, format: loaded.format };
         let code = strongest::check(&title, &loaded.notes, (&loaded.case, Some(files)), args, progress);
         return Ok(Finished::Printed(code));
     }
@@ -448,7 +448,7 @@ fn check_loaded(
     };
     let Findings { mut verdicts, mut lattice, information, note } = findings;
     notes.extend(note);
-    run_evidence::apply(args, Some(Files { input, is_native: format.is_none() }), &mut verdicts, lattice.as_mut());
+    run_evidence::apply(args, Some(Files { input, format }), &mut verdicts, lattice.as_mut());
 
     if doubt.is_some_and(|doubt| doubt.apply(&mut verdicts)) {
         lattice = None;

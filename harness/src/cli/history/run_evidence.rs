@@ -1,10 +1,15 @@
-//! Corrects the passes of a history that a run recorded.
+//! Corrects the verdicts on a history that a run recorded.
 //!
 //! Only the run's plan and records show which processes are one client, and how the system ordered
-//! its writes. A model that holds on the history alone can therefore be violated in the run.
+//! its writes. A model that holds on the history alone can therefore be violated in the run. If the
+//! system keeps concurrent values, the reverse is possible too.
 
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
 use std::io::BufRead;
 
+use hearsay_checkers::import::Format;
+use hearsay_checkers::internal::SIBLINGS_MARKER;
 use hearsay_checkers::stream::Request;
 use hearsay_checkers::{Judgement, Lattice, Reason, ReportedVersions, Semantics, Verdict, judge, judge_with_semantics};
 use hearsay_engine::internal::{likely_sessions, needs_run_evidence};
@@ -20,8 +25,32 @@ const REAL_TIME_MODELS: [&str; 2] = ["linearizable", "strict-serializable"];
 #[derive(Clone, Copy)]
 pub(super) struct Files<'a> {
     pub(super) input: &'a Input,
-    /// Whether they have the format that Hearsay writes.
-    pub(super) is_native: bool,
+    /// The format, or `None` for the format that Hearsay writes.
+    pub(super) format: Option<Format>,
+}
+
+/// The signs of a run in the text of a history.
+#[derive(Default)]
+struct Traces {
+    /// Only runs report versions.
+    has_versions: bool,
+    has_siblings: bool,
+    has_indeterminate: bool,
+}
+
+impl Traces {
+    fn find(Files { input, format }: Files<'_>) -> Traces {
+        let mut traces = Traces::default();
+        let version_field = format!("\"{}\"", ReportedVersions::FIELD);
+        let texts = input.texts().filter(|_| matches!(format, None | Some(Format::Json)));
+        for line in texts.flat_map(|text| text.lines().map_while(Result::ok)) {
+            traces.has_versions |= line.contains(&version_field);
+            traces.has_siblings |= line.contains(SIBLINGS_MARKER);
+            // In other formats, a process is a session by definition.
+            traces.has_indeterminate |= format.is_none() && line.contains("\"info\"");
+        }
+        traces
+    }
 }
 
 /// The reason why a check cannot use the evidence of a run, and the way to provide it.
@@ -39,36 +68,42 @@ enum Unusable {
     Unreadable(#[from] RunError),
 }
 
-/// Revises the passes that depend on the evidence of a run, and updates the lattice of the verdicts.
-/// `files` is `None` for a run directory.
+/// Revises the verdicts that depend on the evidence of a run, and updates their lattice. `files` is
+/// `None` for a run directory.
 pub(super) fn apply(
     args: &CheckArgs,
     files: Option<Files<'_>>,
     verdicts: &mut Vec<Verdict>,
     lattice: Option<&mut Lattice>,
 ) {
-    let doubtful = doubtful_passes(verdicts);
+    let doubtful = doubtful_verdicts(verdicts);
     if doubtful.is_empty() {
         return;
     }
 
+    let traces = LazyCell::new(|| files.map(Traces::find).unwrap_or_default());
     let revised = match (enclosing_run(args), files) {
-        (Some(run), _) => violations_in_run(args, &run, &doubtful),
-        (None, Some(Files { input, is_native: true })) => doubts_about_copy(args, input, &doubtful),
-        (None, _) => return,
+        (Some(run), _) => verdicts_of_run(args, &run, &doubtful),
+        (None, Some(files)) => verdicts_of_copy(args, files, &traces, &doubtful),
+        (None, None) => return,
     };
-    let revised = revised.unwrap_or_else(|reason| {
+    let mut revised = revised.unwrap_or_else(|reason| {
         let is_checked = verdicts.iter().any(|verdict| REAL_TIME_MODELS.contains(&verdict.checker.as_str()));
-        if !is_checked && files.is_some_and(|files| is_linearizable(args, files.input)) {
-            return Vec::new();
+        let affected = doubtful.iter().filter(|verdict| verdict.judgement == Judgement::Holds || traces.has_siblings);
+        let withdrawn = Vec::from_iter(affected.map(|verdict| withdraw(verdict, &reason)));
+        let is_linearizable = || files.is_some_and(|files| is_linearizable(args, files.input));
+        if withdrawn.is_empty() || is_checked || traces.has_siblings || !is_linearizable() {
+            withdrawn
+        } else {
+            Vec::new()
         }
-        doubtful.iter().map(|pass| withdraw(pass, &reason)).collect()
     });
+    revised.retain(|new| doubtful.iter().any(|old| old.checker == new.checker && old.judgement != new.judgement));
 
     match lattice {
         Some(_) if revised.is_empty() => {}
         Some(lattice) => {
-            lattice.revise_passes(revised);
+            lattice.revise(&revised);
             *verdicts = lattice.verdicts();
         }
         None => {
@@ -90,21 +125,22 @@ fn enclosing_run(args: &CheckArgs) -> Option<RunDirectory> {
     (is_input && (run.plan().exists() || run.verdict().exists())).then_some(run)
 }
 
-/// Returns the passes of the models for which the run may show a violation that the history does not.
-fn doubtful_passes(verdicts: &[Verdict]) -> Vec<Verdict> {
-    let passes = verdicts.iter().filter(|verdict| verdict.judgement == Judgement::Holds);
-    if passes.clone().any(|verdict| REAL_TIME_MODELS.contains(&verdict.checker.as_str())) {
+/// Returns the definite verdicts that the evidence of a run could change.
+fn doubtful_verdicts(verdicts: &[Verdict]) -> Vec<Verdict> {
+    let mut passes = verdicts.iter().filter(|verdict| verdict.judgement == Judgement::Holds);
+    if passes.any(|verdict| REAL_TIME_MODELS.contains(&verdict.checker.as_str())) {
         return Vec::new();
     }
-    passes.filter(|verdict| needs_run_evidence(&verdict.checker)).cloned().collect()
+    let definite = verdicts.iter().filter(|verdict| verdict.judgement != Judgement::Unknown);
+    definite.filter(|verdict| needs_run_evidence(&verdict.checker)).cloned().collect()
 }
 
-fn withdraw(pass: &Verdict, reason: &Unusable) -> Verdict {
+fn withdraw(verdict: &Verdict, reason: &Unusable) -> Verdict {
     let sentence = format!(
-        "The history alone shows no violation, but this model depends on the run's plan and records. The check \
+        "The history alone does not decide this model, which depends on the run's plan and records. The check \
          cannot use them, because {reason}."
     );
-    Verdict { explanation: Vec::new(), ..pass.clone() }.unknown(Reason::NotObserved, sentence)
+    Verdict::new(&verdict.checker).unknown(Reason::NotObserved, sentence)
 }
 
 fn is_linearizable(args: &CheckArgs, input: &Input) -> bool {
@@ -123,7 +159,7 @@ fn is_linearizable(args: &CheckArgs, input: &Input) -> bool {
     verdicts.first().is_some_and(|verdict| verdict.judgement == Judgement::Holds)
 }
 
-fn violations_in_run(args: &CheckArgs, run: &RunDirectory, passes: &[Verdict]) -> Result<Vec<Verdict>, Unusable> {
+fn verdicts_of_run(args: &CheckArgs, run: &RunDirectory, doubtful: &[Verdict]) -> Result<Vec<Verdict>, Unusable> {
     if !run.plan().exists() {
         return Err(Unusable::NoPlan);
     }
@@ -134,39 +170,52 @@ fn violations_in_run(args: &CheckArgs, run: &RunDirectory, passes: &[Verdict]) -
         return Err(Unusable::MemoryLimit);
     }
 
-    let mut args = CheckArgs { model: passes.iter().map(|pass| pass.checker.clone()).collect(), ..args.clone() };
+    let mut args = CheckArgs { model: doubtful.iter().map(|it| it.checker.clone()).collect(), ..args.clone() };
     args.models.svg = None;
     let verdicts = check_run(run.path(), &args)?.results.verdicts.into_iter().map(|judged| judged.verdict);
-    Ok(verdicts.filter(|verdict| verdict.judgement == Judgement::Violated).collect())
+    // The run also requires evidence for a pass, such as final reads, which a history need not have.
+    let is_decided =
+        |verdict: &Verdict| verdict.judgement != Judgement::Unknown || verdict.reason() == Some(Reason::Ambiguous);
+    Ok(verdicts.filter(is_decided).collect())
 }
 
-/// Withdraws the passes of a native history outside a run, if it may be the copy of a run's history.
-/// Only runs report versions. Without versions, a pass stands if it also holds for the sessions that a
-/// run with these process numbers would have.
-fn doubts_about_copy(args: &CheckArgs, input: &Input, passes: &[Verdict]) -> Result<Vec<Verdict>, Unusable> {
-    let (version_field, mut has_indeterminate) = (format!("\"{}\"", ReportedVersions::FIELD), false);
-    for line in input.texts().flat_map(|text| text.lines().map_while(Result::ok)) {
-        if line.contains(&version_field) {
-            return Err(Unusable::Detached);
-        }
-        has_indeterminate |= line.contains("\"info\"");
+/// Revises the verdicts on a history outside a run, if it may be the copy of a run's history. A pass
+/// stands only if it also holds for the sessions that a run with these process numbers would have.
+fn verdicts_of_copy(
+    args: &CheckArgs,
+    files: Files<'_>,
+    traces: &Traces,
+    doubtful: &[Verdict],
+) -> Result<Vec<Verdict>, Unusable> {
+    if traces.has_versions || (traces.has_siblings && files.format.is_some()) {
+        return Err(Unusable::Detached);
     }
-    if !has_indeterminate {
+    let has_pass = doubtful.iter().any(|verdict| verdict.judgement == Judgement::Holds);
+    if !(traces.has_siblings || (traces.has_indeterminate && has_pass)) {
         return Ok(Vec::new());
     }
 
     let mut request = Request::default();
     request.needs_case = true;
-    let loaded = input.check_or_load(&request, args.known.as_deref(), &|| args.models.options());
+    let loaded = files.input.check_or_load(&request, args.known.as_deref(), &|| args.models.options());
     let case = loaded.map_err(|_| Unusable::Detached)?.case;
-    let mut semantics = Semantics::default();
-    semantics.sessions = likely_sessions(&case);
-    semantics.real_time_writes = args.models.options().real_time_writes;
-
-    let depends_on_sessions = |pass: &&Verdict| {
-        !semantics.sessions.is_empty()
-            && judge_with_semantics(&case, &pass.checker, &args.models.options(), &semantics)
-                .is_ok_and(|verdict| verdict.judgement == Judgement::Violated)
+    let check = |verdict: &Verdict, sessions| {
+        let mut options = args.models.options();
+        options.siblings |= traces.has_siblings;
+        options.real_time_writes &= !traces.has_siblings;
+        let mut semantics = Semantics::default();
+        semantics.sessions = sessions;
+        semantics.real_time_writes = options.real_time_writes;
+        judge_with_semantics(&case, &verdict.checker, &options, &semantics).unwrap_or_else(|_| verdict.clone())
     };
-    Ok(passes.iter().filter(depends_on_sessions).map(|pass| withdraw(pass, &Unusable::Detached)).collect())
+
+    let sessions = likely_sessions(&case);
+    let revise = |verdict: &Verdict| {
+        let verdict = if traces.has_siblings { check(verdict, BTreeMap::new()) } else { verdict.clone() };
+        let is_doubtful = verdict.judgement == Judgement::Holds
+            && !sessions.is_empty()
+            && check(&verdict, sessions.clone()).judgement == Judgement::Violated;
+        if is_doubtful { withdraw(&verdict, &Unusable::Detached) } else { verdict }
+    };
+    Ok(doubtful.iter().map(revise).collect())
 }

@@ -211,7 +211,8 @@ pub(super) fn show(notice: Notice<'_>) {
 /// `page` is the path of the matrix's HTML page.
 pub(super) fn print_batch(batch: &Night, matrix: &Matrix, page: Option<&str>) {
     let notes = batch.notes.iter().map(|note| format!("{note}\n"));
-    announce_wrapped(&notes.chain(batch.rows().iter().map(finding_text)).collect::<String>());
+    let gaps = batch.campaigns.iter().flat_map(|tally| tally.gaps()).map(|gap| format!("\n{gap}\n"));
+    announce_wrapped(&notes.chain(batch.rows().iter().map(finding_text)).chain(gaps).collect::<String>());
     if !matrix.is_empty() {
         // In a file or a pipe, each configuration stays on one line.
         let width = std::io::stdout().is_terminal().then(|| Layout::terminal().width());

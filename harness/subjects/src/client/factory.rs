@@ -13,12 +13,12 @@ use hearsay_plan::subject::{Client, TransactionShapes};
 use hearsay_sandbox::recorder::Line;
 use hearsay_support::internal::SortedMap;
 use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{Action, DataType, single_append_steps};
+use hearsay_workloads::{Action, DataType};
 
 use super::deletes;
 use super::log::{FinalPoller, LogSession, Logs};
 use super::padding::padded;
-use super::planned::{ExtraTime, PlannedClient};
+use super::planned::{ExtraTime, Limitations, PlannedClient};
 use super::results::ResultRules;
 use super::shapes::needs_single_appends;
 use crate::clients::Session;
@@ -135,7 +135,7 @@ impl ClientFactory {
         &self,
         slot: (u64, u64),
         settings: ClientSettings,
-        mut operations: VecDeque<PlannedOperation>,
+        operations: VecDeque<PlannedOperation>,
         session: Box<dyn Session>,
     ) -> SubjectClient {
         let is_final_reader = slot.0 >= self.workload.sessions();
@@ -149,23 +149,10 @@ impl ClientFactory {
             session = Box::new(log);
         }
 
-        if self.uses_single_appends.load(Ordering::Relaxed) {
-            for operation in &mut operations {
-                let steps = single_append_steps(self.workload.steps(&operation.action));
-                if let Action::Call(call) = &mut operation.action {
-                    call.value = steps.into();
-                }
-            }
-        }
-
-        if self.delete_obstacle.get().is_some() {
-            for operation in &mut operations {
-                if let Action::Delete { key } = &mut operation.action {
-                    operation.action = Action::Read { key: std::mem::take(key) };
-                }
-            }
-        }
-
+        let limitations = Limitations {
+            single_appends: self.uses_single_appends.load(Ordering::Relaxed),
+            no_deletes: self.delete_obstacle.get().is_some(),
+        };
         let late_response = if is_final_reader { Duration::ZERO } else { self.extra_time.late_response };
         let schedule = Schedule::new(slot, settings.overdue_skip_ms, operations);
         SubjectClient::Planned(Box::new(PlannedClient::new(
@@ -173,6 +160,7 @@ impl ClientFactory {
             Arc::clone(&self.workload),
             session,
             ExtraTime { late_response, ..self.extra_time },
+            limitations,
         )))
     }
 }

@@ -11,8 +11,8 @@ use hearsay_engine::client::{Due, Next, Schedule};
 use hearsay_engine::internal::ReplyError;
 use hearsay_plan::PlannedOperation;
 use hearsay_sandbox::recorder::Line;
-use hearsay_workloads::Action;
 use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_workloads::{Action, single_append_steps};
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -33,6 +33,15 @@ pub(super) struct ExtraTime {
     pub(super) late_response: Duration,
 }
 
+/// The operations that a subject does not support.
+#[derive(Clone, Copy)]
+pub(super) struct Limitations {
+    /// Whether a transaction may have only one append and distinct keys.
+    pub(super) single_appends: bool,
+    /// Whether reads replace the deletes.
+    pub(super) no_deletes: bool,
+}
+
 /// A sequential client.
 pub struct PlannedClient {
     schedule: Schedule,
@@ -46,6 +55,7 @@ pub struct PlannedClient {
     /// The key and the elements of the set that the previous operation read.
     last_read: Option<(String, Vec<Value>)>,
     extra_time: ExtraTime,
+    limitations: Limitations,
     /// The process number of this client's watches. It stays the same after an indeterminate write,
     /// so that the checker compares the events seen before and after that write.
     watcher: Option<ProcessId>,
@@ -58,6 +68,7 @@ impl PlannedClient {
         workload: Arc<WorkloadSpec>,
         session: Box<dyn Session>,
         extra_time: ExtraTime,
+        limitations: Limitations,
     ) -> PlannedClient {
         PlannedClient {
             schedule,
@@ -68,6 +79,7 @@ impl PlannedClient {
             holds_until: None,
             last_read: None,
             extra_time,
+            limitations,
             watcher: None,
         }
     }
@@ -84,11 +96,20 @@ impl PlannedClient {
 
     /// Converts an operation to a request. A removal takes one of the elements that the client has just
     /// read, and is another read if there is none.
-    fn request(&mut self, operation: PlannedOperation) -> Request {
+    fn request(&mut self, mut operation: PlannedOperation) -> Request {
+        if self.limitations.single_appends {
+            let steps = single_append_steps(self.workload.steps(&operation.action));
+            if let Action::Call(call) = &mut operation.action {
+                call.value = steps.into();
+            }
+        }
         match (operation.action, self.last_read.take()) {
             (Action::Remove { key }, Some((read_key, mut elements))) if key == read_key && !elements.is_empty() => {
                 let value = elements.swap_remove((operation.at_ms % elements.len() as u64) as usize);
                 Request { f: "remove", data: "set", key, value, level: self.workload.write_level() }
+            }
+            (Action::Delete { key }, _) if self.limitations.no_deletes => {
+                Request::of(Action::Read { key }, &self.workload)
             }
             (action, _) => Request::of(action, &self.workload),
         }

@@ -109,10 +109,10 @@ impl Bounds {
             ));
         }
 
-        let limit = self.age_ms.filter(|_| self.needs_sample && !self.is_too_old(measured.reads.age_observable))?;
+        let limit = self.age_ms.filter(|_| self.needs_sample && !self.is_too_old(measured.age_observable))?;
         Some(format!(
-            "No read began more than {limit} ms after a write to its key, so none could have exceeded the bound. \
-             Lengthen the phases."
+            "No read of the workload began more than {limit} ms after a write to its key, so none could have \
+             exceeded the bound. Lengthen the phases, `key_life` or `writes_per_key`."
         ))
     }
 

@@ -20,6 +20,8 @@ pub(super) struct Measurement<'h> {
     pub(super) reads: Reads<'h>,
     /// The counts without the final reads, which start after the cluster has had time to converge.
     pub(super) counts: ReadCounts,
+    /// The largest age that any of those reads could have had.
+    pub(super) age_observable: u64,
     pub(super) has_siblings: bool,
     /// A verdict that has the figures as its evidence, but no judgement yet.
     pub(super) verdict: Verdict,
@@ -35,6 +37,7 @@ impl<'h> Measurement<'h> {
 
         let end = case.phases.iter().find(|phase| phase.name == "final-reads").map_or(u64::MAX, |phase| phase.from);
         let samples: Vec<&Sample> = reads.samples.iter().filter(|sample| sample.read.invoked < end).collect();
+        let age_observable = samples.iter().map(|sample| sample.age_observable).max().unwrap_or(0);
         let figures = Staleness::of_samples(&samples, &case.faults, options.fault_aftermath);
 
         let mut verdict = Verdict::new(CHECKER.name);
@@ -45,7 +48,7 @@ impl<'h> Measurement<'h> {
         figures.record(&mut verdict);
         record_percentiles(&mut verdict, "stale_ms", samples.iter().map(|sample| sample.age).collect(), 1e6);
         record_percentiles(&mut verdict, "stale_versions", samples.iter().map(|sample| sample.versions).collect(), 1.0);
-        Measurement { registers, reads, counts: figures.reads(), has_siblings, verdict }
+        Measurement { registers, age_observable, reads, counts: figures.reads(), has_siblings, verdict }
     }
 
     /// Returns the stale read with the highest age.

@@ -27,6 +27,8 @@ pub(super) struct Sample<'h> {
     pub(super) age: u64,
     /// The age if every doubt is resolved against the read. It is 0 if the read is fresh.
     pub(super) age_max: u64,
+    /// The largest age that the read could have had.
+    pub(super) age_observable: u64,
     /// The number of overwrites.
     pub(super) versions: u64,
 }
@@ -37,8 +39,6 @@ pub(super) struct Reads<'h> {
     pub(super) samples: Vec<Sample<'h>>,
     /// The reads without a source.
     pub(super) impossible: Vec<&'h RegisterOp>,
-    /// The largest age that any read could have had.
-    pub(super) age_observable: u64,
 }
 
 /// Classifies the reads. `siblings` is set if the registers keep concurrent values.
@@ -85,8 +85,8 @@ fn classify_key<'h>(ops: &[&'h RegisterOp], siblings: Option<&Siblings>, found: 
         let age_since = |suffix: usize| read.invoked.saturating_sub(first_end[suffix]);
         let overwrites = begun_after(end.late);
         let (age, age_max) = (age_since(overwrites), age_since(begun_after(end.early)));
-        found.samples.push(Sample { read, latest, age, age_max, versions: acknowledged.count_from(overwrites) });
-        found.age_observable = found.age_observable.max(age_since(0));
+        let versions = acknowledged.count_from(overwrites);
+        found.samples.push(Sample { read, latest, age, age_max, age_observable: age_since(0), versions });
     }
 }
 

@@ -3,15 +3,14 @@
 use std::time::Duration;
 
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
-use hearsay_faults::HarnessResult;
+use hearsay_faults::{HarnessResult, Primitives};
 use hearsay_plan::internal::PlannedFault;
 
+use super::waits::Wait;
 use super::{NS_PER_MS, Nemesis, Obstacle};
 use crate::environment::unless_ended;
 use crate::schedule::timeline::FaultStep;
 
-/// The nanoseconds for which incomplete repairs of a restored node are repeated.
-const REPAIR_WITHIN: u64 = 5_000 * NS_PER_MS;
 /// The time that a subject's node may need to prepare an empty disk.
 const PREPARATION_MS: u64 = 3_000;
 const REPAIR_RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -37,11 +36,11 @@ pub(super) fn schedule(faults: &[PlannedFault], is_subject: bool) -> Vec<(u64, u
 }
 
 impl Nemesis<'_> {
-    /// Makes the backups that are due until `until_ms`, each `delay` nanoseconds after its planned time.
+    /// Makes the backups that are due until `until_ms`, each as late as the schedule is.
     /// Returns `false` if the run ended first.
-    pub(super) async fn make_backups(&mut self, until_ms: u64, delay: u64) -> HarnessResult<bool> {
+    pub(super) async fn make_backups(&mut self, until_ms: u64) -> HarnessResult<bool> {
         while let Some((time_ms, index)) = self.backups.pop_if(|(time_ms, _)| *time_ms <= until_ms) {
-            let due = time_ms * NS_PER_MS + delay;
+            let due = time_ms * NS_PER_MS + self.delay();
             if unless_ended(self.environment, self.record_verifications_until(due)).await.is_none() {
                 return Ok(false);
             }
@@ -60,16 +59,17 @@ impl Nemesis<'_> {
         Ok(true)
     }
 
-    /// Repairs the restored nodes of Hearsay's own cluster if the fault at `index` is the last chance
+    /// Repairs the restored nodes of Hearsay's own cluster if the next injection is the last chance
     /// before more data is lost or moved. A restored node reports that it is ready, so only a repair
     /// shows that it has caught up. Returns the reason if a repair does not complete.
     ///
-    /// `upcoming` is the rest of the schedule, including the injection of that fault.
+    /// `upcoming` is the rest of the schedule, starting with that injection.
     pub(super) async fn repair_restored(
         &mut self,
-        index: usize,
+        wait: Wait,
         upcoming: &[(u64, FaultStep, usize)],
     ) -> Result<(), Obstacle> {
+        let index = upcoming[0].2;
         if self.restored.is_empty() || self.fault(index).is_background() {
             return Ok(());
         }
@@ -85,25 +85,26 @@ impl Nemesis<'_> {
 
         while let Some(&node) = self.restored.first() {
             let is_member = self.probe.members().contains(&node);
-            if is_member && unless_ended(self.environment, self.repair(node)).await != Some(true) {
+            let repaired = repair(self.environment.primitives(), node, self.limit());
+            if is_member && self.wait_for(wait, repaired).await != Some(true) {
                 return Err(Obstacle::NotRepaired(node));
             }
             self.restored.remove(&node);
         }
         Ok(())
     }
+}
 
-    async fn repair(&self, node: NodeId) -> bool {
-        let primitives = self.environment.primitives();
-        let deadline = primitives.now() + REPAIR_WITHIN;
-        while primitives.now() < deadline {
-            let answer = primitives.ask(node, ClientRequest::Repair).await;
-            if matches!(answer, Ok(ClientResponse::Repaired { left_out, .. }) if left_out.is_empty()) {
-                return true;
-            }
-            primitives.sleep(REPAIR_RETRY_DELAY).await;
+/// Repeats the repair of a node until it is complete, for about `limit` nanoseconds.
+async fn repair(primitives: &dyn Primitives, node: NodeId, limit: u64) -> bool {
+    let deadline = primitives.now() + limit;
+    loop {
+        let answer = primitives.ask(node, ClientRequest::Repair).await;
+        let is_complete = matches!(answer, Ok(ClientResponse::Repaired { left_out, .. }) if left_out.is_empty());
+        if is_complete || primitives.now() >= deadline {
+            return is_complete;
         }
-        false
+        primitives.sleep(REPAIR_RETRY_DELAY).await;
     }
 }
 

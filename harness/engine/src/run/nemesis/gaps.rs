@@ -6,12 +6,12 @@ use hearsay_core::NodeId;
 use hearsay_faults::Evidence;
 use hearsay_faults::internal::Fault;
 
-use super::{NS_PER_MS, Nemesis};
+use super::{LIMIT_HELP, Nemesis};
 use crate::RunOutcome;
 use crate::report::{FaultReport, ProblemKind};
 
 /// The reason why the schedule could not reach a fault.
-#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub(super) enum Obstacle {
     #[error("earlier faults ran late, so it no longer fits in the fault phase")]
     Late,
@@ -19,18 +19,20 @@ pub(super) enum Obstacle {
     NoProgress,
     #[error("{0} has not caught up since it lost data")]
     NotRepaired(NodeId),
+    #[error("the other nodes were not ready {0}")]
+    NotReady(String),
 }
 
 impl Obstacle {
-    pub(super) fn help(self) -> String {
+    pub(super) fn help(&self) -> String {
         match self {
             Obstacle::Late => "raise `phases.faults`".to_owned(),
             Obstacle::NoProgress => "the logs of the nodes may show why".to_owned(),
-            Obstacle::NotRepaired(node) => {
-                format!(
-                    "its repair must reach every other replica, so weaken any `links` fault, or see logs/{node}.log"
-                )
-            }
+            Obstacle::NotRepaired(node) => format!(
+                "its repair must reach every other replica, so weaken any `links` fault, or see logs/{node}.log; \
+                 {LIMIT_HELP}"
+            ),
+            Obstacle::NotReady(_) => LIMIT_HELP.to_owned(),
         }
     }
 }
@@ -136,9 +138,9 @@ impl Nemesis<'_> {
     }
 
     /// Reports the procedures that outlasted the workload, so that part of them ran without load.
-    pub(crate) fn report_overruns(&self, outcome: &mut RunOutcome, load_ms: u64) {
+    pub(crate) fn report_overruns(&self, outcome: &mut RunOutcome, load_ended: u64) {
         for (_, report) in self.reports.iter().filter(|(index, _)| self.fault(**index).is_procedure()) {
-            if let Some(overrun) = report.to.and_then(|to| to.checked_sub(load_ms * NS_PER_MS)) {
+            if let Some(overrun) = report.to.and_then(|to| to.checked_sub(load_ended)) {
                 outcome.notes.push(format!(
                     "weaker evidence: {} ({}) ended {:.1} s after the workload; raise its `for` and `phases.faults`",
                     report.id,

@@ -14,11 +14,12 @@
 //! - Every step is written to `faults.jsonl` as it happens.
 //!
 //! Verification runs concurrently with later faults and ignores the nodes and links that they
-//! affect.
+//! affect. The schedule stops whenever the cluster is not in the state that the plan assumed ([`waits`]).
 
 mod backups;
 mod gaps;
 mod triggers;
+mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -32,6 +33,7 @@ use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
 use hearsay_workloads::stream;
 use rand::Rng;
 
+use crate::client::pace::Pace;
 use crate::cluster_probe::{ClusterProbe, Proof};
 use crate::environment::{Environment, unless_ended};
 use crate::fault_line::FaultLine;
@@ -44,11 +46,9 @@ use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, RingCh
 use hearsay_plan::Zones;
 use hearsay_plan::internal::{Plan, PlannedFault};
 use triggers::Triggers;
+pub(super) use waits::{LIMIT_HELP, recovery_limit};
+use waits::{TOLERANCE_MAX, Waits};
 
-/// The maximum time to wait for all other nodes to be ready before a disk is emptied.
-const OTHERS_READY_WITHIN: Duration = Duration::from_secs(3);
-/// An injection or heal that takes more than this many nanoseconds delays all later steps.
-const SLOW_STEP: u64 = 500 * NS_PER_MS;
 /// The largest cluster in which every member is asked about a ring change at the end of its fault.
 const RING_POLL_ALL_MAX: usize = 64;
 /// The number of members of a larger cluster that are asked.
@@ -56,26 +56,31 @@ const RING_SAMPLE: usize = 16;
 /// The nanoseconds that these members have to respond.
 const RING_SAMPLE_WITHIN: u64 = 200 * NS_PER_MS;
 
-/// Returns the timeout for verifying recovery. A ring change gets longer, because it waits for
-/// members that later faults take out of service.
-fn recovery_timeout(fault: &Fault) -> Duration {
-    Duration::from_secs(if fault.changes_ring() { 60 } else { 20 })
-}
-
 /// A fault's index, the result of verifying its recovery, and any late evidence that it took
 /// effect.
 type Verification = (usize, Proof, Option<Evidence>);
+
+/// The way in which the schedule ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ScheduleEnd {
+    Complete,
+    /// The run ended early.
+    Interrupted,
+    /// A change of the members was unsafe, so the cluster will not have its planned members.
+    Abandoned,
+}
 
 /// Executes the faults of a plan.
 pub(super) struct Nemesis<'a> {
     environment: &'a dyn Environment,
     probe: &'a ClusterProbe<'a>,
-    seed: u64,
-    zones: &'a Zones,
+    plan: &'a Plan,
     faults: &'a [PlannedFault],
-    /// The time by which every fault must end, in nanoseconds.
-    faults_end: u64,
-    converge_within: Duration,
+    waits: Waits,
+    /// The nanoseconds by which triggers have delayed the schedule. They use up the fault phase.
+    trigger_delay: u64,
+    /// The nanoseconds by which the warm-up was extended.
+    pub(super) warmup_extension: u64,
     /// Whether single-node faults target the leader.
     at_leader: bool,
     /// The IDs of the faults that target the leader even without `at_leader`.
@@ -109,21 +114,21 @@ pub(super) struct Nemesis<'a> {
 }
 
 impl<'a> Nemesis<'a> {
-    /// Creates a nemesis that has not injected any faults.
-    pub(super) fn new(plan: &'a Plan, environment: &'a dyn Environment, probe: &'a ClusterProbe<'a>) -> Nemesis<'a> {
-        // The harness itself causes the delays of Hearsay's own nodes, so they may use up the healed phase.
-        let has_restores = plan.faults.iter().any(|planned| planned.backup_ms().is_some());
-        let end_ms =
-            if has_restores && plan.subject.is_none() { plan.phases.load_ms() } else { plan.phases.faults_until_ms() };
+    /// Creates a nemesis that has not injected any faults. The cluster needed `startup` to start.
+    pub(super) fn new(
+        plan: &'a Plan,
+        environment: &'a dyn Environment,
+        probe: &'a ClusterProbe<'a>,
+        startup: Duration,
+    ) -> Nemesis<'a> {
         Nemesis {
             environment,
             probe,
-            seed: plan.seed,
-            zones: &plan.zones,
-
+            plan,
             faults: &plan.faults,
-            faults_end: end_ms * NS_PER_MS,
-            converge_within: Duration::from_millis(plan.phases.converge_within_ms),
+            waits: Waits::new(plan, startup),
+            trigger_delay: 0,
+            warmup_extension: 0,
             at_leader: plan.at_leader,
             leader_faults: &plan.leader_faults,
             has_found_leader: false,
@@ -133,7 +138,7 @@ impl<'a> Nemesis<'a> {
             partitions_probed: Vec::new(),
             kinds_with_replies: Vec::new(),
             triggers: Triggers::of(plan),
-            has_restores,
+            has_restores: plan.faults.iter().any(|planned| planned.backup_ms().is_some()),
             backups: backups::schedule(&plan.faults, plan.subject.is_some()),
             restored: BTreeSet::new(),
             waits_for_events: plan.waits_for_events(),
@@ -145,35 +150,33 @@ impl<'a> Nemesis<'a> {
         }
     }
 
-    /// Executes the faults until all are done or the run ends early, and then heals any active
-    /// ones.
+    /// Executes the faults until all are done or the run ends early. [`Nemesis::finish`] must follow.
     ///
     /// # Errors
     /// Returns an error if the harness fails. Faults may then stay active until the environment
     /// shuts down.
-    pub(super) async fn run(&mut self) -> HarnessResult<()> {
-        let completed = self.follow_schedule().await;
+    pub(super) async fn run(&mut self) -> HarnessResult<ScheduleEnd> {
+        let end = self.follow_schedule().await;
         self.disarm();
-        self.finish(!completed?).await
+        end
     }
 
-    /// Takes all steps in order. Returns `false` if the run ended first.
-    async fn follow_schedule(&mut self) -> HarnessResult<bool> {
+    /// Takes all steps in order.
+    async fn follow_schedule(&mut self) -> HarnessResult<ScheduleEnd> {
         let (environment, steps) = (self.environment, timeline(self.faults));
+        if let Some(first_write_ms) = self.first_write_ms()
+            && (!self.make_backups(first_write_ms).await?
+                || unless_ended(environment, self.await_first_write(first_write_ms)).await.is_none())
+        {
+            return Ok(ScheduleEnd::Interrupted);
+        }
 
-        // A third-party system may take seconds to stop or to remove a member. All later steps are
-        // delayed by that time, because faults would otherwise be healed right after their
-        // injection.
-        let (primitives, mut delay) = (environment.primitives(), 0);
         for (position, &(at_ms, step, index)) in steps.iter().enumerate() {
-            if !self.make_backups(at_ms, delay).await? {
-                return Ok(false);
+            let upcoming = &steps[position..];
+            if !self.make_backups(at_ms).await? {
+                return Ok(ScheduleEnd::Interrupted);
             }
-
-            let due = at_ms * NS_PER_MS + self.offset_ns(step, index) + delay;
-            // The clients follow the planned members, so a change of the members is never skipped.
-            let may_skip = step == FaultStep::Inject && delay > 0 && !self.fault(index).changes_ring();
-            if may_skip && due + self.faults[index].duration_ms * NS_PER_MS > self.faults_end {
+            if step == FaultStep::Inject && self.is_too_late(index) {
                 self.disarm();
                 self.skip_for(index, Obstacle::Late)?;
             }
@@ -181,40 +184,99 @@ impl<'a> Nemesis<'a> {
                 continue;
             }
 
-            if unless_ended(environment, self.record_verifications_until(due)).await.is_none() {
-                return Ok(false);
+            if unless_ended(environment, self.record_verifications_until(self.due(upcoming[0]))).await.is_none() {
+                return Ok(ScheduleEnd::Interrupted);
+            }
+            let safety = if step == FaultStep::Inject { self.await_copies(upcoming).await? } else { Ok(()) };
+            if unless_ended(environment, std::future::ready(())).await.is_none() {
+                return Ok(ScheduleEnd::Interrupted);
+            }
+            if let Err(obstacle) = safety {
+                // The clients follow the planned members, so the run cannot go on without a change of them.
+                if self.fault(index).changes_ring() {
+                    self.skip_all(upcoming, &obstacle)?;
+                    return Ok(ScheduleEnd::Abandoned);
+                }
+                self.skip_for(index, obstacle)?;
+                continue;
             }
 
-            self.take_step(step, index, &steps[position..]).await?;
-            if step == FaultStep::Inject {
-                self.disarm();
-            }
-            if self.waits_for_events && unless_ended(environment, self.await_progress(step, index)).await == Some(false)
-            {
-                for &(.., later) in steps[position + 1..].iter().filter(|(_, step, _)| *step == FaultStep::Inject) {
-                    self.skip_for(later, Obstacle::NoProgress)?;
-                }
+            if !self.take_planned_step(upcoming).await? {
+                self.skip_all(&upcoming[1..], &Obstacle::NoProgress)?;
                 break;
             }
+            // A trigger aims at the recovery, and a paced plan has its own waits.
+            let next_ms = upcoming.get(1).map_or(self.plan.phases.load_ms(), |(next_ms, ..)| *next_ms);
+            if !self.triggers.is_armed()
+                && !self.plan.is_paced()
+                && (step == FaultStep::Heal || !self.triggers.has(index))
+            {
+                self.await_service(next_ms.saturating_sub(at_ms)).await;
+            }
+        }
+        Ok(ScheduleEnd::Complete)
+    }
 
-            let mut took = primitives.now().saturating_sub(due);
-            if step == FaultStep::Inject && self.fault(index).is_procedure() {
-                // A procedure is over once it is injected. It is late only by what exceeds its reserved time.
-                self.take_step(FaultStep::Heal, index, &[]).await?;
-                took = took.saturating_sub(self.faults[index].duration_ms * NS_PER_MS);
-            }
-            // With restores, an injection may have waited for nodes to catch up.
-            let is_cut_short =
-                self.has_restores && step == FaultStep::Inject && took > self.faults[index].duration_ms * NS_PER_MS / 2;
-            if self.waits_for_events || is_cut_short || (!primitives.nodes_tell() && took > SLOW_STEP) {
-                delay += took;
-            }
+    /// Takes the first of the `upcoming` steps, and delays the others if it was slow. Returns `false` if
+    /// the cluster then makes no progress.
+    async fn take_planned_step(&mut self, upcoming: &[(u64, FaultStep, usize)]) -> HarnessResult<bool> {
+        let (environment, (_, step, index)) = (self.environment, upcoming[0]);
+        self.take_step(step, index, upcoming).await?;
+        if step == FaultStep::Inject {
+            self.disarm();
+        }
+        if self.waits_for_events && unless_ended(environment, self.await_progress(step, index)).await == Some(false) {
+            return Ok(false);
+        }
+
+        let mut took = self.now().saturating_sub(self.due(upcoming[0]));
+        if step == FaultStep::Inject && self.fault(index).is_procedure() {
+            // A procedure is over once it is injected. It is late only by what exceeds its reserved time.
+            self.take_step(FaultStep::Heal, index, &[]).await?;
+            took = took.saturating_sub(self.faults[index].duration_ms * NS_PER_MS);
+        }
+        if self.waits_for_events {
+            self.trigger_delay += took;
+        } else if !environment.primitives().nodes_tell() && took > TOLERANCE_MAX {
+            // A subject may take seconds to stop or to remove a member. Its fault would otherwise be healed
+            // right after the injection.
+            self.extend_to(self.waits.extension + took);
         }
         Ok(true)
     }
 
+    fn now(&self) -> u64 {
+        self.environment.primitives().now()
+    }
+
+    /// Returns the nanoseconds by which the schedule is late.
+    fn delay(&self) -> u64 {
+        self.waits.extension + self.trigger_delay
+    }
+
+    fn due(&self, (at_ms, step, index): (u64, FaultStep, usize)) -> u64 {
+        at_ms * NS_PER_MS + self.offset_ns(step, index) + self.delay()
+    }
+
+    /// Returns the time by which every fault must end, in nanoseconds.
+    pub(super) fn faults_end(&self) -> u64 {
+        self.plan.phases.faults_until_ms() * NS_PER_MS + self.environment.pace().map_or(0, Pace::extension)
+    }
+
+    /// Returns whether a fault no longer fits in the fault phase. A change of the members is never skipped.
+    fn is_too_late(&self, index: usize) -> bool {
+        let extension = self.environment.pace().map_or(0, Pace::extension);
+        let end = self.faults[index].until_ms() * NS_PER_MS + self.delay();
+        self.delay() > extension && end > self.faults_end() && !self.fault(index).changes_ring()
+    }
+
+    fn skip_all(&mut self, steps: &[(u64, FaultStep, usize)], obstacle: &Obstacle) -> HarnessResult<()> {
+        let mut injections = steps.iter().filter(|(_, step, _)| *step == FaultStep::Inject);
+        injections.try_for_each(|(.., index)| self.skip_for(*index, obstacle.clone()))
+    }
+
     /// Heals the active faults, and waits for all verifications unless the run has `ended`.
-    async fn finish(&mut self, mut ended: bool) -> HarnessResult<()> {
+    pub(super) async fn finish(&mut self, mut ended: bool) -> HarnessResult<()> {
         let environment = self.environment;
         for index in 0..self.faults.len() {
             // Healing an inactive fault does nothing.
@@ -261,7 +323,7 @@ impl<'a> Nemesis<'a> {
     fn offset_ns(&self, step: FaultStep, index: usize) -> u64 {
         let name = self.faults[index].id.bytes().fold(0_u64, |name, byte| name << 8 ^ name >> 56 ^ u64::from(byte));
         match step {
-            FaultStep::Inject => stream(self.seed, "fault-moment", name).next_u64() % NS_PER_MS,
+            FaultStep::Inject => stream(self.plan.seed, "fault-moment", name).next_u64() % NS_PER_MS,
             FaultStep::Heal => 0,
         }
     }
@@ -278,12 +340,6 @@ impl<'a> Nemesis<'a> {
         let (mut earlier, mut ended) = (std::mem::take(&mut self.verifications), Vec::new());
         let done = {
             let mut stepping = pin!(async {
-                if step == FaultStep::Inject
-                    && let Err(obstacle) = self.repair_restored(index, upcoming).await
-                    && !self.fault(index).empties().is_empty()
-                {
-                    return self.skip_for(index, obstacle);
-                }
                 let (probe, disrupts) =
                     (self.probe, step == FaultStep::Inject && self.fault(index).disrupts_connections());
                 let _suspended = if disrupts { Some(probe.suspend_requests().await) } else { None };
@@ -317,25 +373,11 @@ impl<'a> Nemesis<'a> {
         }
 
         let (id, fault) = (&planned.id, &self.fault(index).clone());
-        let mut report = new_report(id, fault, self.zones);
+        let mut report = new_report(id, fault, &self.plan.zones);
 
         let only_target = self.probe.non_members.borrow().only_target_of(fault);
         if let Some(node) = only_target.filter(|node| !self.environment.runs(*node)) {
             return self.skip(index, report, left_before(node), None);
-        }
-        if let Some(&node) = fault.empties().first()
-            && let Err(reason) = self.others_ready(node, planned).await
-        {
-            // Losing a second copy before the first is restored would lose data through no fault of
-            // the cluster.
-            report.bit_evidence = format!("not injected: {reason}");
-            self.log_step(&report, "skipped", None, Some(&report.bit_evidence))?;
-            self.reports.insert(index, report);
-            return Ok(());
-        }
-
-        if fault.ring_change().and_then(|change| change.leaving_node()).is_some() {
-            self.await_new_members(index).await;
         }
 
         // A node whose disk is held may not respond.
@@ -405,8 +447,10 @@ impl<'a> Nemesis<'a> {
 
     /// Skips a fault that the schedule cannot reach.
     fn skip_for(&mut self, index: usize, obstacle: Obstacle) -> HarnessResult<()> {
+        let (report, reason) =
+            (new_report(&self.faults[index].id, self.fault(index), &self.plan.zones), obstacle.to_string());
         self.obstacles.insert(index, obstacle);
-        self.skip(index, new_report(&self.faults[index].id, self.fault(index), self.zones), obstacle.to_string(), None)
+        self.skip(index, report, reason, None)
     }
 
     fn skip(
@@ -456,10 +500,11 @@ impl<'a> Nemesis<'a> {
             let restarted_from = self.incarnations_before.remove(&index).unwrap_or_default();
             let mut required = Requirements { restarted_from, ..Requirements::default() };
             fault.require(&mut required);
-            let (probe, within) = (self.probe, self.recovery_timeout(fault));
+            self.expect_return(index, &required);
+            let (probe, within) = (self.probe, self.waits.limit);
             let id = id.as_str();
             self.verifications.push(Box::pin(async move {
-                let proof = probe.prove(&required, within).await;
+                let proof = probe.prove_between_faults(&required, within).await;
                 let mut late = Evidence::new(id, Step::Heal);
                 if let Some(change) = unobserved_change {
                     late.bit = Some(note_phases(probe, change, &mut late).await);
@@ -487,53 +532,6 @@ impl<'a> Nemesis<'a> {
         change.note_phases(evidence, &rings)
     }
 
-    /// Returns the verification timeout. Third-party nodes can only be verified while no other
-    /// fault is active, so their timeout includes the rest of the fault phase. It is never shorter
-    /// than `converge_within`.
-    fn recovery_timeout(&self, fault: &Fault) -> Duration {
-        let within = recovery_timeout(fault);
-        if self.environment.primitives().nodes_tell() {
-            return within;
-        }
-
-        let rest = Duration::from_nanos(self.faults_end.saturating_sub(self.environment.primitives().now()));
-        // A plan with waits starts no further group of faults until the cluster has recovered.
-        let rest = if self.triggers.has_waits() { rest.min(within + self.converge_within) } else { rest };
-        within.max(self.converge_within) + rest
-    }
-
-    /// Gives a subject's new members time to copy their data before a source of that data leaves. The
-    /// verification of each join reports a member that never becomes ready.
-    async fn await_new_members(&self, index: usize) {
-        let (members, earlier) = (self.probe.members(), self.faults[..index].iter());
-        let joined = earlier.filter_map(|planned| planned.fault.ring_change()?.joining_node());
-        let required =
-            Requirements { ready: joined.filter(|node| members.contains(node)).collect(), ..Requirements::default() };
-        if !required.ready.is_empty() && !self.environment.primitives().nodes_tell() {
-            let proof =
-                self.probe.prove(&required, recovery_timeout(&self.faults[index].fault).max(self.converge_within));
-            unless_ended(self.environment, proof).await;
-        }
-    }
-
-    async fn others_ready(&self, emptied: NodeId, planned: &PlannedFault) -> Result<(), String> {
-        if let Some(node) = self.probe.injector.active().absent.first() {
-            return Err(format!("another fault keeps {node} out of service"));
-        }
-        let ready = self.probe.members().into_iter().filter(|&node| node != emptied).collect();
-        let required = Requirements { ready, ..Requirements::default() };
-        // With a subject or with restores, the wait delays later faults, so it does not shorten this fault.
-        let within = match self.environment.primitives().nodes_tell() {
-            true if self.has_restores => OTHERS_READY_WITHIN,
-            true => OTHERS_READY_WITHIN.min(Duration::from_millis(planned.duration_ms / 2)),
-            false => recovery_timeout(&planned.fault).max(self.converge_within),
-        };
-        match unless_ended(self.environment, self.probe.prove(&required, within)).await {
-            Some(proof) => proof.map(drop),
-            None => Err("the run was ended".to_owned()),
-        }
-    }
-
     /// Waits until `due` and records the verifications that complete in the meantime.
     async fn record_verifications_until(&mut self, due: u64) {
         let primitives = self.environment.primitives();
@@ -556,12 +554,13 @@ impl<'a> Nemesis<'a> {
 
     fn record_verification(&mut self, (index, proof, late): Verification) {
         let mut report = self.reports.remove(&index).expect("a verified fault was injected");
+        self.waits.record_verification(index, proof.is_ok());
         let (step, text) = match proof {
             Ok(took) => {
                 report.healed = true;
                 ("proven", format!("recovered {:.1} s later", took.as_secs_f64()))
             }
-            Err(missing) => ("not-proven", format!("recovery not verified {missing}")),
+            Err(missing) => ("not-proven", format!("recovery not verified {missing}; {LIMIT_HELP}")),
         };
         report.heal_evidence = format!("{}; {text}", report.heal_evidence);
         if let Some(late) = &late {

@@ -55,8 +55,12 @@ impl<'a> Triggers<'a> {
         }
     }
 
-    pub(super) fn has_waits(&self) -> bool {
+    fn has_waits(&self) -> bool {
         !self.waits.is_empty()
+    }
+
+    pub(super) fn is_armed(&self) -> bool {
+        self.armed.is_some()
     }
 
     pub(super) fn has(&self, index: usize) -> bool {
@@ -104,11 +108,11 @@ impl Nemesis<'_> {
     pub(super) async fn await_trigger(&mut self, index: usize) -> HarnessResult<bool> {
         let (primitives, planned) = (self.environment.primitives(), &self.faults[index]);
         let trigger = self.triggers.planned[&index].clone();
-        let mut report = new_report(&planned.id, self.fault(index), self.zones);
+        let mut report = new_report(&planned.id, self.fault(index), &self.plan.zones);
         self.log_step(&report, "armed", None, Some(&trigger.event.to_string()))?;
 
         let began = primitives.now();
-        let latest = self.faults_end.saturating_sub(planned.duration_ms * NS_PER_MS);
+        let latest = self.faults_end().saturating_sub(planned.duration_ms * NS_PER_MS);
         let timeout = primitives.sleep_until(latest.min(began + trigger.within_ms * NS_PER_MS));
         let firing = match unless_ended(self.environment, select(pin!(self.firing(&trigger)), timeout)).await {
             None => return Ok(false),
@@ -208,7 +212,7 @@ impl Nemesis<'_> {
         }
 
         let primitives = self.environment.primitives();
-        let deadline = self.faults_end.min(primitives.now() + wait.within_ms * NS_PER_MS);
+        let deadline = self.faults_end().min(primitives.now() + wait.within_ms * NS_PER_MS);
         let before = primitives.acknowledged_writes();
         while primitives.acknowledged_writes() < before + PROGRESS_WRITES && primitives.now() < deadline {
             self.record_verifications_until(primitives.now() + POLL_INTERVAL.as_nanos() as u64).await;

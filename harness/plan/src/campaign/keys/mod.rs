@@ -109,11 +109,11 @@ pub(super) const PHASES_KEYS: &[KeySpec] = &[
     key!("warmup", PHASE, default "0s", "How long the workload runs before the first fault."),
     key!("faults", PHASE, default "0s",
         "How long the workload runs while faults are injected. Required if the campaign has `faults`."),
-    key!("healed", PHASE, default "0s", "How long the workload runs after all faults are healed."),
+    key!("healed", PHASE, default "0s", "How long the workload runs after the cluster has recovered from all faults."),
     key!("converge_within", PHASE, default "30s",
         "The maximum time to wait for the replicas to converge after the workload ends. For a subject, the final \
          reads are repeated until they succeed and show all acknowledged data, or until this time has passed. \
-         A subject also has this long, but at least 30s, to recover after the fault phase."),
+         It also limits each wait for the cluster to recover from a fault, which may last at least 30s."),
 ];
 
 /// The keys under `faults`.

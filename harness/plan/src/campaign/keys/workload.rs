@@ -97,6 +97,12 @@ const SESSIONS: KeySpec = key!("sessions", Shape::Integer(1, 64),
     "The maximum number of sessions of each client. If an operation has no response after 100 ms, it stays open, and \
      the client continues in another session.");
 
+const COLD_KEYS: KeySpec = key!("cold_keys", Shape::Integer(0, crate::bounds::COLD_KEYS_MAX),
+    unset "0, unless the campaign has faults and no `key_life`, and `convergence` or `eventual` must hold; then 50 \
+     registers, or 4 sets or counters per second, from 50 to 400",
+    "Additional keys that clients change up to three times and never read, so that only anti-entropy can repair \
+     them. If `mix` has deletes, half of them end with a delete.");
+
 /// The keys under `workload.register`.
 pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = workload_keys![
     mix_key!(MIX_KEYS, "{read: 50, write: 50}"),
@@ -105,11 +111,7 @@ pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = workload_keys![
         "With `cluster.sloppy`, how many of the replicas that answer a read must be primary replicas (PR)."),
     key!("write_primaries", READ_LEVELS, unset "no minimum",
         "With `cluster.sloppy`, how many of the replicas that acknowledge a write must be primary replicas (PW)."),
-    key!("cold_keys", Shape::Integer(0, 10_000),
-        unset "50 if a subject promises `convergence` and the campaign has faults but no `expect` or `key_life`, \
-         otherwise 0",
-        "Additional keys that clients change up to three times and never read, so that only anti-entropy can repair \
-        them. If `mix` has deletes, half of them end with a delete."),
+    COLD_KEYS,
     key!("deletes", Shape::Word(&["required", "if-supported"]), unset "`required`",
         "With `if-supported`, reads replace the deletes in `mix` if the subject cannot delete, and the report says so."),
     MAX_STALENESS,
@@ -124,7 +126,7 @@ pub(in crate::campaign) const MIX_KEYS: &[KeySpec] = &[READ, WRITE, DELETE];
 
 /// The keys under `workload.set`.
 pub(super) const SET_KEYS: &[KeySpec] =
-    workload_keys![mix_key!(SET_MIX_KEYS, "{read: 20, add: 80}"), SET_VALUE_BYTES, ROUTING, SESSIONS];
+    workload_keys![mix_key!(SET_MIX_KEYS, "{read: 20, add: 80}"), SET_VALUE_BYTES, COLD_KEYS, ROUTING, SESSIONS];
 
 const SET_VALUE_BYTES: KeySpec = key!("value_bytes", VALUE_SIZE, unset "no padding",
     "The minimum size of an element, in bytes. Requires a subject.");
@@ -141,7 +143,7 @@ pub(super) const SET_MIX_KEYS: &[KeySpec] = &[
 
 /// The keys under `workload.counter`.
 pub(super) const COUNTER_KEYS: &[KeySpec] =
-    workload_keys![mix_key!(COUNTER_MIX_KEYS, "{read: 20, add: 80}"), ROUTING, SESSIONS];
+    workload_keys![mix_key!(COUNTER_MIX_KEYS, "{read: 20, add: 80}"), COLD_KEYS, ROUTING, SESSIONS];
 
 /// The keys under `workload.counter.mix`.
 pub(super) const COUNTER_MIX_KEYS: &[KeySpec] = &[READ, ADD, UPDATE];

@@ -37,6 +37,7 @@ use self::subject::{
 use self::subject_settings::{read_parameters, take_named_levels, use_default_levels};
 use self::swarm::{SwarmContext, read_swarm};
 use self::workload::read_workload;
+use crate::bounds::BROADCASTS_MAX;
 use crate::bounds::{NAMES_ALLOWED, is_campaign_name};
 use crate::campaign::expectations::{ALL_GUARANTEES, all_guarantees, expected_in_zones};
 use crate::campaign::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
@@ -171,8 +172,8 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let log_patterns = LogPatterns::read(&fields, reader);
 
     let mut workload = workload?.spec;
-    if subject.is_some() && fields.get("faults").is_some() && fields.get("expect").is_none() {
-        workload_settings::default_cold_keys(&mut workload, expect.as_ref()?);
+    if fields.get("faults").is_some() {
+        workload_settings::default_cold_keys(&mut workload, expect.as_ref()?, &phases.as_ref()?.0);
     }
 
     Some(Campaign {
@@ -301,10 +302,6 @@ fn check_broadcast_count(
     expect: &BTreeMap<String, Expectation>,
     reader: &mut Reader,
 ) {
-    // The seed varies the number of broadcasts around its mean.
-    const BROADCASTS_MAX: u64 = 30_000;
-    const { assert!(BROADCASTS_MAX + 2_000 < hearsay_core::dissemination::INBOX_MAX as u64) };
-
     let is_expected = |model: &str| expect.get(model).is_some_and(|verdict| *verdict != Expectation::Any);
     let is_checked = is_expected("broadcast") || is_expected("convergence");
     let count = phases.load_ms() * u64::from(workload.rate_per_s()) / 1000;

@@ -7,12 +7,17 @@ use hearsay_workloads::internal::{Setting, WorkloadSpec};
 use hearsay_workloads::keys::MAX_STALENESS;
 use hearsay_workloads::{Expectation, Settings};
 
+use crate::Phases;
 use crate::campaign::keys::workload::is_setting;
+use crate::campaign::types::expects_convergence;
 
 /// The default of `bursts` for a subject.
 const SUBJECT_BURSTS_PERCENT: u64 = 50;
-/// The default of `cold_keys` if a promise of convergence needs them.
+/// The default of `cold_keys` if a check of convergence needs them.
 const COLD_KEYS: u64 = 50;
+/// No run polls sets and counters, so only the keys that change during its last partition show a repair.
+const COLD_COLLECTIONS_PER_S: u64 = 4;
+const COLD_COLLECTIONS_MAX: u64 = 400;
 
 pub(super) fn read_settings(
     table: &[KeySpec],
@@ -42,7 +47,7 @@ pub(super) fn read_settings(
 
         let number: Option<u64> = fields.number(key.name, reader);
         // Plans for Hearsay's own node omit the settings that are off, so earlier releases can read them.
-        let is_off = number == Some(0) && key.name != MAX_STALENESS.name;
+        let is_off = number == Some(0) && ![MAX_STALENESS.name, Setting::ColdKeys.name()].contains(&key.name);
         if let Some(number) = number.filter(|_| is_subject || !is_off) {
             settings.set_number(key.name, number);
         }
@@ -64,13 +69,18 @@ fn read_pattern(key: &KeySpec, fields: &Fields<'_>, reader: &mut Reader) -> Opti
     })
 }
 
-/// Adds cold keys to a workload whose own keys stay in use, if its subject has `promised` convergence.
-pub(super) fn default_cold_keys(workload: &mut WorkloadSpec, promised: &BTreeMap<String, Expectation>) {
-    if let WorkloadSpec::Register(load) = workload
-        && promised.get("convergence") == Some(&Expectation::Holds)
-        && load.key_life_ms == 0
-        && load.settings.get(Setting::ColdKeys).is_none()
-    {
-        load.settings.set(Setting::ColdKeys, COLD_KEYS);
+/// Adds cold keys to a workload whose own keys stay in use, if its replicas are expected to converge.
+pub(super) fn default_cold_keys(workload: &mut WorkloadSpec, expect: &BTreeMap<String, Expectation>, phases: &Phases) {
+    let count = match workload {
+        WorkloadSpec::Register(_) => COLD_KEYS,
+        WorkloadSpec::Set(_) | WorkloadSpec::Counter(_) => {
+            (phases.load_ms() * COLD_COLLECTIONS_PER_S / 1_000).clamp(COLD_KEYS, COLD_COLLECTIONS_MAX)
+        }
+        _ => return,
+    };
+    let load = workload.load_mut();
+    let is_unset = load.key_life_ms == 0 && load.settings.get(Setting::ColdKeys).is_none();
+    if is_unset && load.mix.write > 0 && expects_convergence(expect) {
+        load.settings.set(Setting::ColdKeys, count);
     }
 }

@@ -332,7 +332,8 @@ impl Plan {
     /// as standard if it has the name of its subject.
     #[inline]
     pub fn untested_faults(&self) -> Vec<String> {
-        self.without_operations().untested_faults()
+        let omissions = self.without_operations().omissions().into_iter();
+        omissions.map(|omission| format!("Not tested: {}. {}", omission.name, omission.explanation)).collect()
     }
 
     /// Returns whether any step of the fault schedule depends on the system.

@@ -162,6 +162,7 @@ impl Configuration {
         self.runs += 1;
         self.overloaded += u64::from(Overload::is_reported_in(report));
         self.operations.add(operations);
+        self.operations.add_prevented(report.operations_prevented);
         if let Some(counts) = StaleReads::counts_of(report) {
             self.staleness.get_or_insert_default().add(&counts);
         }

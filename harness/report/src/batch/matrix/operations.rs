@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_checkers::{Case, Outcome};
+use hearsay_engine::internal::PreventedOperations;
 use serde::{Deserialize, Serialize};
 
 /// The phase whose reads are not part of the workload.
@@ -16,7 +17,7 @@ pub struct Operations {
     pub started: u64,
     /// The number of operations that succeeded.
     pub ok: u64,
-    /// The share of started operations that succeeded, from 0 to 1.
+    /// The share of the started and the prevented operations that succeeded, from 0 to 1.
     pub availability: Option<f64>,
     /// The number of operations that were started while a fault was active.
     #[serde(default)]
@@ -24,7 +25,10 @@ pub struct Operations {
     /// The number of those operations that succeeded.
     #[serde(default)]
     ok_in_faults: u64,
-    /// The share of those operations that succeeded, from 0 to 1.
+    /// The operations that an outage prevented.
+    #[serde(default)]
+    prevented: PreventedOperations,
+    /// The share of the operations during faults that succeeded, from 0 to 1.
     pub(super) availability_in_faults: Option<f64>,
     /// The median latency of successful operations, in milliseconds.
     pub(super) p50_ms: Option<f64>,
@@ -72,6 +76,13 @@ impl Operations {
         }
     }
 
+    /// Counts operations that failed without being started.
+    pub(super) fn add_prevented(&mut self, prevented: PreventedOperations) {
+        self.prevented.total += prevented.total;
+        self.prevented.in_faults += prevented.in_faults;
+        self.summarize();
+    }
+
     pub(super) fn add(&mut self, other: &Operations) {
         self.started += other.started;
         self.ok += other.ok;
@@ -80,14 +91,14 @@ impl Operations {
         for (latency_us, count) in &other.latencies_us {
             *self.latencies_us.entry(*latency_us).or_default() += count;
         }
-        self.summarize();
+        self.add_prevented(other.prevented);
     }
 
     /// Derives the shares and the percentiles from the counts.
     fn summarize(&mut self) {
         let share = |ok: u64, started: u64| (started > 0).then(|| ok as f64 / started as f64);
-        self.availability = share(self.ok, self.started);
-        self.availability_in_faults = share(self.ok_in_faults, self.started_in_faults);
+        self.availability = share(self.ok, self.started + self.prevented.total);
+        self.availability_in_faults = share(self.ok_in_faults, self.started_in_faults + self.prevented.in_faults);
         (self.p50_ms, self.p99_ms) = (self.latency_ms(50), self.latency_ms(99));
     }
 

@@ -193,7 +193,7 @@ fn legend(all: &[Configuration]) -> Vec<String> {
         (all.iter().any(|row| row.runs > 1), "Counts such as 2/5 are runs."),
         (
             all.iter().any(|row| row.operations.availability_in_faults.is_some()),
-            "in-faults: the availability of the operations that started while a fault was active.",
+            "in-faults: the availability of the operations that were due while a fault was active.",
         ),
         (reads().next().is_some(), stale.as_str()),
         (reads().any(|reads| reads.unclassified > 0), "?: the share omits reads that could not be classified."),

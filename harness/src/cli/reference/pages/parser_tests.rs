@@ -299,6 +299,8 @@ fn subject_fields(document: &Value) -> BTreeSet<String> {
         "deletes",
         "survives",
         "restart",
+        "repair_interval",
+        "storage",
     ];
     keys.chain(others).map(str::to_owned).collect()
 }

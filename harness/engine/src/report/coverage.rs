@@ -1,0 +1,177 @@
+//! The account of what a run tested: the opportunities that each expected model had to fail, and the
+//! parts that the run did not test.
+
+use std::collections::BTreeMap;
+
+use hearsay_checkers::{Case, EventType, Judgement, Verdict, opportunities};
+use hearsay_plan::internal::Plan;
+use hearsay_workloads::internal::Setting;
+use hearsay_workloads::{DataType, Expectation};
+use serde::{Deserialize, Serialize};
+
+use super::JudgedVerdict;
+
+/// The prefix of the evidence that counts the opportunities for an anomaly.
+pub(crate) const OPPORTUNITIES_PREFIX: &str = "opportunities_";
+
+/// The other evidence that counts opportunities, and the name of each count.
+const COUNTS: [(&str, &str); 7] = [
+    ("reads_possibly_stale", "stale-read"),
+    ("reads_possibly_stale_near_faults", "stale-read-near-fault"),
+    ("acknowledged_writes", "lost-write"),
+    ("keys_repaired", "repair"),
+    ("keys_caught_up", "catch-up"),
+    ("deletes_repaired", "missed-delete"),
+    ("phase.faults.ok", "outage"),
+];
+
+/// The account of one run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Coverage {
+    /// One entry for each model that was expected to hold and was not violated.
+    pub models: Vec<ModelCoverage>,
+    /// The gaps that concern the entire run.
+    pub untested: Vec<Gap>,
+}
+
+/// The account of one model.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ModelCoverage {
+    /// The name of the model.
+    pub model: String,
+    /// For each kind of failure, the number of operations or keys that could have shown it.
+    pub opportunities: BTreeMap<String, u64>,
+    /// The kinds of failure that the run could not have shown.
+    pub untested: Vec<Gap>,
+}
+
+/// Something that a run did not test.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Gap {
+    /// A short name, which is equal in all runs.
+    pub name: String,
+    /// The reason, or the way to test it.
+    pub explanation: String,
+}
+
+impl Coverage {
+    /// Derives the account from the verdicts of a run.
+    pub fn of(plan: &Plan, case: &Case, verdicts: &[JudgedVerdict]) -> Coverage {
+        let passes = verdicts.iter().filter(|judged| {
+            judged.expectation == Expectation::Holds && judged.verdict.judgement != Judgement::Violated
+        });
+        let omissions = plan.omissions().into_iter();
+        Coverage {
+            models: passes.map(|judged| ModelCoverage::of(plan, case, &judged.verdict)).collect(),
+            untested: omissions
+                .map(|omission| Gap { name: omission.name, explanation: omission.explanation })
+                .collect(),
+        }
+    }
+
+    /// Returns whether there is nothing to report.
+    pub fn is_empty(&self) -> bool {
+        self.models.is_empty() && self.untested.is_empty()
+    }
+
+    /// Returns each gap with a title that includes its model, such as `repair (convergence)`.
+    pub fn gaps(&self) -> impl Iterator<Item = (String, &Gap)> {
+        let of_models = self
+            .models
+            .iter()
+            .flat_map(|covered| covered.untested.iter().map(|gap| (format!("{} ({})", gap.name, covered.model), gap)));
+        of_models.chain(self.untested.iter().map(|gap| (gap.name.clone(), gap)))
+    }
+}
+
+impl ModelCoverage {
+    fn of(plan: &Plan, case: &Case, verdict: &Verdict) -> ModelCoverage {
+        let counts = verdict.evidence.iter().filter_map(|(key, count)| {
+            let known = || COUNTS.iter().find(|(known, _)| known == key).map(|(_, name)| (*name).to_owned());
+            let name = key.strip_prefix(OPPORTUNITIES_PREFIX).map(|name| name.replace('_', "-")).or_else(known)?;
+            Some((name, *count as u64))
+        });
+        let mut covered =
+            ModelCoverage { model: verdict.checker.clone(), opportunities: counts.collect(), untested: Vec::new() };
+        // An unknown verdict has its own explanation.
+        if verdict.judgement == Judgement::Holds {
+            covered.add_missing_anomalies(case, verdict);
+            covered.add_blind_spots(plan, case, verdict);
+        }
+        covered
+    }
+
+    /// Describes the opportunities, such as `lost-add 12, repair 3`.
+    pub fn describe_opportunities(&self) -> String {
+        Vec::from_iter(self.opportunities.iter().map(|(name, count)| format!("{name} {count}"))).join(", ")
+    }
+
+    fn add_gap(&mut self, name: &str, explanation: &str) {
+        self.untested.push(Gap { name: name.to_owned(), explanation: explanation.to_owned() });
+    }
+
+    fn lacks(&self, name: &str) -> bool {
+        self.opportunities.get(name) == Some(&0)
+    }
+
+    fn add_missing_anomalies(&mut self, case: &Case, verdict: &Verdict) {
+        let is_missing = |(key, count): (&String, &f64)| key.starts_with(OPPORTUNITIES_PREFIX) && *count == 0.0;
+        if verdict.evidence.iter().any(is_missing)
+            && let Some(found) = opportunities(case, &verdict.checker)
+        {
+            for missing in found.counts.iter().filter(|found| found.count == 0) {
+                self.add_gap(
+                    missing.anomaly,
+                    &format!("It needs {}. In the workload, {}.", missing.needs, missing.help),
+                );
+            }
+        }
+    }
+
+    fn add_blind_spots(&mut self, plan: &Plan, case: &Case, verdict: &Verdict) {
+        let load = plan.workload.load();
+        if self.lacks("repair") {
+            self.add_gap(
+                "repair",
+                "No key needed a repair that a later write, read or restart cannot explain. Partition the nodes, \
+                 and set `cold_keys` or `key_life` in the workload.",
+            );
+        }
+        if self.lacks("stale-read-near-fault") && !case.faults.is_empty() {
+            self.add_gap(
+                "stale-read-near-fault",
+                "No read near a fault could have been stale. Raise `rate`, or lower `keys`.",
+            );
+        }
+        if plan.subject.is_none() {
+            return;
+        }
+
+        if self.lacks("missed-delete") && load.mix.delete > 0 && verdict.checker == "convergence" {
+            self.add_gap(
+                "missed-delete",
+                "No replica is known to have missed a delete. Raise `cold_keys` or `mix.delete`.",
+            );
+        }
+        if plan.faults.is_empty() && load.settings.get(Setting::Lease) >= load.settings.get(Setting::Hold).or(Some(0)) {
+            self.add_gap("lease-expiry", "Add faults, or set `hold` above `lease`.");
+        }
+        let has_real_time = matches!(self.model.as_str(), "strict-serializable" | "strong-snapshot-isolation");
+        if plan.workload.data_type() == Some(DataType::RwRegister) && !has_real_time && self.model != "availability" {
+            self.add_gap(
+                "lost-blind-write",
+                "This model allows the loss of a write whose transaction did not read the key; `list-append` finds it.",
+            );
+        }
+        let mut records = case.recording.iter().flat_map(|recording| &recording.records);
+        if self.model == "linearizable"
+            && !verdict.evidence.contains_key("refusals_judged")
+            && records.any(|record| record.kind == EventType::Fail && &*record.f == "cas")
+        {
+            self.add_gap(
+                "wrong-refusal",
+                "No refusal was checked, because no `cas` failed with `precondition-failed`.",
+            );
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! A store that is slow to start, or whose restarts hide that it never repairs its replicas.
+
+use std::fs;
+use std::path::Path;
+
+use hearsay_tests::{ProcessOutput, TestDirectory, require};
+use serde_json::Value;
+
+/// Returns a directory with the files of `tests/evidence`.
+fn store() -> TestDirectory {
+    let place = TestDirectory::new();
+    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("evidence")).unwrap().map(Result::unwrap) {
+        fs::copy(entry.path(), place.path().join(entry.file_name())).unwrap();
+    }
+    place
+}
+
+/// Runs one partition and one crash of all nodes, in the order that the planner chooses.
+fn run(place: &TestDirectory, workload: &str, parameters: &str, options: &[&str]) -> ProcessOutput {
+    place.file(
+        "campaign.yaml",
+        &format!(
+            "campaign: slow\nsubject: {workload}.yaml\nparameters: {{{parameters}}}\n\
+             workload: {{{workload}: {{keys: 2, clients: 3, rate: 20}}}}\n\
+             phases: {{warmup: 1s, faults: 5s, healed: 1s, converge_within: 5s}}\n\
+             faults: {{between: 300ms, kinds: [partition: {{shapes: halves, for: 3s}}, crash: {{nodes: all, for: 1s}}]}}\n"
+        ),
+    );
+    place.run(&[&["run", "campaign.yaml", "--seed", "1"], options].concat())
+}
+
+#[test]
+fn a_store_that_repairs_only_at_startup_fails_however_slowly_it_starts() {
+    require!(python);
+
+    for workload in ["register", "set"] {
+        let place = store();
+        run(&place, workload, "boot: '4', repair: '0'", &[]).expect_code(3);
+        run(&place, workload, "boot: '4'", &[]).expect_code(0).expect_output("extended the run by");
+
+        let report: Value = serde_json::from_slice(&fs::read(place.latest().join("verdict.json")).unwrap()).unwrap();
+        assert!(report["coverage"]["models"][0]["opportunities"]["repair"].as_u64() > Some(0), "{report}");
+        place.run(&["check", "store/latest"]).expect_code(0).expect_output("Opportunities to fail");
+    }
+}
+
+#[test]
+fn a_node_that_never_starts_is_an_error_of_the_setup() {
+    require!(python);
+
+    store().run(&["run", "never-starts.yaml"]).expect_code(70).expect_output("the cluster did not start");
+}
+
+#[test]
+fn every_report_names_a_promised_workload_that_did_not_run() {
+    require!(python);
+
+    let place = store();
+    let brief = ["--seed", "1", "--set", "faults=null", "--set", "phases={warmup: 2s, converge_within: 2s}"];
+    let gap = "the promises for `counter`";
+    place.run(&[&["run", "two-promises.yaml"], &brief[..]].concat()).expect_code(0).expect_output(gap);
+    for name in ["verdict.json", "report.html"] {
+        assert!(fs::read_to_string(place.latest().join(name)).unwrap().contains(gap), "{name}");
+    }
+
+    let batch = ["run", "two-promises.yaml", "--seeds", "1", "--junit", "junit.xml"];
+    place.run(&[&batch, &brief[..]].concat()).expect_code(0).expect_output(gap);
+    assert!(fs::read_to_string(place.path().join("junit.xml")).unwrap().contains(gap));
+
+    place
+        .run(&[&["run", "two-promises.yaml:set"], &brief[..]].concat())
+        .expect_code(0)
+        .expect_output("two-promises-set");
+    place.run(&["run", "two-promises.yaml:queue"]).expect_code(64).expect_output("set, counter");
+}
+
+#[test]
+fn a_power_cut_of_a_store_without_files_names_the_key_that_omits_it() {
+    require!(python);
+
+    let place = store();
+    let cut = "faults.kinds=[power-cut: {nodes: one, for: 500ms, weight: 0}]";
+    run(&place, "register", "durable: memory", &["--set", cut]).expect_code(2).expect_output("`storage: memory`");
+}
