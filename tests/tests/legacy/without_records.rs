@@ -125,11 +125,11 @@ fn every_check_of_a_stored_run_finds_a_violation_that_only_its_records_show() {
 fn no_check_of_a_history_with_siblings_contradicts_its_run() {
     hearsay_tests::run_as_computation();
     let mut found = Vec::new();
-    for level in ["one", "quorum"] {
+    for (level, seed) in [("one", "1"), ("one", "2"), ("one", "3"), ("quorum", "1")] {
         let place = TestDirectory::new();
         let text = campaign_text(level).replace("read_repair: blocking", "conflict: dcc").replace("holds}", "any}");
-        place.file("c.yaml", &text);
-        place.run(&["run", "c.yaml", "--sim", "--seed", "1"]).expect_code(0);
+        place.file("c.yaml", &text.replace("delete: 20", "delete: 0"));
+        place.run(&["run", "c.yaml", "--sim", "--seed", seed]).expect_code(0);
         let history = plain_or_compressed(&RunDirectory::open(&place.latest()).history()).display().to_string();
         fs::copy(&history, place.path().join("copy.jsonl.gz")).unwrap();
 

@@ -11,7 +11,9 @@ use std::io::BufRead;
 use hearsay_checkers::import::Format;
 use hearsay_checkers::internal::SIBLINGS_MARKER;
 use hearsay_checkers::stream::Request;
-use hearsay_checkers::{Judgement, Lattice, Reason, ReportedVersions, Semantics, Verdict, judge, judge_with_semantics};
+use hearsay_checkers::{
+    Case, Judgement, Lattice, Reason, ReportedVersions, Semantics, Verdict, judge, judge_with_semantics, read_jsonl,
+};
 use hearsay_engine::internal::{likely_sessions, needs_run_evidence};
 use hearsay_engine::store::{RunDirectory, plain_or_compressed};
 
@@ -187,7 +189,9 @@ fn verdicts_of_copy(
     traces: &Traces,
     doubtful: &[Verdict],
 ) -> Result<Vec<Verdict>, Unusable> {
-    if traces.has_versions || (traces.has_siblings && files.format.is_some()) {
+    if traces.has_versions
+        || (traces.has_siblings && (files.format.is_some() || args.known.is_some() || args.paths.len() > 1))
+    {
         return Err(Unusable::Detached);
     }
     let has_pass = doubtful.iter().any(|verdict| verdict.judgement == Judgement::Holds);
@@ -198,7 +202,12 @@ fn verdicts_of_copy(
     let mut request = Request::default();
     request.needs_case = true;
     let loaded = files.input.check_or_load(&request, args.known.as_deref(), &|| args.models.options());
-    let case = loaded.map_err(|_| Unusable::Detached)?.case;
+    let mut case = loaded.map_err(|_| Unusable::Detached)?.case;
+    if traces.has_siblings && case.history.operations.is_empty() {
+        // A small history is loaded as records, and only the operations of a run have siblings.
+        let history = files.input.texts().next().and_then(|text| read_jsonl(text).ok());
+        case = Case { history: history.ok_or(Unusable::Detached)?, ..Case::default() };
+    }
     let check = |verdict: &Verdict, sessions| {
         let mut options = args.models.options();
         options.siblings |= traces.has_siblings;
@@ -214,7 +223,7 @@ fn verdicts_of_copy(
         let verdict = if traces.has_siblings { check(verdict, BTreeMap::new()) } else { verdict.clone() };
         let is_doubtful = verdict.judgement == Judgement::Holds
             && !sessions.is_empty()
-            && check(&verdict, sessions.clone()).judgement == Judgement::Violated;
+            && check(&verdict, sessions.clone()).judgement != Judgement::Holds;
         if is_doubtful { withdraw(&verdict, &Unusable::Detached) } else { verdict }
     };
     Ok(doubtful.iter().map(revise).collect())
