@@ -1,7 +1,7 @@
 """A last-write-wins store. A node pushes each write once over UDP, and repairs by sending all its data.
 
 Options: boot=SECONDS (the time to start), repair=SECONDS (the interval; 0 repairs only when a node starts),
-disk=memory (keeps the data only in memory).
+disk=memory (keeps the data only in memory), latency=SECONDS (the time for each request of a client).
 """
 
 import contextlib
@@ -17,7 +17,7 @@ Message = dict[str, Any]
 Peer = tuple[str, int]
 
 address, data, others = sys.argv[1:4]
-options = {"boot": "0", "repair": "1", "disk": "yes", **dict(option.split("=") for option in sys.argv[4:])}
+options = {"boot": "0", "repair": "1", "disk": "yes", "latency": "0", **dict(option.split("=") for option in sys.argv[4:])}
 peers = [(peer, 7000) for peer in others.split(",")]
 store: Message = {}
 log: int | None = None
@@ -44,6 +44,8 @@ def send_all(targets: list[Peer]) -> None:
 
 
 def serve(request: Message, sender: Peer) -> None:
+    if request["op"] not in ("hello", "merge"):
+        time.sleep(float(options["latency"]))
     if request["op"] == "hello":
         send_all([sender])
     elif request["op"] == "merge":

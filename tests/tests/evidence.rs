@@ -45,6 +45,25 @@ fn a_store_that_repairs_only_at_startup_fails_however_slowly_it_starts() {
 }
 
 #[test]
+fn the_standard_campaign_lowers_its_rate_for_a_slow_store_and_stores_that_plan() {
+    require!(python);
+
+    let place = store();
+    let brief = ["--set", "faults=null", "--set", "phases={warmup: 2s}", "--set", "expect={regular: any}"];
+    let command = [&["run", "register.yaml", "--seed", "1", "--set", "latency=0.05"], &brief[..]].concat();
+    let note = "so the workload was lowered to";
+    place.run(&command).expect_output(note);
+
+    let plan = fs::read_to_string(place.latest().join("plan.yaml")).unwrap();
+    assert!(plan.contains("read_ms: ") && !plan.contains("rate_per_s: 100"), "{plan}");
+    place.run(&["run", "store/latest"]).expect_output(note);
+    assert_eq!(fs::read_to_string(place.latest().join("plan.yaml")).unwrap(), plan);
+
+    place.run(&[&command[..], &["--set", "rate=100"]].concat());
+    assert!(fs::read_to_string(place.latest().join("plan.yaml")).unwrap().contains("rate_per_s: 100"));
+}
+
+#[test]
 fn a_node_that_never_starts_is_an_error_of_the_setup() {
     require!(python);
 
@@ -71,6 +90,8 @@ fn every_report_names_a_promised_workload_that_did_not_run() {
         .run(&[&["run", "two-promises.yaml:set"], &brief[..]].concat())
         .expect_code(0)
         .expect_output("two-promises-set");
+    let each = place.run(&[&["run", "two-promises.yaml:all"], &brief[..]].concat());
+    each.expect_output("two-promises-set").expect_output("two-promises-counter");
     place.run(&["run", "two-promises.yaml:queue"]).expect_code(64).expect_output("set, counter");
 }
 

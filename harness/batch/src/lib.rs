@@ -46,5 +46,7 @@ pub use legacy::{campaigns, runner};
 pub mod internal {
     pub use crate::execution::{Entry, Finished, Frontend, run_in_sequence, run_pooled};
     pub use crate::seeds::jobs::{Executor, Job, JobResult, Processes, SimulatedJobs, record_store_failure};
-    pub use crate::selection::{Chosen, Variation, check_process_count, choose_all, is_directory, of_plan};
+    pub use crate::selection::{
+        Chosen, Variation, check_process_count, choose_all, is_collection, is_directory, of_plan,
+    };
 }

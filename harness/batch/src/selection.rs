@@ -8,7 +8,7 @@ use std::path::Path;
 use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_plan::campaign::PROCESSES_MAX;
 use hearsay_plan::campaign::internal::Campaign;
-use hearsay_plan::campaign::internal::load_with;
+use hearsay_plan::campaign::internal::{each_promised_workload, load_with};
 use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError, combinations};
 use hearsay_plan::internal::Plan;
 use hearsay_workloads::{Expectation, RESTARTS};
@@ -56,7 +56,7 @@ pub fn of_plan(path: &Path) -> Result<Chosen, BatchError> {
     Ok(Chosen { typed: String::new(), name, campaign: None, overrides: Vec::new(), combination: Vec::new() })
 }
 
-/// Expands directories and axes, and loads every configuration of every campaign. This happens
+/// Expands directories, `SUBJECT:all` and axes, and loads every configuration of every campaign. This happens
 /// before the first run, so that an error in the last one does not appear hours later.
 pub fn choose_all<'a>(
     arguments: impl IntoIterator<Item = &'a String>,
@@ -65,7 +65,11 @@ pub fn choose_all<'a>(
     let combinations = combinations(variation.axes)?;
     let mut typed = Vec::new();
     for given in arguments {
-        if is_directory(given) { typed.extend(files_in(given)?) } else { typed.push(given.clone()) }
+        match each_promised_workload(given) {
+            Some(each) => typed.extend(each),
+            None if is_directory(given) => typed.extend(files_in(given)?),
+            None => typed.push(given.clone()),
+        }
     }
     if typed.len() * combinations.len() > CAMPAIGNS_MAX {
         return Err(BatchError::TooManyCampaigns(typed.len() * combinations.len(), CAMPAIGNS_MAX));
@@ -140,6 +144,11 @@ fn align_checked_models(all: &mut [Chosen], is_swarm: bool) {
             }
         }
     }
+}
+
+/// Whether the argument can stand for several campaigns.
+pub fn is_collection(given: &str) -> bool {
+    is_directory(given) || each_promised_workload(given).is_some()
 }
 
 /// Whether the argument names a directory. A shipped campaign takes precedence over a directory of

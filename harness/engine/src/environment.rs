@@ -16,6 +16,7 @@ use crate::client::pace::Pace;
 use crate::gossip::{Observation, Reply, Topic};
 use crate::store::Observed;
 use hearsay_faults::{HarnessResult, Primitives};
+use hearsay_plan::internal::Plan;
 
 /// An environment whose nodes have been started.
 #[async_trait(?Send)]
@@ -49,6 +50,13 @@ pub trait Environment {
 
     /// Prepares the clients after the nodes have become ready.
     async fn prepare_clients(&self) {}
+
+    /// Measures a subject whose plan awaits calibration, and returns the plan that replaces it, if any.
+    /// `startup` is the time that the cluster needed to start.
+    #[doc(hidden)]
+    async fn calibrate(&self, _startup: Duration) -> HarnessResult<Option<&Plan>> {
+        Ok(None)
+    }
 
     /// Starts the run's clock and begins recording the history.
     fn begin_load(&self) -> HarnessResult<()>;

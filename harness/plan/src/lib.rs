@@ -14,6 +14,7 @@
 
 mod argument_size;
 mod bounds;
+mod calibration;
 pub mod campaign;
 mod continuation;
 mod diagnostic;
@@ -29,6 +30,7 @@ mod manual_fault;
 mod node_logs;
 pub mod promises;
 mod ring;
+mod role_targets;
 mod routing;
 mod schedule;
 pub mod subject;
@@ -68,6 +70,7 @@ pub use zones::{Zone, Zones};
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::calibration::{Speed, needs_calibration};
     pub use crate::continuation::Continuation;
     pub use crate::make::make_plan;
     pub use crate::manual_fault::ManualFault;

@@ -66,6 +66,6 @@ pub(crate) fn aim_at_loaded_nodes(plan: &mut Plan) {
     }
 }
 
-fn are_near(one: &PlannedFault, other: &PlannedFault) -> bool {
+pub(crate) fn are_near(one: &PlannedFault, other: &PlannedFault) -> bool {
     one.at_ms < other.until_ms() + MARGIN_MS && other.at_ms < one.until_ms() + MARGIN_MS
 }

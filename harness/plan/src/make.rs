@@ -48,6 +48,8 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         triggers,
         waits: Vec::new(),
         record_events: false,
+        awaits_calibration: false,
+        speed: None,
         operations: Vec::new(),
     };
     plan.operations = generate_operations(&plan, &plan.workload, plan.phases.load_ms());
@@ -58,6 +60,7 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
     }
     if has_free_targets {
         crate::loaded_targets::aim_at_loaded_nodes(&mut plan);
+        crate::role_targets::aim_at_every_role(&mut plan);
     }
     set_large_cluster_defaults(&mut plan);
     route_operations(&mut plan);

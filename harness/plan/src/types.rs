@@ -88,6 +88,12 @@ pub struct Plan {
     /// Whether a run on real processes stores the nodes' disk operations and log messages in `events.json`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub record_events: bool,
+    /// Whether a run measures the subject first, and then executes the [fitted](Plan::fitted) plan.
+    #[serde(skip)]
+    pub awaits_calibration: bool,
+    /// The speed of the subject to which the workload was fitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub speed: Option<crate::internal::Speed>,
     /// The operations, sorted by client and then by time.
     pub operations: Vec<PlannedOperation>,
 }

@@ -60,6 +60,8 @@ const INTERRUPTED_STOP_TIMEOUT: Duration = Duration::from_secs(2);
 /// A started system in a sandbox.
 struct ProcessEnvironment<'a, S> {
     plan: &'a Plan,
+    /// The plan that replaces `plan` after the calibration. Only its workload differs.
+    fitted: OnceCell<Plan>,
     failover: Option<Failover>,
     pace: Pace,
     directory: &'a RunDirectory,
@@ -163,6 +165,7 @@ async fn start_run_and_stop<S: System>(
     let machine = machine.with_stop(stop.subscribe());
     let processes = ProcessEnvironment {
         plan,
+        fitted: OnceCell::new(),
         failover: Failover::from_plan(plan),
         pace: Pace::new(plan),
         directory,
@@ -267,6 +270,10 @@ pub(super) fn poll_interval(nodes: &Nodes) -> Duration {
 }
 
 impl<S: System> ProcessEnvironment<'_, S> {
+    fn current_plan(&self) -> &Plan {
+        self.fitted.get().unwrap_or(self.plan)
+    }
+
     fn recorder(&self) -> &Recorder {
         &self.recording.get().expect("the load has begun").0
     }
@@ -341,7 +348,7 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
 
     async fn clients(&self) -> HarnessResult<UnstartedOperations> {
         let stop = self.stop.subscribe();
-        load::run(self.plan, &self.pace, self.failover(), self.system, self.recorder(), &stop)
+        load::run(self.current_plan(), &self.pace, self.failover(), self.system, self.recorder(), &stop)
             .await
             .map_err(harness_error)
     }
@@ -354,12 +361,21 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         self.system.prepare_clients().await;
     }
 
+    async fn calibrate(&self, startup: Duration) -> HarnessResult<Option<&Plan>> {
+        if !self.plan.awaits_calibration {
+            return Ok(None);
+        }
+        let Some(fitted) = self.system.calibrate(self.plan, startup).await else { return Ok(None) };
+        fitted.save(&self.directory.plan()).map_err(harness_error)?;
+        Ok(Some(self.fitted.get_or_init(|| fitted)))
+    }
+
     async fn final_reads(&self) -> HarnessResult<()> {
         if self.plan.workload.command().is_some() {
             return self.system.finish_programs(self.recorder().start()).await.map_err(harness_error);
         }
         crate::final_reads::run(
-            &self.pace.executed(self.plan),
+            &self.pace.executed(self.current_plan()),
             self.directory,
             self.system,
             self.recorder(),

@@ -10,6 +10,7 @@ use hearsay_engine::client::{ClientSettings, Next, Schedule};
 use hearsay_engine::facts::Facts;
 use hearsay_engine::gossip::{Reply, Topic};
 use hearsay_plan::PlannedOperation;
+use hearsay_plan::internal::Plan;
 
 use crate::firewall::Firewall;
 use crate::recorder::Line;
@@ -41,6 +42,12 @@ pub trait System {
     /// Prepares the clients after the nodes have become ready. By default it returns immediately.
     fn prepare_clients(&self) -> impl Future<Output = ()> {
         std::future::ready(())
+    }
+
+    /// Measures the system, and returns the plan that fits its speed, unless `plan` does.
+    #[doc(hidden)]
+    fn calibrate(&self, _plan: &Plan, _startup: Duration) -> impl Future<Output = Option<Plan>> {
+        std::future::ready(None)
     }
 
     /// Starts the drivers of the `command` workload. It is called when any workload begins.

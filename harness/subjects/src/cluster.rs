@@ -7,7 +7,7 @@ use std::io;
 use std::path::Path;
 use std::process::{Child, Command};
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
@@ -22,7 +22,7 @@ use hearsay_engine::internal::load::keys_of;
 use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::internal::{Plan, Speed};
 use hearsay_plan::subject::StopSignal;
 use hearsay_sandbox::cluster::make_disks_with;
 use hearsay_sandbox::disk::{DiskKind, DiskOptions};
@@ -129,6 +129,8 @@ pub struct Cluster {
     plain_disks: Option<String>,
     /// The keys on which all nodes must converge at the end, and the timeout for convergence.
     convergence: Option<(BTreeSet<String>, Duration)>,
+    /// The keys that replace those of `convergence` if the plan was fitted.
+    fitted_keys: OnceLock<BTreeSet<String>>,
 }
 
 impl Cluster {
@@ -221,10 +223,20 @@ impl Cluster {
         let convergence = plan.expect.contains_key("eventual").then(|| (keys_of(plan), within));
         let (inspector, factory) = (Inspector::default(), ClientFactory::new(plan));
         let programs = Programs::new((plan, directory), &operator, &assertions, &scripts.display().to_string())?;
-        Ok((
-            Cluster { network, nodes, operator, inspector, programs, assertions, factory, plain_disks, convergence },
-            died,
-        ))
+        let fitted_keys = OnceLock::new();
+        let cluster = Cluster {
+            network,
+            nodes,
+            operator,
+            inspector,
+            programs,
+            assertions,
+            factory,
+            plain_disks,
+            convergence,
+            fitted_keys,
+        };
+        Ok((cluster, died))
     }
 }
 
@@ -351,6 +363,17 @@ impl System for Cluster {
         self.factory.start_programs(|| (self.operator.clients)(), &nodes).await;
     }
 
+    async fn calibrate(&self, plan: &Plan, startup: Duration) -> Option<Plan> {
+        if !plan.has_adjustable_load() {
+            return None;
+        }
+        let latency = crate::latency::under_load(&self.operator, plan.workload.load().clients as usize).await?;
+        let fitted =
+            plan.fitted(Speed { startup_ms: startup.as_millis() as u64, read_ms: latency.as_millis() as u64 })?;
+        self.fitted_keys.get_or_init(|| keys_of(&fitted));
+        Some(fitted)
+    }
+
     fn start_programs(&self, load_began: Instant) {
         self.assertions.begin_load(load_began);
         self.programs.iter().for_each(|programs| programs.start(load_began));
@@ -373,6 +396,7 @@ impl System for Cluster {
 
     async fn settle(&self) {
         let Some((keys, within)) = &self.convergence else { return };
+        let keys = self.fitted_keys.get().unwrap_or(keys);
         let read_all_replicas = || join_all(self.operator.places.servers().map(|node| self.operator.held(node, keys)));
         settle::until_equal(*within, SETTLED_FOR, read_all_replicas).await;
     }

@@ -25,6 +25,7 @@ mod http;
 mod inherited;
 mod inspect;
 mod installed;
+mod latency;
 mod leader;
 #[cfg(not(without_legacy))]
 mod legacy;

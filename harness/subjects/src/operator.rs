@@ -51,7 +51,7 @@ const LEADER_OUTPUT_MAX: usize = 4_096;
 /// The timeout of each command that removes a node from its cluster.
 const LEAVE_WITHIN: Duration = Duration::from_secs(60);
 /// The key that readiness checks read. No workload writes it.
-const PROBED_KEY: &str = "hearsay-probe";
+pub(crate) const PROBED_KEY: &str = "hearsay-probe";
 
 /// The values for the placeholders in a subject's commands.
 #[derive(Debug)]

@@ -72,6 +72,19 @@ async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcom
         }
         Some(Ok(startup)) => startup,
     };
+    let plan = match unless_ended(environment, environment.calibrate(startup)).await {
+        None => return outcome,
+        Some(Err(error)) => {
+            outcome.problem(ProblemKind::Harness, error.to_string());
+            return outcome;
+        }
+        Some(Ok(fitted)) => fitted.unwrap_or(plan),
+    };
+    outcome.notes.extend(plan.speed.map(|speed| {
+        let rate = plan.workload.rate_per_s();
+        format!("a read took {} ms, so the workload was lowered to {rate} operations per second", speed.read_ms)
+    }));
+
     let run = Run {
         plan,
         environment,

@@ -78,10 +78,7 @@ pub(crate) struct Source {
 /// Returns the text of the campaign that [`load`] parses. `nodes` replaces the subject's number of
 /// nodes, on which the faults of a standard campaign depend.
 pub(crate) fn find(name_or_path: &str, nodes: Option<u16>) -> Result<Source, CampaignError> {
-    if let Some((subject, workload)) = name_or_path.rsplit_once(':')
-        && !inputs::exists(Path::new(name_or_path))
-        && let Some(directory) = subject_directory(subject)
-    {
+    if let Some((subject, directory, workload)) = without_suffix(name_or_path) {
         return generate_standard_campaign(subject, directory, nodes, Some(workload));
     }
     if let Some(text) = hearsay_workloads::campaign(name_or_path) {
@@ -105,6 +102,31 @@ pub(crate) fn find(name_or_path: &str, nodes: Option<u16>) -> Result<Source, Cam
     Ok(Source { file: name_or_path.to_owned(), text, directory })
 }
 
+/// Returns whether an argument selects a standard campaign.
+pub(crate) fn is_standard(name_or_path: &str) -> bool {
+    let subject = without_suffix(name_or_path).map_or(name_or_path, |(subject, ..)| subject);
+    hearsay_workloads::campaign(name_or_path).is_none() && subject_directory(subject).is_some()
+}
+
+/// Expands `SUBJECT:all` to one argument for each promised workload. Returns `None` for other arguments.
+pub fn each_promised_workload(name_or_path: &str) -> Option<Vec<String>> {
+    let (name, directory, _) = without_suffix(name_or_path).filter(|(.., suffix)| *suffix == "all")?;
+    // Loading the bare name reports an invalid subject, and tries out a subject without promises.
+    let subject = subject::load(&file_name(name), &directory).ok();
+    let workloads = subject.iter().flat_map(standard_workloads).map(|workload| format!("{name}:{workload}"));
+    Some(Some(Vec::from_iter(workloads)).filter(|all| !all.is_empty()).unwrap_or_else(|| vec![name.to_owned()]))
+}
+
+/// Splits `SUBJECT:SUFFIX` into the subject, its directory and the suffix.
+fn without_suffix(name_or_path: &str) -> Option<(&str, PathBuf, &str)> {
+    let (subject, suffix) = name_or_path.rsplit_once(':').filter(|_| !inputs::exists(Path::new(name_or_path)))?;
+    Some((subject, subject_directory(subject)?, suffix))
+}
+
+fn file_name(name_or_path: &str) -> String {
+    Path::new(name_or_path).file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default()
+}
+
 /// Returns the directory to which a subject's file is relative, or `None` if there is no such subject.
 fn subject_directory(name_or_path: &str) -> Option<PathBuf> {
     if hearsay_workloads::subject(name_or_path).is_some() {
@@ -121,7 +143,7 @@ fn generate_standard_campaign(
     nodes: Option<u16>,
     workload: Option<&str>,
 ) -> Result<Source, CampaignError> {
-    let file = Path::new(name_or_path).file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+    let file = file_name(name_or_path);
     let mut subject = subject::load(&file, &directory)?;
     subject.nodes = nodes.unwrap_or(subject.nodes);
     let promised = standard_workloads(&subject);

@@ -37,7 +37,7 @@ pub use hearsay_faults::{SIZES_ALLOWED, Size};
 pub mod internal {
     pub use super::expectations::{expected, expects_less};
     pub use super::keys::cluster::when_omitted;
-    pub use super::load::load;
+    pub use super::load::{each_promised_workload, load};
     pub use super::overrides::editor::load_with;
     pub use super::parse::parse;
     pub use super::types::{Campaign, FaultSchedule, Swarm};

@@ -62,10 +62,11 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str, chosen: Option<&s
     // A repair may just have started, and the next one needs time as well.
     let quiet_s = QUIET_MIN_S.max(repair_s + repair_s / 4 + 2);
     let needs = Needs::of(subject, workload);
+    let roles = subject.roles.iter().filter(|(_, role)| !role.job).count().max(1) as u64;
     let survived: Vec<Survived> = Survived::ALL.into_iter().filter(|fault| fault.applies_to(subject)).collect();
     let mut faults = match subject.nodes > 1 && needs.stale_replicas() {
-        true => Faults::for_stale_replicas(needs),
-        false => Faults::general(subject.nodes, workload, last_fault),
+        true => Faults::for_stale_replicas(needs, roles),
+        false => Faults::general(subject.nodes, roles, workload, last_fault),
     };
     if is_in_memory {
         faults.keep_data_in_memory(subject.nodes, quiet_s);
@@ -137,16 +138,17 @@ struct Faults {
 }
 
 impl Faults {
-    fn general(nodes: u16, workload: &str, last_fault: &str) -> Faults {
+    /// Returns faults for any system, with at least one pause for each of its `roles`.
+    fn general(nodes: u16, roles: u64, workload: &str, last_fault: &str) -> Faults {
         // A failure detector needs several seconds to notice a failure.
         let (seconds, [partition, pause, crash]) = match workload {
-            "membership" => (70, ["[10s, 12s]"; 3]),
-            _ => (40, ["[3s, 6s]", "[1s, 4s]", "[1s, 3s]"]),
+            "membership" => (58 + 12 * roles, ["[10s, 12s]"; 3]),
+            _ => (36 + 4 * roles, ["[3s, 6s]", "[1s, 4s]", "[1s, 3s]"]),
         };
         let mut kinds = Vec::new();
         if nodes > 1 {
             kinds.push(format!("partition: {{shapes: [isolate-one, halves], for: {partition}}}"));
-            kinds.push(format!("pause: {{nodes: one, for: {pause}}}"));
+            kinds.push(format!("pause: {{nodes: one, for: {pause}, at_least: {roles}}}"));
         }
         kinds.push(format!("crash: {{nodes: [one, all], for: {crash}}}"));
         kinds.push(format!("{last_fault}, for: [1s, 3s]}}"));
@@ -154,9 +156,10 @@ impl Faults {
     }
 
     /// Returns faults that keep replicas stale for most of the time.
-    fn for_stale_replicas(needs: Needs) -> Faults {
+    fn for_stale_replicas(needs: Needs, roles: u64) -> Faults {
         // A pause or a crash during a partition makes clients time out and fail over to a stale replica.
         let (concurrent, pauses, links) = if needs.sessions { (2, 3, 3) } else { (1, 1, 2) };
+        let pauses = pauses + roles - 1;
         let kinds = [
             "partition: {shapes: [isolate-one, halves], for: [2s, 8s], at_least: 3, weight: 2}",
             &format!("pause: {{nodes: one, for: [700ms, 3s], at_least: {pauses}}}"),
@@ -165,7 +168,7 @@ impl Faults {
             &format!("links: {{{LOSSY_LINKS}, at_least: {links}}}"),
         ];
         let settings = vec!["between: [300ms, 1500ms]".to_owned(), format!("max_concurrent: {concurrent}")];
-        Faults { seconds: 65, settings, kinds: kinds.map(str::to_owned).into() }
+        Faults { seconds: 62 + 3 * roles, settings, kinds: kinds.map(str::to_owned).into() }
     }
 
     /// Replaces the restarts with those that a system survives without files: one node at a time, which
@@ -271,10 +274,10 @@ impl Subject {
         }
 
         let others = Vec::from_iter(standard_workloads(self).into_iter().filter(|other| *other != workload.name()));
-        if let Some(first) = others.first() {
+        if !others.is_empty() {
             omit(
                 format!("the promises for `{}`", others.join("`, `")),
-                format!("A run has one workload. To choose another, add `:{first}` to the subject's name or path."),
+                "A run has one workload. To run each of them, add `:all` to the subject's name or path.".to_owned(),
             );
         }
         omissions

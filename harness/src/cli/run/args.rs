@@ -36,7 +36,8 @@ pub(super) const OUTPUT: &str = "Output";
 #[group(skip)]
 #[command(group = ArgGroup::new("many").args(["seeds", "time"]).multiple(true))]
 pub(crate) struct RunArgs {
-    /// A built-in campaign (see `hearsay list`), a campaign file, or a stored run such as `latest`
+    /// A built-in campaign (see `hearsay list`), a campaign file, or a stored run such as `latest`.
+    /// SUBJECT:WORKLOAD runs a promised workload of a subject, and SUBJECT:all runs each of them
     #[arg(value_name = "CAMPAIGN", required_unless_present = "plan", conflicts_with = "plan")]
     pub(crate) campaign: Option<String>,
     /// More campaigns. A directory selects all campaign files in it

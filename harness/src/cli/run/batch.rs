@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use hearsay_batch::BatchError;
 use hearsay_batch::internal::{
-    Chosen, Finished, Frontend, Variation, check_process_count, choose_all, is_directory, of_plan, run_in_sequence,
+    Chosen, Finished, Frontend, Variation, check_process_count, choose_all, is_collection, of_plan, run_in_sequence,
 };
 use hearsay_batch::reports::{Notice, OutputPaths, Outputs, ResultsFile};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
@@ -49,10 +49,10 @@ pub(super) fn is_needed(args: &RunArgs) -> bool {
     !args.is_child() && (is_several(args) || args.batch.results.is_some() || args.batch.outputs.paths().are_wanted())
 }
 
-/// Whether the command names several campaigns or configurations. A directory and a matrix always
-/// count as several, so that the shape of the JSON does not depend on their content.
+/// Whether the command names several campaigns or configurations. A directory, `:all` and a matrix
+/// always count as several, so that the shape of the JSON does not depend on their content.
 pub(super) fn is_several(args: &RunArgs) -> bool {
-    !args.more.is_empty() || !args.matrix.is_empty() || args.campaign.as_deref().is_some_and(is_directory)
+    !args.more.is_empty() || !args.matrix.is_empty() || args.campaign.as_deref().is_some_and(is_collection)
 }
 
 /// Whether the runs of all campaigns share one pool. The simulated seeds of one campaign already

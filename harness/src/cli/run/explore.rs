@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use hearsay_batch::explore::{Coverage, Explorer, Options, Progress, ReportedFinding, Search, Summary};
-use hearsay_batch::internal::{Chosen, Job, Processes, Variation, choose_all, is_directory};
+use hearsay_batch::internal::{Chosen, Job, Processes, Variation, choose_all, is_collection};
 use hearsay_batch::reports::{Outputs, ResultsFile};
 use hearsay_batch::{BatchError, Shard};
 use hearsay_engine::internal::judge::shell_word;
@@ -135,8 +135,8 @@ impl ExploreArgs {
     /// Loads the campaign and the state and opens the reports, so that no error appears mid-search.
     fn prepare(&self) -> Result<(Options, Search, Outputs), String> {
         let describe = |error: BatchError| error.to_string();
-        if is_directory(&self.campaign) {
-            return Err(format!("{} is a directory\nhelp: name one campaign", self.campaign));
+        if is_collection(&self.campaign) {
+            return Err(format!("{} stands for several campaigns\nhelp: name one campaign", self.campaign));
         }
         let chosen = choose_all([&self.campaign], Variation::new(&self.set, &[], false)).map_err(describe)?;
         let campaign = chosen[0].campaign.clone().expect("the argument is a campaign");

@@ -18,7 +18,7 @@ use std::process::ExitCode;
 
 use hearsay_engine::internal::RunReport;
 use hearsay_plan::campaign::internal::{Campaign, expects_less};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::internal::{Plan, needs_calibration};
 
 use super::output::{Verbosity, exit_after, failed, print_json, print_report, report_usage_error, verbosity, warn};
 use super::paths;
@@ -122,7 +122,9 @@ fn load_plan(args: &RunArgs, is_outside_sandbox: bool) -> Result<Plan, String> {
     if is_user_campaign && is_outside_sandbox && args.end_with.is_none() && verbosity() != Verbosity::Quiet {
         warn_about_unchecked_guarantees(name, &campaign);
     }
-    Ok(args.plan_of(&campaign, args.seed.unwrap_or_else(random_seed)))
+    let mut plan = args.plan_of(&campaign, args.seed.unwrap_or_else(random_seed));
+    plan.awaits_calibration = !args.swarm && needs_calibration(name, &args.set);
+    Ok(plan)
 }
 
 /// Warns about guarantees of the cluster that the campaign does not require.

@@ -80,8 +80,8 @@ pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitC
 
 /// Executes the plan inside the sandbox, checks the history, and stores and prints the report.
 fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
-    let about = args.with_settings(about(plan));
-    announce_wrapped(&format!("{}\n{about}\n", header(&plan.campaign, plan.seed, hearsay_engine::commit())));
+    let planned = args.with_settings(about(plan));
+    announce_wrapped(&format!("{}\n{planned}\n", header(&plan.campaign, plan.seed, hearsay_engine::commit())));
 
     let directory = match make_directory(&args.store, plan) {
         Ok(directory) => directory,
@@ -113,6 +113,12 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
             None => execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
         }
     });
+    // The calibration may have replaced the stored plan.
+    let stored = match plan.awaits_calibration.then(|| Plan::load(&directory.plan())).transpose() {
+        Ok(stored) => stored.filter(|stored| stored.speed.is_some()),
+        Err(error) => return failed(&error),
+    };
+    let plan = stored.as_ref().unwrap_or(plan);
     if let Some(version) = plan.subject.as_ref().and_then(hearsay_subjects::version) {
         outcome.notes.push(format!("subject version: {version}"));
     }
@@ -120,7 +126,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     progress.phase("checking", None);
     let model = model_program::internal::check_run(&plan.workload, &directory, &CheckOptions::default());
     let mut report = report_with(plan, &directory, &args.replay_options(), outcome, Vec::from_iter(model));
-    report.about = about;
+    report.about = args.with_settings(about(plan));
     if args.require_faults {
         report.require_faults();
     }

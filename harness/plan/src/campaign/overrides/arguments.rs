@@ -18,7 +18,7 @@ pub struct Override {
     flag: &'static str,
     key: String,
     text: String,
-    pub(super) value: Node,
+    pub(crate) value: Node,
 }
 
 impl Override {

@@ -141,6 +141,8 @@ impl From<Plan> for current::Plan {
             triggers,
             waits,
             record_events,
+            awaits_calibration: false,
+            speed: None,
             operations,
         }
     }
@@ -181,6 +183,8 @@ impl TryFrom<current::Plan> for Plan {
             triggers,
             waits,
             record_events,
+            awaits_calibration: _,
+            speed: _,
             operations,
         } = value;
         let cluster = freeze_cluster(cluster, &mut zones)?;

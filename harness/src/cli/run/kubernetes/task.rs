@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
-use hearsay_batch::internal::{Variation, check_process_count, choose_all, is_directory};
+use hearsay_batch::internal::{Variation, check_process_count, choose_all, is_collection};
 use hearsay_batch::reports::OutputPaths;
 use hearsay_kubernetes::internal::Batch;
 use hearsay_plan::campaign::internal::Campaign;
@@ -108,8 +108,8 @@ impl Task {
     }
 
     fn prepare_exploration(&mut self, explore: &ExploreArgs) -> Result<(), String> {
-        if is_directory(&explore.campaign) {
-            return Err(format!("{} is a directory\nhelp: name one campaign", explore.campaign));
+        if is_collection(&explore.campaign) {
+            return Err(format!("{} stands for several campaigns\nhelp: name one campaign", explore.campaign));
         }
         let seed = explore.seed.unwrap_or_else(random_seed);
         self.batch.arguments.push(format!("--seed={seed}"));
