@@ -27,6 +27,9 @@ const SCAN_PAGE: u32 = 1_000;
 const SCAN_ENTRIES_MAX: usize = 5_000_000;
 /// The largest cluster that each verification polls at the full rate.
 const FREELY_POLLED_MAX: usize = 64;
+/// The nanoseconds after which a verification polls a subject less often, and the longest additional pause.
+const BACKOFF_AFTER: u64 = 3_000_000_000;
+const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 /// Queries a cluster and tracks its active faults and membership.
 pub struct ClusterProbe<'a> {
@@ -268,6 +271,10 @@ impl<'a> ClusterProbe<'a> {
                 return Err(format!("after {:.0} s of waiting: {}", within.as_secs_f64(), summary(&missing)));
             }
             self.await_next_poll().await;
+            // Each poll of a subject may start client programs, which would slow down a long start further.
+            if !self.primitives.nodes_tell() && counted > BACKOFF_AFTER {
+                self.primitives.sleep(BACKOFF_MAX.min(Duration::from_nanos(counted / 20))).await;
+            }
         }
     }
 

@@ -32,10 +32,10 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const FINAL_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 /// The number of rounds after the deadline, as long as a node does not answer.
 const LATE_ROUNDS_MAX: u32 = 2;
-/// A node that needs longer than this for each key is polled for only a few keys during the workload.
-const SLOW_KEY: u64 = 50 * NS_PER_MS;
-/// The duration of such a poll, which has to fit in a fault.
-const SLOW_POLL: u64 = 1_000 * NS_PER_MS;
+/// During the workload, a poll that would take longer than this is replaced by a short one.
+const POLL_MAX: u64 = 2_500 * NS_PER_MS;
+/// The duration of a short poll, which has to fit in a fault.
+const SHORT_POLL: u64 = 1_000 * NS_PER_MS;
 
 /// Polls the nodes of a run and stores their answers.
 pub(crate) struct Observer<'a> {
@@ -132,23 +132,30 @@ impl<'a> Observer<'a> {
     async fn keep_polling(&self, node: NodeId) -> HarnessResult<Infallible> {
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms());
         let (mut previous, mut cursor) = (0, 0);
-        // The least time per key in any poll, so that a fault or a stall does not make the node slow.
-        let mut time_per_key: Option<u64> = None;
+        // The least of these times per key counts, so that one fault or stall does not make the node slow.
+        let mut latest_times = [0; 3];
         loop {
             let began = self.primitives().now();
             let is_up = self.state.borrow().faults().is_up(Node(node.0));
             // A restart can change any key.
             let is_serving = is_up && self.state.borrow().is_serving(Node(node.0));
-            let slow_time = time_per_key.filter(|time| *time > SLOW_KEY);
-            let few = slow_time.map(|time| self.keys().newest_cold(began, SLOW_POLL.div_ceil(time) as usize));
-            let scope = few.filter(|keys| !keys.is_empty());
-            let scope = scope.or_else(|| is_serving.then(|| self.keys().some(previous, began, &mut cursor)).flatten());
-            let count = scope.as_ref().map_or_else(|| self.keys().all(began).len(), Vec::len) as u64;
+            let size = |scope: &Option<Vec<_>>| scope.as_ref().map_or_else(|| self.keys().all(began).len(), Vec::len);
+            let mut scope = is_serving.then(|| self.keys().some(previous, began, &mut cursor)).flatten();
+            let time_per_key = latest_times.into_iter().min().unwrap_or(0);
+            if time_per_key * size(&scope) as u64 > POLL_MAX {
+                let few = self.keys().newest_cold(began, SHORT_POLL.div_ceil(time_per_key) as usize);
+                scope = Some(few).filter(|few| !few.is_empty()).or(scope);
+            }
+
+            let count = size(&scope) as u64;
             let has_answered = is_up && self.poll(node, timeout, began, scope).await?;
             if has_answered {
                 previous = began;
                 let time = self.primitives().now().saturating_sub(began).checked_div(count);
-                time_per_key = time_per_key.into_iter().chain(time.filter(|_| self.topic == Topic::Replicas)).min();
+                if let Some(time) = time.filter(|_| self.topic == Topic::Replicas) {
+                    let [_, older, newer] = latest_times.map(|known| if known == 0 { time } else { known });
+                    latest_times = [older, newer, time];
+                }
             }
 
             // A large answer is slow, and the node must have time for its clients.
