@@ -8,7 +8,7 @@ use hearsay_workloads::internal::WorkloadSpec;
 use super::PlannedOperation;
 use super::file::FORMAT;
 use super::ring::Coordinators;
-use super::routing::{route_to_home_zones, route_to_replicas, set_large_cluster_defaults};
+use super::routing::{route_through_outsiders, route_to_home_zones, route_to_replicas, set_large_cluster_defaults};
 use super::schedule::{Generated, generate_faults, isolate_restored_nodes};
 use crate::campaign::internal::Campaign;
 use crate::internal::Plan;
@@ -91,6 +91,7 @@ pub(crate) fn generate_operations(plan: &Plan, workload: &WorkloadSpec, load_ms:
 pub(crate) fn route_operations(plan: &mut Plan) {
     route_to_home_zones(plan);
     route_to_replicas(plan);
+    route_through_outsiders(plan);
     if let Some(coordinators) = Coordinators::of(plan) {
         plan.operations.iter_mut().for_each(|operation| coordinators.redirect(operation.at_ms, &mut operation.node));
     }

@@ -14,7 +14,7 @@ use rand::seq::IndexedRandom;
 
 use crate::bounds::SMALL_CLUSTER_MAX;
 use crate::campaign::keys_of_workload;
-use crate::internal::Plan;
+use crate::internal::{Plan, separates_nodes};
 use crate::ring::topology_at;
 
 /// The default of `sessions` in a large cluster.
@@ -23,6 +23,11 @@ const SESSIONS: u64 = 8;
 const OUTSIDE_SHARE: f64 = 0.1;
 /// The highest rate of operations through arbitrary nodes. Each may cost one handshake per replica.
 const ARBITRARY_PER_S: f64 = 5.0;
+/// The time before the end of a partition in which writes go through outsiders.
+const PARTITION_END_MS: u64 = 1_000;
+/// The number of such outsiders for each partition, and the most writes that they get together.
+const OUTSIDERS: u64 = 3;
+const OUTSIDER_WRITES_MAX: f64 = 100.0;
 
 /// Stores the defaults of `routing` and `sessions` in the plan of a large cluster of Hearsay nodes.
 pub(crate) fn set_large_cluster_defaults(plan: &mut Plan) {
@@ -88,6 +93,40 @@ pub(crate) fn route_to_replicas(plan: &mut Plan) {
                 _ => replicas.choose(&mut rng).copied(),
             };
             operation.node = coordinator.unwrap_or(operation.node);
+        }
+    }
+}
+
+/// Sends the last writes of each partition through a few arbitrary nodes, if the plan has `routing: replicas`.
+///
+/// A replica has links to the other replicas, and they deliver its writes as soon as the partition ends. An
+/// outsider cannot connect across the partition, so its write stays on a minority, where only some reads see it.
+pub(crate) fn route_through_outsiders(plan: &mut Plan) {
+    let load = plan.workload.load();
+    if load.settings.routing() != Some("replicas") {
+        return;
+    }
+    let sticky_clients = load.sticky_clients;
+    let ends = plan.faults.iter().filter(|planned| separates_nodes(&planned.fault)).map(|planned| planned.until_ms());
+    let mut writes: BTreeMap<u64, Vec<usize>> = ends.map(|end_ms| (end_ms, Vec::new())).collect();
+    for (index, operation) in plan.operations.iter().enumerate() {
+        let is_write = !matches!(operation.action, Action::Read { .. } | Action::Scan { .. });
+        let mut ending = writes.range_mut(operation.at_ms + 1..=operation.at_ms + PARTITION_END_MS);
+        if let Some((_, indices)) = ending.next().filter(|_| is_write && operation.client >= sticky_clients) {
+            indices.push(index);
+        }
+    }
+
+    for (end_ms, indices) in writes {
+        let share = OUTSIDER_WRITES_MAX / indices.len() as f64;
+        let mut rng = stream(plan.seed, "outsider-write", end_ms);
+        for index in indices {
+            let zone = plan.zones.index_of(plan.operations[index].node);
+            let local = Vec::from_iter(plan.cluster.members.iter().filter(|node| plan.zones.index_of(**node) == zone));
+            let mut choice = stream(plan.seed, "outsider", end_ms * OUTSIDERS + rng.random_range(0..OUTSIDERS));
+            if let Some(&&outsider) = local.choose(&mut choice).filter(|_| rng.random::<f64>() < share) {
+                plan.operations[index].node = outsider;
+            }
         }
     }
 }

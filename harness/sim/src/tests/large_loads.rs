@@ -50,6 +50,20 @@ fn nine_of_ten_operations_go_to_a_current_replica_in_a_large_cluster() {
 }
 
 #[test]
+fn the_last_writes_of_a_partition_go_through_a_few_outsiders() {
+    let faults = (4, "kinds: [partition: {shapes: random-halves, for: 2s, weight: 0}]");
+    let plan = plan("nodes: 100", "register: {keys: 200, rate: 150}", faults, 1);
+    let end_ms = plan.faults[0].until_ms();
+    let coordinators = |from_ms: u64| {
+        let during = plan.operations.iter().filter(|operation| (from_ms..from_ms + 1_000).contains(&operation.at_ms));
+        let writes = during.filter(|operation| matches!(operation.action, hearsay_workloads::Action::Write { .. }));
+        writes.map(|write| write.node).collect::<SortedSet<_>>().len()
+    };
+    assert!((1..=3).contains(&coordinators(end_ms - 1_000)));
+    assert!(coordinators(end_ms - 2_000) > 20);
+}
+
+#[test]
 fn a_few_dead_nodes_do_not_stop_the_load_and_each_session_stays_sequential() {
     let with = |keys: &str| plan("nodes: 60", &format!("register: {{keys: 100, clients: 8, {keys}}}"), CRASH, 1);
     assert!(run(&with("sessions: 1")).1 > 100);
