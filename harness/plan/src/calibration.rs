@@ -3,7 +3,8 @@
 //! Clients that cannot keep up skip operations, but their keys still retire as planned. A run would then
 //! use many keys and test none of them well. The faults and the phases do not change.
 
-use hearsay_faults::reading::Value;
+use hearsay_faults::reading::{Value, show_ms};
+use hearsay_workloads::DataType;
 use hearsay_workloads::internal::{Setting, WorkloadSpec};
 use serde::{Deserialize, Serialize};
 
@@ -31,17 +32,25 @@ pub struct Speed {
     pub read_ms: u64,
 }
 
-/// Returns whether a run should fit this campaign to its subject. That holds for a standard campaign,
-/// unless the user has chosen one of the values that would change.
-pub fn needs_calibration(name_or_path: &str, overrides: &[Override]) -> bool {
-    let sets_load = |setting: &Override| {
-        let path = Vec::from_iter(setting.key().split('.'));
-        let is_workload = path[0] == "workload" || hearsay_workloads::DataType::named(path[0]).is_some();
-        let is_section = is_workload || matches!(path[0], "register" | "set" | "counter");
-        matches!(path[..], [.., "rate" | "client_timeout" | "cold_keys"])
-            || (is_section && matches!(&setting.value.value, Value::Map(_)) && path.last() != Some(&"mix"))
-    };
-    !overrides.iter().any(sets_load) && is_standard(name_or_path)
+/// A request to fit a plan to its subject. It names the values that the user has chosen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Calibration {
+    keeps_timeout: bool,
+    keeps_cold_keys: bool,
+}
+
+impl Calibration {
+    /// Returns the request for a standard campaign, unless an override may have chosen its rate.
+    pub fn of(name_or_path: &str, overrides: &[Override]) -> Option<Calibration> {
+        let sets = |key: &str| overrides.iter().any(|setting| setting.key().rsplit('.').next() == Some(key));
+        let replaces_workload = |setting: &Override| {
+            let section = setting.key().rsplit('.').next().unwrap_or_default();
+            let is_workload = matches!(section, "workload" | "register" | "set" | "counter");
+            (is_workload || DataType::named(section).is_some()) && matches!(&setting.value.value, Value::Map(_))
+        };
+        let is_free = !sets("rate") && !overrides.iter().any(replaces_workload) && is_standard(name_or_path);
+        is_free.then(|| Calibration { keeps_timeout: sets("client_timeout"), keeps_cold_keys: sets("cold_keys") })
+    }
 }
 
 impl Plan {
@@ -60,19 +69,34 @@ impl Plan {
         }
 
         let mut plan = self.clone();
+        let request = plan.calibration.take().unwrap_or_default();
         let load = plan.workload.load_mut();
         load.rate_per_s = RATES_PER_S.into_iter().find(|rate| u64::from(*rate) <= usable_per_s).unwrap_or(2);
-        load.client_timeout_ms =
-            load.client_timeout_ms.max((TIMEOUT_LATENCIES * speed.read_ms).next_multiple_of(1_000));
-        if let Some(count) = load.settings.get(Setting::ColdKeys) {
+        if !request.keeps_timeout {
+            let needed_ms = (TIMEOUT_LATENCIES * speed.read_ms).next_multiple_of(1_000);
+            load.client_timeout_ms = load.client_timeout_ms.max(needed_ms);
+        }
+        if let Some(count) = load.settings.get(Setting::ColdKeys).filter(|_| !request.keeps_cold_keys) {
             let share = count * u64::from(load.rate_per_s) / u64::from(planned.rate_per_s);
             load.settings.set(Setting::ColdKeys, share.max(COLD_KEYS_MIN).min(count));
         }
         plan.operations = generate_operations(&plan, &plan.workload, plan.phases.load_ms());
         route_operations(&mut plan);
-        plan.awaits_calibration = false;
         plan.speed = Some(speed);
         plan.validate().is_empty().then_some(plan)
+    }
+
+    /// Describes the measurement and the chosen values, if the plan was fitted.
+    pub fn describe_fit(&self) -> Option<String> {
+        let load = self.workload.load();
+        let cold_keys = load.settings.get(Setting::ColdKeys).map(|count| format!(", `cold_keys: {count}`"));
+        Some(format!(
+            "a read took {} ms, so the workload was lowered to `rate: {}`, with `client_timeout: {}`{}",
+            self.speed?.read_ms,
+            load.rate_per_s,
+            show_ms(load.client_timeout_ms),
+            cold_keys.unwrap_or_default()
+        ))
     }
 }
 
@@ -103,13 +127,20 @@ mod tests {
 
     #[test]
     fn the_values_of_the_user_are_never_fitted() {
-        let needs = |campaign, setting: &str| needs_calibration(campaign, &[setting.parse().unwrap()]);
+        let needs = |campaign, setting: &str| Calibration::of(campaign, &[setting.parse().unwrap()]).is_some();
         for setting in ["nodes=5", "phases={faults: 9s}", "workload=set", "workload.mix={read: 1}"] {
             assert!(needs("etcd", setting), "{setting}");
         }
-        for setting in ["rate=100", "workload.register.client_timeout=1s", "workload={set: {}}", "register={keys: 1}"] {
+        for setting in ["rate=100", "workload.register.rate=9", "workload={set: {}}", "register={keys: 1}"] {
             assert!(!needs("etcd", setting), "{setting}");
         }
         assert!(needs("etcd:set", "nodes=5") && !needs("etcd-members", "nodes=5") && !needs("quickstart", "nodes=5"));
+
+        let mut plan = make_plan(&load("couchdb:set").unwrap(), 1);
+        plan.calibration = Calibration::of("couchdb:set", &["client_timeout=2s".parse().unwrap()]);
+        let fitted = plan.fitted(Speed { startup_ms: 900, read_ms: 1_000 }).unwrap();
+        let note =
+            "a read took 1000 ms, so the workload was lowered to `rate: 3`, with `client_timeout: 2s`, `cold_keys: 50`";
+        assert_eq!(fitted.describe_fit().unwrap(), note);
     }
 }

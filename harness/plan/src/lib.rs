@@ -70,7 +70,7 @@ pub use zones::{Zone, Zones};
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::calibration::{Speed, needs_calibration};
+    pub use crate::calibration::{Calibration, Speed};
     pub use crate::continuation::Continuation;
     pub use crate::make::make_plan;
     pub use crate::manual_fault::ManualFault;

@@ -48,7 +48,7 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         triggers,
         waits: Vec::new(),
         record_events: false,
-        awaits_calibration: false,
+        calibration: None,
         speed: None,
         operations: Vec::new(),
     };

@@ -88,9 +88,9 @@ pub struct Plan {
     /// Whether a run on real processes stores the nodes' disk operations and log messages in `events.json`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub record_events: bool,
-    /// Whether a run measures the subject first, and then executes the [fitted](Plan::fitted) plan.
+    /// Makes a run measure the subject first, and then execute the [fitted](Plan::fitted) plan.
     #[serde(skip)]
-    pub awaits_calibration: bool,
+    pub calibration: Option<crate::internal::Calibration>,
     /// The speed of the subject to which the workload was fitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub speed: Option<crate::internal::Speed>,

@@ -362,10 +362,12 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
     }
 
     async fn calibrate(&self, startup: Duration) -> HarnessResult<Option<&Plan>> {
-        if !self.plan.awaits_calibration {
+        if self.plan.calibration.is_none() || !self.plan.has_adjustable_load() {
             return Ok(None);
         }
+        self.progress.phase("measuring the latency", None);
         let Some(fitted) = self.system.calibrate(self.plan, startup).await else { return Ok(None) };
+        self.progress.phase(&format!("lowering the load to {} operations", fitted.operations.len()), None);
         fitted.save(&self.directory.plan()).map_err(harness_error)?;
         Ok(Some(self.fitted.get_or_init(|| fitted)))
     }

@@ -364,9 +364,6 @@ impl System for Cluster {
     }
 
     async fn calibrate(&self, plan: &Plan, startup: Duration) -> Option<Plan> {
-        if !plan.has_adjustable_load() {
-            return None;
-        }
         let latency = crate::latency::under_load(&self.operator, plan.workload.load().clients as usize).await?;
         let fitted =
             plan.fitted(Speed { startup_ms: startup.as_millis() as u64, read_ms: latency.as_millis() as u64 })?;

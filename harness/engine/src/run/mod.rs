@@ -80,10 +80,7 @@ async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcom
         }
         Some(Ok(fitted)) => fitted.unwrap_or(plan),
     };
-    outcome.notes.extend(plan.speed.map(|speed| {
-        let rate = plan.workload.rate_per_s();
-        format!("a read took {} ms, so the workload was lowered to {rate} operations per second", speed.read_ms)
-    }));
+    outcome.notes.extend(plan.describe_fit());
 
     let run = Run {
         plan,

@@ -47,7 +47,7 @@ fn shipped_names() -> impl Iterator<Item = &'static str> {
 
 fn help_for_unknown(name: &str, known: &str) -> String {
     if name.rsplit_once(':').is_some_and(|(subject, _)| subject_directory(subject).is_some()) {
-        return format!("after the colon, name a workload for which the subject has `promises`: {known}");
+        return format!("after the colon, write `all` or a workload for which the subject has `promises`: {known}");
     }
     match hearsay_checkers::nearest(name, shipped_names()) {
         Some(suggestion) => format!("did you mean `{suggestion}`?"),

@@ -18,7 +18,7 @@ use std::process::ExitCode;
 
 use hearsay_engine::internal::RunReport;
 use hearsay_plan::campaign::internal::{Campaign, expects_less};
-use hearsay_plan::internal::{Plan, needs_calibration};
+use hearsay_plan::internal::{Calibration, Plan};
 
 use super::output::{Verbosity, exit_after, failed, print_json, print_report, report_usage_error, verbosity, warn};
 use super::paths;
@@ -123,7 +123,7 @@ fn load_plan(args: &RunArgs, is_outside_sandbox: bool) -> Result<Plan, String> {
         warn_about_unchecked_guarantees(name, &campaign);
     }
     let mut plan = args.plan_of(&campaign, args.seed.unwrap_or_else(random_seed));
-    plan.awaits_calibration = !args.swarm && needs_calibration(name, &args.set);
+    plan.calibration = Calibration::of(name, &args.set).filter(|_| !args.swarm);
     Ok(plan)
 }
 

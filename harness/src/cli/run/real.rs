@@ -114,7 +114,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
         }
     });
     // The calibration may have replaced the stored plan.
-    let stored = match plan.awaits_calibration.then(|| Plan::load(&directory.plan())).transpose() {
+    let stored = match plan.calibration.map(|_| Plan::load(&directory.plan())).transpose() {
         Ok(stored) => stored.filter(|stored| stored.speed.is_some()),
         Err(error) => return failed(&error),
     };

@@ -141,7 +141,7 @@ impl From<Plan> for current::Plan {
             triggers,
             waits,
             record_events,
-            awaits_calibration: false,
+            calibration: None,
             speed: None,
             operations,
         }
@@ -183,7 +183,7 @@ impl TryFrom<current::Plan> for Plan {
             triggers,
             waits,
             record_events,
-            awaits_calibration: _,
+            calibration: _,
             speed: _,
             operations,
         } = value;
