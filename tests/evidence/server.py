@@ -1,7 +1,8 @@
 """A last-write-wins store. A node pushes each write once over UDP, and repairs by sending all its data.
 
 Options: boot=SECONDS (the time to start), repair=SECONDS (the interval; 0 repairs only when a node starts),
-disk=memory (keeps the data only in memory), latency=SECONDS (the time for each request of a client).
+disk=memory (keeps the data only in memory), latency=SECONDS (the time for each request of a client),
+commit=SECONDS (the additional time for each write), reads=repair (pushes a key to the peers after each read).
 """
 
 import contextlib
@@ -17,7 +18,8 @@ Message = dict[str, Any]
 Peer = tuple[str, int]
 
 address, data, others = sys.argv[1:4]
-options = {"boot": "0", "repair": "1", "disk": "yes", "latency": "0", **dict(option.split("=") for option in sys.argv[4:])}
+options = {"boot": "0", "repair": "1", "disk": "yes", "latency": "0", "commit": "0", "reads": "plain"}
+options.update(option.split("=") for option in sys.argv[4:])
 peers = [(peer, 7000) for peer in others.split(",")]
 store: Message = {}
 log: int | None = None
@@ -51,13 +53,18 @@ def serve(request: Message, sender: Peer) -> None:
     elif request["op"] == "merge":
         merge(request["entries"])
     elif request["op"] in ("write", "delete", "add"):
-        key = f"{request['key']}/{request['value']}" if request["op"] == "add" else request["key"]
+        time.sleep(float(options["commit"]))
+        key = f"{request['key']}/{time.time_ns()}" if request["op"] == "add" else request["key"]
         entries = {key: [time.time_ns(), None if request["op"] == "delete" else request["value"]]}
         merge(entries)
         send({"op": "merge", "entries": entries}, peers)
         send({"ok": None}, [sender])
-    elif request["data"] == "set":
-        send({"ok": [entry[1] for key, entry in store.items() if key.startswith(request["key"] + "/")]}, [sender])
+    elif request["data"] in ("set", "counter"):
+        entries = {key: entry for key, entry in store.items() if key.startswith(request["key"] + "/")}
+        values = [value for _, value in entries.values()]
+        send({"ok": values if request["data"] == "set" else sum(values)}, [sender])
+        if options["reads"] == "repair":
+            send({"op": "merge", "entries": entries}, peers)
     elif request["data"] == "register":
         send({"ok": store.get(request["key"], [0, None])[1]}, [sender])
     else:

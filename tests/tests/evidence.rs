@@ -17,10 +17,11 @@ fn store() -> TestDirectory {
 
 /// Runs one partition and one crash of all nodes, in the order that the planner chooses.
 fn run(place: &TestDirectory, workload: &str, parameters: &str, options: &[&str]) -> ProcessOutput {
+    let subject = if workload == "counter" { "set" } else { workload };
     place.file(
         "campaign.yaml",
         &format!(
-            "campaign: slow\nsubject: {workload}.yaml\nparameters: {{{parameters}}}\n\
+            "campaign: slow\nsubject: {subject}.yaml\nparameters: {{{parameters}}}\n\
              workload: {{{workload}: {{keys: 2, clients: 3, rate: 20}}}}\n\
              phases: {{warmup: 1s, faults: 5s, healed: 1s, converge_within: 5s}}\n\
              faults: {{between: 300ms, kinds: [partition: {{shapes: halves, for: 3s}}, crash: {{nodes: all, for: 1s}}]}}\n"
@@ -42,6 +43,29 @@ fn a_store_that_repairs_only_at_startup_fails_however_slowly_it_starts() {
         assert!(report["coverage"]["models"][0]["opportunities"]["repair"].as_u64() > Some(0), "{report}");
         place.run(&["check", "store/latest"]).expect_code(0).expect_output("Opportunities to fail");
     }
+}
+
+#[test]
+fn read_repair_is_no_evidence_of_anti_entropy_in_a_set_or_a_counter() {
+    require!(python);
+
+    for workload in ["set", "counter"] {
+        let place = store();
+        run(&place, workload, "reads: repair, repair: '0'", &[]).expect_code(2).expect_output("`cold_keys:");
+        place.run(&["check", "store/latest"]).expect_code(2);
+
+        // The first repair comes several seconds after the workload.
+        run(&place, workload, "reads: repair, repair: '9'", &["--set", "converge_within=20s"]).expect_code(0);
+    }
+}
+
+#[test]
+fn the_standard_campaign_lowers_its_rate_for_a_store_with_slow_writes() {
+    require!(python);
+
+    let brief = ["--set", "faults=null", "--set", "phases={warmup: 2s}", "--set", "expect={regular: any}"];
+    let command = [&["run", "register.yaml", "--seed", "1", "--set", "commit=0.2"], &brief[..]].concat();
+    store().run(&command).expect_output("and a write");
 }
 
 #[test]

@@ -72,6 +72,7 @@ pub use version::{COMMIT, commit, set_commit};
 pub mod internal {
     pub use crate::blame::rules::Circumstances;
     pub use crate::client::pace::Pace;
+    pub use crate::collection_repairs::{Witness, needs_witnesses, witnesses};
     pub use crate::ending::{end_state, final_reads, pending};
     pub use crate::evidence::require_evidence;
     pub use crate::gossip::curves::curves;

@@ -4,8 +4,8 @@
 //! use many keys and test none of them well. The faults and the phases do not change.
 
 use hearsay_faults::reading::{Value, show_ms};
-use hearsay_workloads::DataType;
 use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_workloads::{DataType, Mix};
 use serde::{Deserialize, Serialize};
 
 use crate::campaign::load::is_standard;
@@ -15,7 +15,7 @@ use crate::make::{generate_operations, route_operations};
 
 /// The rates to choose from. The steps are wide, so that most runs of a seed get the same plan.
 const RATES_PER_S: [u32; 11] = [100, 70, 50, 35, 25, 20, 14, 10, 7, 5, 3];
-/// The percentage of the measured rate that the workload may use. Writes are slower than the measured reads.
+/// The percentage of the measured rate that the workload may use. The rest is for polls and repairs.
 const USABLE_PERCENT: u64 = 70;
 /// The shortest `client_timeout`, in multiples of the latency.
 const TIMEOUT_LATENCIES: u64 = 5;
@@ -30,6 +30,22 @@ pub struct Speed {
     pub startup_ms: u64,
     /// The median latency of a read while all clients were reading.
     pub read_ms: u64,
+    /// The median latency of a write while all clients were writing, if it was measured.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub write_ms: Option<u64>,
+}
+
+impl Speed {
+    /// Returns the mean latency of a mix of operations.
+    fn mean_ms(self, mix: Mix) -> u64 {
+        let reads = u64::from(mix.read);
+        let changes = u64::from(mix.write) + u64::from(mix.delete);
+        (reads * self.read_ms + changes * self.slowest_ms()) / (reads + changes).max(1)
+    }
+
+    fn slowest_ms(self) -> u64 {
+        self.read_ms.max(self.write_ms.unwrap_or(0))
+    }
 }
 
 /// A request to fit a plan to its subject. It names the values that the user has chosen.
@@ -63,7 +79,7 @@ impl Plan {
     /// Returns the plan with a workload that a subject of this speed sustains, or `None` if it sustains this one.
     pub fn fitted(&self, speed: Speed) -> Option<Plan> {
         let planned = self.workload.load();
-        let usable_per_s = u64::from(planned.clients) * 10 * USABLE_PERCENT / speed.read_ms.max(1);
+        let usable_per_s = u64::from(planned.clients) * 10 * USABLE_PERCENT / speed.mean_ms(planned.mix).max(1);
         if usable_per_s >= u64::from(planned.rate_per_s) {
             return None;
         }
@@ -73,7 +89,7 @@ impl Plan {
         let load = plan.workload.load_mut();
         load.rate_per_s = RATES_PER_S.into_iter().find(|rate| u64::from(*rate) <= usable_per_s).unwrap_or(2);
         if !request.keeps_timeout {
-            let needed_ms = (TIMEOUT_LATENCIES * speed.read_ms).next_multiple_of(1_000);
+            let needed_ms = (TIMEOUT_LATENCIES * speed.slowest_ms()).next_multiple_of(1_000);
             load.client_timeout_ms = load.client_timeout_ms.max(needed_ms);
         }
         if let Some(count) = load.settings.get(Setting::ColdKeys).filter(|_| !request.keeps_cold_keys) {
@@ -90,8 +106,9 @@ impl Plan {
     pub fn describe_fit(&self) -> Option<String> {
         let load = self.workload.load();
         let cold_keys = load.settings.get(Setting::ColdKeys).map(|count| format!(", `cold_keys: {count}`"));
+        let write = self.speed?.write_ms.map(|ms| format!(" and a write {ms} ms")).unwrap_or_default();
         Some(format!(
-            "a read took {} ms, so the workload was lowered to `rate: {}`, with `client_timeout: {}`{}",
+            "a read took {} ms{write}, so the workload was lowered to `rate: {}`, with `client_timeout: {}`{}",
             self.speed?.read_ms,
             load.rate_per_s,
             show_ms(load.client_timeout_ms),
@@ -107,7 +124,7 @@ mod tests {
     use crate::internal::make_plan;
 
     fn fitted(campaign: &str, read_ms: u64) -> Option<Plan> {
-        make_plan(&load(campaign).unwrap(), 1).fitted(Speed { startup_ms: 900, read_ms })
+        make_plan(&load(campaign).unwrap(), 1).fitted(Speed { startup_ms: 900, read_ms, write_ms: None })
     }
 
     #[test]
@@ -126,6 +143,14 @@ mod tests {
     }
 
     #[test]
+    fn slow_writes_lower_the_rate_and_raise_the_timeout() {
+        let speed = Speed { startup_ms: 900, read_ms: 1, write_ms: Some(2_500) };
+        let plan = make_plan(&load("couchdb:set").unwrap(), 1).fitted(speed).unwrap();
+        assert!(plan.workload.rate_per_s() <= 5, "{:?}", plan.describe_fit());
+        assert_eq!(plan.workload.client_timeout_ms(), 13_000);
+    }
+
+    #[test]
     fn the_values_of_the_user_are_never_fitted() {
         let needs = |campaign, setting: &str| Calibration::of(campaign, &[setting.parse().unwrap()]).is_some();
         for setting in ["nodes=5", "phases={faults: 9s}", "workload=set", "workload.mix={read: 1}"] {
@@ -138,7 +163,7 @@ mod tests {
 
         let mut plan = make_plan(&load("couchdb:set").unwrap(), 1);
         plan.calibration = Calibration::of("couchdb:set", &["client_timeout=2s".parse().unwrap()]);
-        let fitted = plan.fitted(Speed { startup_ms: 900, read_ms: 1_000 }).unwrap();
+        let fitted = plan.fitted(Speed { startup_ms: 900, read_ms: 1_000, write_ms: None }).unwrap();
         let note =
             "a read took 1000 ms, so the workload was lowered to `rate: 3`, with `client_timeout: 2s`, `cold_keys: 50`";
         assert_eq!(fitted.describe_fit().unwrap(), note);

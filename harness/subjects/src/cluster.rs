@@ -22,7 +22,7 @@ use hearsay_engine::internal::load::keys_of;
 use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::{Plan, Speed};
+use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::StopSignal;
 use hearsay_sandbox::cluster::make_disks_with;
 use hearsay_sandbox::disk::{DiskKind, DiskOptions};
@@ -364,9 +364,7 @@ impl System for Cluster {
     }
 
     async fn calibrate(&self, plan: &Plan, startup: Duration) -> Option<Plan> {
-        let latency = crate::latency::under_load(&self.operator, plan.workload.load().clients as usize).await?;
-        let fitted =
-            plan.fitted(Speed { startup_ms: startup.as_millis() as u64, read_ms: latency.as_millis() as u64 })?;
+        let fitted = plan.fitted(crate::latency::measure(&self.operator, startup).await?)?;
         self.fitted_keys.get_or_init(|| keys_of(&fitted));
         Some(fitted)
     }

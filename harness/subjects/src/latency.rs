@@ -1,11 +1,13 @@
-//! Measures how quickly a subject answers reads, before its workload begins. The measurement writes
-//! nothing, because a write could affect the history.
+//! Measures how quickly a subject answers reads and writes, before its workload begins.
 
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use hearsay_core::NodeId;
+use hearsay_plan::internal::Speed;
 use hearsay_support::internal::OrderBy;
+use hearsay_workloads::DataType;
+use hearsay_workloads::internal::WorkloadSpec;
 
 use crate::Answer;
 use crate::clients::Session;
@@ -14,56 +16,112 @@ use crate::request::Request;
 
 /// A subject that answers a single client this quickly needs no further measurement.
 const FAST: Duration = Duration::from_millis(5);
-/// The number of timed reads of each client, at least.
-const READS_MIN: usize = 3;
-/// The time for which all clients read together.
+/// The least and the greatest number of timed requests of one client and one kind.
+const SAMPLES_MIN: usize = 3;
+const SAMPLES_MAX: usize = 20;
+/// The time for which all clients send one kind of request together.
 const DURATION: Duration = Duration::from_secs(2);
-/// The longest time for a read, including the start of a client program.
+/// The longest time for a request, including the start of a client program.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Returns the median latency while `clients` read at once. Returns `None` if the subject is fast, or if no
+#[derive(Clone, Copy)]
+enum Kind {
+    Read,
+    Write,
+}
+
+/// Returns the median latencies while all clients are busy. Returns `None` if the subject is fast, or if no
 /// read succeeds.
-pub(crate) async fn under_load(operator: &SubjectOperator, clients: usize) -> Option<Duration> {
-    let level = operator.workload.load().read_level;
-    let read = Request { level, ..Request::probe(&operator.workload, PROBED_KEY, None) };
+pub(crate) async fn measure(operator: &SubjectOperator, startup: Duration) -> Option<Speed> {
+    let workload: &WorkloadSpec = &operator.workload;
+    let count = workload.load().clients as usize;
     let nodes = Vec::from_iter(operator.places.servers());
-
-    let mut session = operator.probe_session();
-    let mut alone = Vec::new();
-    for &node in nodes.iter().take(clients) {
-        // The first read of a node opens a connection.
-        time_read(session.as_mut(), node, &read).await?;
-        alone.extend(time_reads(session.as_mut(), node, &read, Duration::ZERO).await);
-    }
-    if median(alone)? <= FAST {
-        return None;
-    }
-
-    let sessions = std::iter::once(session).chain(std::iter::repeat_with(|| operator.probe_session()));
-    let mut sessions = Vec::from_iter(sessions.zip(nodes.iter().cycle()).take(clients));
-    join_all(sessions.iter_mut().map(|(session, node)| time_read(session.as_mut(), **node, &read))).await;
-    let together = sessions.iter_mut().map(|(session, node)| time_reads(session.as_mut(), **node, &read, DURATION));
-    median(join_all(together).await.concat())
-}
-
-/// Reads repeatedly for `duration` or until a read fails, and returns the latencies.
-async fn time_reads(session: &mut dyn Session, node: NodeId, read: &Request, duration: Duration) -> Vec<Duration> {
-    let began = Instant::now();
-    let mut latencies = Vec::new();
-    while latencies.len() < READS_MIN || began.elapsed() < duration {
-        let Some(latency) = time_read(session, node, read).await else { break };
-        latencies.push(latency);
-    }
-    latencies
-}
-
-async fn time_read(session: &mut dyn Session, node: NodeId, read: &Request) -> Option<Duration> {
-    let began = Instant::now();
-    let Ok(answer) = tokio::time::timeout(TIMEOUT, session.ask(node, read)).await else {
-        session.forget(node);
-        return None;
+    let open = |index: usize| {
+        let node = nodes[index % nodes.len()];
+        TimedClient { session: operator.probe_session(), workload, node, index, writes: 0 }
     };
-    matches!(answer, Answer::Ok(_)).then(|| began.elapsed())
+
+    let mut first = nodes.first().map(|_| open(0))?;
+    let mut reads = Vec::new();
+    let mut writes = Vec::new();
+    for &node in nodes.iter().take(count) {
+        first.node = node;
+        // The first request to a node opens a connection.
+        first.time(Kind::Read).await?;
+        reads.extend(first.repeat(Kind::Read, Duration::ZERO).await);
+        // A standby refuses writes.
+        if writes.is_empty() && has_separate_keys(workload) {
+            writes = first.repeat(Kind::Write, Duration::ZERO).await;
+        }
+    }
+    let write_alone = median(writes);
+    if median(reads)?.max(write_alone.unwrap_or_default()) <= FAST {
+        return None;
+    }
+
+    first.node = nodes[0];
+    let mut clients = Vec::from_iter(std::iter::once(first).chain((1..count).map(open)));
+    join_all(clients.iter_mut().map(|client| client.time(Kind::Read))).await;
+    let read_ms = under_load_ms(&mut clients, Kind::Read).await?;
+    let write_ms = if write_alone.is_some() { under_load_ms(&mut clients, Kind::Write).await } else { None };
+    Some(Speed { startup_ms: startup.as_millis() as u64, read_ms, write_ms })
+}
+
+/// Returns whether the workload has writes, and cannot observe a write to another key. A system that is
+/// tested with one key may ignore its name.
+fn has_separate_keys(workload: &WorkloadSpec) -> bool {
+    let is_keyed = matches!(workload, WorkloadSpec::Register(_) | WorkloadSpec::Set(_) | WorkloadSpec::Counter(_))
+        || matches!(workload.data_type(), Some(DataType::Cas | DataType::ListAppend | DataType::RwRegister));
+    is_keyed && workload.load().keys > 1 && workload.load().mix.write > 0
+}
+
+async fn under_load_ms(clients: &mut [TimedClient<'_>], kind: Kind) -> Option<u64> {
+    let latencies = join_all(clients.iter_mut().map(|client| client.repeat(kind, DURATION))).await;
+    median(latencies.concat()).map(|latency| latency.as_millis() as u64)
+}
+
+/// A client that times its requests to one node. It writes a key of its own, which avoids conflicts.
+struct TimedClient<'a> {
+    session: Box<dyn Session>,
+    workload: &'a WorkloadSpec,
+    node: NodeId,
+    index: usize,
+    writes: u64,
+}
+
+impl TimedClient<'_> {
+    /// Sends requests for `duration` or until one fails, and returns their latencies.
+    async fn repeat(&mut self, kind: Kind, duration: Duration) -> Vec<Duration> {
+        let began = Instant::now();
+        let mut latencies = Vec::new();
+        while latencies.len() < SAMPLES_MIN || (began.elapsed() < duration && latencies.len() < SAMPLES_MAX) {
+            let Some(latency) = self.time(kind).await else { break };
+            latencies.push(latency);
+        }
+        latencies
+    }
+
+    async fn time(&mut self, kind: Kind) -> Option<Duration> {
+        let request = self.next_request(kind);
+        let began = Instant::now();
+        let Ok(answer) = tokio::time::timeout(TIMEOUT, self.session.ask(self.node, &request)).await else {
+            self.session.forget(self.node);
+            return None;
+        };
+        matches!(answer, Answer::Ok(_)).then(|| began.elapsed())
+    }
+
+    fn next_request(&mut self, kind: Kind) -> Request {
+        let load = self.workload.load();
+        match kind {
+            Kind::Read => Request { level: load.read_level, ..Request::probe(self.workload, PROBED_KEY, None) },
+            Kind::Write => {
+                self.writes += 1;
+                let key = format!("hearsay-speed-{}", self.index);
+                Request { level: load.write_level, ..Request::probe(self.workload, &key, Some(self.writes)) }
+            }
+        }
+    }
 }
 
 fn median(mut latencies: Vec<Duration>) -> Option<Duration> {

@@ -22,7 +22,8 @@ use crate::client::ClientSettings;
 pub const PHASE: &str = "final-reads";
 
 /// The maximum number of attempts per key. Each attempt is a separate operation in the history.
-const ATTEMPTS_MAX: usize = 3;
+#[doc(hidden)]
+pub const ATTEMPTS_MAX: usize = 3;
 
 /// The models whose verdict depends on the state of the system at the end of the run.
 const FINAL_STATE_MODELS: [&str; 6] = ["set", "set-full", "counter", "eventual", "total-queue", "log"];
@@ -42,11 +43,22 @@ pub fn reads(
     node: NodeId,
     keys: &BTreeSet<String>,
 ) -> (ClientSettings, VecDeque<PlannedOperation>) {
+    reads_in_order(slot, settings, node, keys.iter())
+}
+
+/// Works like [`reads`], and keeps the order of the keys.
+#[doc(hidden)]
+pub fn reads_in_order<'a>(
+    slot: u64,
+    settings: ClientSettings,
+    node: NodeId,
+    keys: impl Iterator<Item = &'a String>,
+) -> (ClientSettings, VecDeque<PlannedOperation>) {
     let client = u32::try_from(slot).expect("the client slot fits in a u32");
     let read = |key: &String| PlannedOperation { at_ms: 0, client, node, action: Action::Read { key: key.clone() } };
     let attempts = |key: &String| std::iter::repeat_n(read(key), ATTEMPTS_MAX);
     // Every read is due at time 0, so none may be skipped as overdue.
-    (ClientSettings { overdue_skip_ms: u64::MAX, ..settings }, keys.iter().flat_map(attempts).collect())
+    (ClientSettings { overdue_skip_ms: u64::MAX, ..settings }, keys.flat_map(attempts).collect())
 }
 
 /// Returns the plan's models that depend on the final state.

@@ -73,7 +73,8 @@ async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcom
         Some(Ok(startup)) => startup,
     };
     let plan = match unless_ended(environment, environment.calibrate(startup)).await {
-        None => return outcome,
+        // The cluster has started, so the exit of a node is a result of the run and not an error of its setup.
+        None => plan,
         Some(Err(error)) => {
             outcome.problem(ProblemKind::Harness, error.to_string());
             return outcome;

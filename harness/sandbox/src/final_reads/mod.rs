@@ -7,16 +7,20 @@
 //! After that deadline, a reader continues only while its node responds. A healthy node may need
 //! any amount of time for many keys, but a node that hangs must not cost a timeout for each key.
 
+mod witnesses;
+
 use std::collections::{BTreeSet, VecDeque};
+use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::try_join_all;
+use futures::future::{select, try_join_all};
 use hearsay_checkers::{Case, EventType, Phase};
 use hearsay_engine::client::{ClientSettings, Next};
 use hearsay_engine::internal::final_reads::{
     PHASE, checks_final_state, final_readers, is_data_missing, needs_final_read, reads,
 };
 use hearsay_engine::internal::load::Load;
+use hearsay_engine::internal::needs_witnesses;
 use hearsay_engine::store::{RunDirectory, load_case};
 use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::Plan;
@@ -92,6 +96,10 @@ impl<'a> Deadline<'a> {
         elapsed.saturating_sub(self.monitor.map_or(Duration::ZERO, |monitor| monitor.extension(elapsed, self.limit)))
     }
 
+    fn remaining(&self) -> Duration {
+        self.limit.saturating_sub(self.used())
+    }
+
     /// Waits until `pause` more has counted toward the limit, or until the deadline.
     async fn pause(&self, pause: Duration) {
         let until = self.limit.min(self.used() + pause);
@@ -111,7 +119,7 @@ enum Round {
     Silent,
 }
 
-/// Waits for the system to settle, and then performs the final reads.
+/// Performs the final reads of a system in the sandbox.
 pub(crate) async fn run<S: System>(
     plan: &Plan,
     directory: &RunDirectory,
@@ -120,9 +128,8 @@ pub(crate) async fn run<S: System>(
     monitor: &Monitor,
 ) -> anyhow::Result<()> {
     let deadline = Deadline::start(plan, Some(monitor));
-    system.settle().await;
     let client = |slot, settings, operations| system.client(slot, settings, operations);
-    read_in_rounds(plan, &deadline, &StoredHistory { recorder, directory }, client).await
+    read_in_rounds(plan, &deadline, &StoredHistory { recorder, directory }, client, system.settle()).await
 }
 
 /// Runs the final readers of a plan. `client` creates a reader, as [`System::client`] does.
@@ -134,16 +141,24 @@ pub async fn read_final_state<C: Client>(
     history: &impl LiveHistory,
     client: impl Fn((u64, u64), ClientSettings, VecDeque<PlannedOperation>) -> C,
 ) -> anyhow::Result<()> {
-    read_in_rounds(plan, &Deadline::start(plan, None), history, client).await
+    read_in_rounds(plan, &Deadline::start(plan, None), history, client, async {}).await
 }
 
+/// `settle` waits until the nodes agree, with reads that the history omits.
 async fn read_in_rounds<C: Client>(
     plan: &Plan,
     deadline: &Deadline<'_>,
     history: &impl LiveHistory,
     client: impl Fn((u64, u64), ClientSettings, VecDeque<PlannedOperation>) -> C,
+    settle: impl Future<Output = ()>,
 ) -> anyhow::Result<()> {
     let from = history.now();
+    let has_witnesses = needs_witnesses(plan);
+    if has_witnesses {
+        witnesses::read_witnesses(plan, deadline, history, &client).await?;
+    }
+    select(pin!(deadline.pause(deadline.limit)), pin!(settle)).await;
+
     let (load, readers) = (Load::from_plan(plan), final_readers(plan, &needed_keys(plan, history).await?));
     let rounds = if plan.subject.is_some() { ROUNDS_MAX } else { 1 };
     let final_read = |read: PlannedOperation| {
@@ -151,7 +166,7 @@ async fn read_in_rounds<C: Client>(
     };
 
     let mut pause = FIRST_PAUSE;
-    for round in 0..rounds {
+    for round in u64::from(has_witnesses)..rounds {
         // The last round starts at or after the deadline, so a write that is on time is never missed.
         let is_last = round + 1 == rounds || deadline.used() >= deadline.limit;
         let readers = readers.iter().map(|reader| {
