@@ -45,6 +45,9 @@ pub use legacy::{campaigns, runner};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::execution::{Entry, Finished, Frontend, run_in_sequence, run_pooled};
+    pub use crate::explore::summary::Summary as SearchSummary;
+    pub use crate::explore::workers::Progress as SearchProgress;
+    pub use crate::reports::merge::merge;
     pub use crate::seeds::jobs::{Executor, Job, JobResult, Processes, SimulatedJobs, record_store_failure};
     pub use crate::selection::{
         Chosen, Variation, check_process_count, choose_all, is_collection, is_directory, of_plan,

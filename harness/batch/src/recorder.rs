@@ -4,7 +4,7 @@
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::StoreError;
-use hearsay_report::batch::CampaignTally;
+use hearsay_report::internal::CampaignTally;
 
 use crate::channel::Message;
 use crate::pace::{Changes, Pace};

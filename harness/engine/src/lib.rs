@@ -78,7 +78,7 @@ pub mod internal {
     pub use crate::gossip::curves::curves;
     pub use crate::outcome::tombstones_collected;
     pub use crate::reply_error::ReplyError;
-    pub use crate::report::coverage::{Coverage, Gap, ModelCoverage};
+    pub use crate::report::coverage::{Coverage, Gap, ModelCoverage, describe_opportunities};
     pub use crate::report::expectations::outcome_of;
     pub use crate::report::results::Results;
     pub use crate::report::staleness::StalenessMeasurement;

@@ -13,8 +13,9 @@ use tempfile::tempfile;
 
 use crate::batch::Batch;
 use crate::kubectl::Kubectl;
+use crate::results::Finished;
 use crate::watch::{ACCESS_HELP, Watch};
-use crate::{Error, Event, Finished, Inventory, Settings, manifests};
+use crate::{Error, Event, Inventory, Settings, manifests};
 
 const RENEWAL_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// The time that the shards get to stop and to send their results after a signal.
@@ -70,7 +71,7 @@ impl<'a> Job<'a> {
         &self.inventory
     }
 
-    /// Returns a flag that makes an interrupted [`Job::run`] stop waiting for the shards' results.
+    /// Returns a flag that makes an interrupted Job stop waiting for the shards' results.
     pub fn abort_flag(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.aborted)
     }
@@ -79,7 +80,8 @@ impl<'a> Job<'a> {
     ///
     /// # Errors
     /// Returns an error if the Job cannot be created. Later errors are part of the results.
-    pub fn run(&self, interrupted: &Arc<AtomicBool>, show: &dyn Fn(Event)) -> Result<Finished, Error> {
+    #[doc(hidden)]
+    pub fn execute(&self, interrupted: &Arc<AtomicBool>, show: &dyn Fn(Event)) -> Result<Finished, Error> {
         let kubectl = Kubectl::connect(&self.settings)?.until(&self.aborted);
         let mut watch = Watch::new(&self.name, &self.batch, &self.settings, kubectl.until(interrupted), show)?;
 

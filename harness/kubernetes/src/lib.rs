@@ -39,14 +39,14 @@ pub use batch::Inventory;
 pub use error::Error;
 pub use job::Job;
 pub use manifests::Settings;
-pub use results::Finished;
 pub use watch::Event;
 
 #[cfg(not(without_legacy))]
-pub use legacy::Batch;
+pub use legacy::{Batch, Finished};
 
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::batch::Batch;
+    pub use crate::results::Finished;
 }

@@ -6,11 +6,11 @@ use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use hearsay_batch::reports::merge;
+use hearsay_batch::internal::merge;
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::{RunDirectory, load_json};
-use hearsay_report::batch::CampaignTally;
+use hearsay_report::internal::CampaignTally;
 use serde::{Deserialize, Serialize};
 use walkdir::WalkDir;
 

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use hearsay_batch::reports::merge;
+use hearsay_batch::internal::merge;
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_engine::report::ProblemKind;
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::batch::{CampaignTally, Night, problem_name};
+use hearsay_report::batch::problem_name;
+use hearsay_report::internal::{BatchTally, CampaignTally};
 use tempfile::TempDir;
 
 use crate::Error;
@@ -25,7 +26,7 @@ const FAILED_START_HELP: &str = "If they lack a file or a library, send it with 
 #[non_exhaustive]
 pub struct Finished {
     /// The tally of each campaign, and the problems of the shards.
-    pub batch: Night,
+    pub batch: BatchTally,
     /// The results of `--matrix`.
     pub matrix: Matrix,
     /// The error that ended the Job early, or for which a shard refused a campaign.
@@ -147,7 +148,7 @@ impl<'a> Results<'a> {
         }
 
         batch.notes.extend(self.notes);
-        matrix.update_outcomes(&batch);
+        matrix.copy_outcomes(&batch);
         Finished { batch, matrix, error: self.error }
     }
 

@@ -30,5 +30,11 @@ pub use text::{header, render_verdicts, simulated_header};
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::batch::annotations::annotations;
+    pub use crate::batch::coverage::CoverageTally;
+    pub use crate::batch::html::{html, html_with_matrix, html_with_sites};
+    pub use crate::batch::junit::junit;
+    pub use crate::batch::markdown::{markdown, markdown_with_matrix};
+    pub use crate::batch::tally::{BatchTally, CampaignTally, unavailable_clause};
     pub use crate::text::{render, render_brief, render_judgement, verdict_line};
 }

@@ -6,8 +6,8 @@ mod table;
 
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::judge::shell_word;
 use hearsay_engine::internal::{Coverage, Results, RunReport, StalenessMeasurement};
+use hearsay_engine::internal::{describe_opportunities, judge::shell_word};
 use hearsay_engine::report::marks::{marks_count, marks_line};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind, Simulation, VersionSpan};
 use hearsay_workloads::Expectation;
@@ -25,7 +25,7 @@ const UNVERIFIED_CHARS_MAX: usize = 80;
 /// row.
 const NODES_CHARS_MAX: usize = 24;
 
-pub(crate) const OPPORTUNITIES_HEADING: &str = "Opportunities to fail (operations or keys)";
+pub(crate) const OPPORTUNITIES_HEADING: &str = "Opportunities to fail";
 
 /// Returns the first line of a report: campaign, seed and commit.
 pub fn header(campaign: &str, seed: u64, commit: &str) -> String {
@@ -371,7 +371,9 @@ impl ReportWriter {
         let counted = Vec::from_iter(coverage.models.iter().filter(|covered| !covered.opportunities.is_empty()));
         if !counted.is_empty() {
             self.add_section(OPPORTUNITIES_HEADING);
-            counted.iter().for_each(|it| self.item(&format!("{}: {}", it.model, it.describe_opportunities())));
+            counted
+                .iter()
+                .for_each(|it| self.item(&format!("{}: {}", it.model, describe_opportunities(&it.opportunities))));
         }
     }
 

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::batch::{CampaignTally, Night};
+use hearsay_report::internal::{BatchTally, CampaignTally};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -64,7 +64,7 @@ pub trait Frontend {
 #[non_exhaustive]
 pub struct Finished {
     /// The tally of each campaign.
-    pub batch: Night,
+    pub batch: BatchTally,
     /// The results of `--matrix`, which are empty without that option.
     pub matrix: Matrix,
     /// Whether a signal interrupted the batch.
@@ -76,7 +76,7 @@ pub struct Finished {
 }
 
 /// Runs the campaigns in order. They share the time limit `time`. The report files are updated
-/// as runs finish; the caller completes them with [`Outputs::end`].
+/// as runs finish; the caller completes them with [`Outputs::complete`].
 pub fn run_in_sequence(
     chosen: &[Chosen],
     store: &Path,
@@ -85,15 +85,15 @@ pub fn run_in_sequence(
     frontend: &dyn Frontend,
 ) -> Result<Finished, BatchError> {
     let mut campaigns = Runner { frontend, time, began: Instant::now(), printed: Vec::new(), usage: false };
-    let mut batch = Night {
+    let mut batch = BatchTally {
         campaigns: chosen.iter().map(|campaign| unfinished(campaigns.empty_tally(campaign))).collect(),
-        ..Night::default()
+        ..BatchTally::default()
     };
-    outputs.write_files(&batch, &Matrix::default())?;
+    outputs.update_files(&batch, &Matrix::default())?;
     check_store(store)?;
 
     let interrupted = campaigns.run(chosen, &mut batch, outputs)?;
-    outputs.mark_known(&mut batch);
+    outputs.mark_known_findings(&mut batch);
     Ok(Finished {
         batch,
         matrix: Matrix::default(),
@@ -136,7 +136,7 @@ impl Runner<'_> {
     }
 
     /// Runs the campaigns in order and returns whether a signal interrupted them.
-    fn run(&mut self, chosen: &[Chosen], batch: &mut Night, outputs: &mut Outputs) -> Result<bool, BatchError> {
+    fn run(&mut self, chosen: &[Chosen], batch: &mut BatchTally, outputs: &mut Outputs) -> Result<bool, BatchError> {
         let processes = Children::new()?;
         for (at, campaign) in chosen.iter().enumerate() {
             // Time that a campaign does not use goes to the remaining ones.
@@ -151,11 +151,11 @@ impl Runner<'_> {
                 self.run_child(&processes, campaign, self.frontend.child(at, campaign, time), |tally| {
                     batch.campaigns[at] = tally;
                     // The write after the campaign reports an error that persists.
-                    let _ = outputs.write_files(batch, &Matrix::default());
+                    let _ = outputs.update_files(batch, &Matrix::default());
                 })
             };
             batch.campaigns[at] = tally;
-            if let Err(error) = outputs.write_files(batch, &Matrix::default()) {
+            if let Err(error) = outputs.update_files(batch, &Matrix::default()) {
                 // The disk may have free space again at the end.
                 self.frontend.show(Notice::Warning(&error));
             }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use hearsay_report::batch::matrix::{Configuration, Matrix};
-use hearsay_report::batch::{CampaignTally, Night};
+use hearsay_report::internal::{BatchTally, CampaignTally};
 use serde_json::Value;
 
 use super::{Finished, MissingResult, check_store};
@@ -51,7 +51,7 @@ impl Entry {
 }
 
 /// Runs all entries. The report files are updated as runs finish; the caller completes them with
-/// [`Outputs::end`].
+/// [`Outputs::complete`].
 pub fn run_pooled(
     entries: Vec<Entry>,
     pool: Pool,
@@ -64,7 +64,7 @@ pub fn run_pooled(
         entries.into_iter().map(|entry| (entry.series, entry.is_single_run)).unzip();
     let mut write_unfinished = |series: &[Series]| {
         let (batch, matrix) = collect(series, Series::unfinished_tally);
-        outputs.write_files(&batch, &matrix)
+        outputs.update_files(&batch, &matrix)
     };
     write_unfinished(&series)?;
     check_store(store)?;
@@ -77,20 +77,20 @@ pub fn run_pooled(
     })?;
 
     let (mut batch, matrix) = collect(&series, Series::tally);
-    outputs.mark_known(&mut batch);
+    outputs.mark_known_findings(&mut batch);
     let printed = series.iter().zip(is_single_run).zip(&batch.campaigns);
     let printed = printed.map(|((series, is_single_run), tally)| to_json(series, is_single_run, tally)).collect();
     let interrupted = series.iter().any(|series| series.summary().interrupted);
     Ok(Finished { batch, matrix, interrupted, bad_usage: false, printed })
 }
 
-fn collect(series: &[Series], tally_of: fn(&Series) -> CampaignTally) -> (Night, Matrix) {
-    let mut batch = Night { campaigns: series.iter().map(tally_of).collect(), ..Night::default() };
+fn collect(series: &[Series], tally_of: fn(&Series) -> CampaignTally) -> (BatchTally, Matrix) {
+    let mut batch = BatchTally { campaigns: series.iter().map(tally_of).collect(), ..BatchTally::default() };
     let overloaded = series.iter().map(|series| series.summary().overloaded()).sum();
     batch.notes.extend(describe_overload(overloaded, batch.runs()));
     let mut matrix = Matrix::default();
     matrix.configurations.extend(series.iter().filter_map(|series| series.configuration.clone()));
-    matrix.update_outcomes(&batch);
+    matrix.copy_outcomes(&batch);
     (batch, matrix)
 }
 

@@ -27,12 +27,15 @@ mod script;
 mod search;
 mod sites;
 mod state;
-mod summary;
-mod workers;
+pub(crate) mod summary;
+pub(crate) mod workers;
 
 #[cfg(test)]
 mod tests;
 
 pub use search::{Options, Search};
-pub use summary::{Coverage, ReportedFinding, Summary};
-pub use workers::{Explorer, Progress};
+pub use summary::{Coverage, ReportedFinding};
+pub use workers::Explorer;
+
+#[cfg(not(without_legacy))]
+pub use crate::legacy::explore::{Progress, Summary};

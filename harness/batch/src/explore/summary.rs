@@ -5,8 +5,9 @@ use std::time::Duration;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::ProblemKind;
 use hearsay_report::batch::sites::{PairStatus, SiteRow, SiteTable};
-use hearsay_report::batch::{self, CampaignTally, Example, Night, RUNS, Retries, problem_name};
+use hearsay_report::batch::{self, Example, RUNS, Retries, problem_name};
 use hearsay_report::counted;
+use hearsay_report::internal::{BatchTally, CampaignTally};
 use hearsay_workloads::Expectation;
 use serde::Serialize;
 
@@ -50,7 +51,7 @@ pub struct Summary {
     pub table: SiteTable,
     /// The runs and findings as a batch, from which the JUnit and HTML reports are written.
     #[serde(skip)]
-    pub batch: Night,
+    pub batch: BatchTally,
 }
 
 /// The progress of this search and of the searches that it continues.
@@ -145,7 +146,7 @@ impl Search {
             findings,
             problems: Vec::new(),
             table,
-            batch: Night { campaigns: vec![tally], notes: notes.clone(), ..Night::default() },
+            batch: BatchTally { campaigns: vec![tally], notes: notes.clone(), ..BatchTally::default() },
             notes,
         };
 

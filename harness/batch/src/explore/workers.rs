@@ -54,7 +54,7 @@ enum Task {
 
 impl<'a> Explorer<'a> {
     /// Searches until the time limit or a signal. `executor` must run the plan file of each job. The
-    /// caller completes the reports with [`Outputs::end`].
+    /// caller completes the reports with [`Outputs::complete`].
     #[doc(hidden)]
     pub fn explore(
         search: Search,
@@ -74,7 +74,7 @@ impl<'a> Explorer<'a> {
         }
 
         outputs.sites = Some(summary.table.clone());
-        outputs.mark_known(&mut summary.batch);
+        outputs.mark_known_findings(&mut summary.batch);
         summary.adopt_known_dates();
         summary
     }
@@ -209,7 +209,7 @@ impl<'a> Explorer<'a> {
         summary.add_problem("did not end", Outcome::Unknown, "the search is still running, or its process was killed");
         outputs.sites = Some(summary.table.clone());
         // The final writes report an error that persists.
-        let _ = search.save().and(outputs.write_files(&summary.batch, &Matrix::default()));
+        let _ = search.save().and(outputs.update_files(&summary.batch, &Matrix::default()));
 
         (self.show)(Progress { summary: &summary, elapsed, announcements: &announcements });
     }

@@ -13,6 +13,7 @@ use super::executors::Adapter;
 use super::with_released;
 use crate::campaigns::Chosen;
 use crate::explore::{self, Explorer, Options, Search};
+use crate::internal::SearchProgress;
 use crate::reports::{Outputs, ResultsFile};
 use crate::seeds::SeedLoop;
 use crate::seeds::executors::Executor;
@@ -118,6 +119,9 @@ impl<'a> Explorer<'a> {
         show: &'a (dyn Fn(explore::Progress<'_>) + Sync),
     ) -> explore::Summary {
         let executor = &Adapter(executor);
-        Explorer::explore(search, executor, outputs, show)
+        let show = |SearchProgress { summary, elapsed, announcements }: SearchProgress<'_>| {
+            show(explore::Progress { summary: &summary.clone().into(), elapsed, announcements });
+        };
+        Explorer::explore(search, executor, outputs, &show).into()
     }
 }

@@ -2,7 +2,9 @@
 
 pub mod campaigns;
 pub mod executors;
+pub(crate) mod explore;
 mod methods;
+pub(crate) mod reports;
 pub mod runner;
 
 use std::path::Path;

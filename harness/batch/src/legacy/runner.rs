@@ -9,6 +9,9 @@ use std::process::Command;
 use std::time::Duration;
 
 use hearsay_engine::exit::Outcome;
+use hearsay_report::batch::Night;
+use hearsay_report::batch::matrix::Matrix;
+use serde_json::Value;
 
 use super::executors::Adapter;
 use crate::campaigns::Chosen;
@@ -18,7 +21,31 @@ use crate::seeds::executors::Executor;
 use crate::seeds::pool::{Pool, Progress};
 use crate::{BatchError, internal as current};
 
-pub use crate::internal::{Entry, Finished};
+pub use crate::internal::Entry;
+
+/// The results of all campaigns.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Finished {
+    /// The tally of each campaign.
+    pub batch: Night,
+    /// The results of `--matrix`, which are empty without that option.
+    pub matrix: Matrix,
+    /// Whether a signal interrupted the batch.
+    pub interrupted: bool,
+    /// Whether a child process rejected its command line.
+    pub bad_usage: bool,
+    /// The JSON output of each campaign, if the frontend collects it.
+    pub printed: Vec<Value>,
+}
+
+impl From<current::Finished> for Finished {
+    #[inline]
+    fn from(current: current::Finished) -> Finished {
+        let current::Finished { batch, matrix, interrupted, bad_usage, printed } = current;
+        Finished { batch: batch.into(), matrix, interrupted, bad_usage, printed }
+    }
+}
 
 /// Connects a batch to the command line that started it.
 pub trait Frontend {
@@ -94,7 +121,7 @@ pub fn run(
 ) -> Result<Finished, BatchError> {
     let chosen = &Vec::from_iter(chosen.iter().map(Into::into));
     let frontend = &ReleasedFrontend(frontend);
-    current::run_in_sequence(chosen, store, time, outputs, frontend)
+    current::run_in_sequence(chosen, store, time, outputs, frontend).map(Into::into)
 }
 
 /// Runs all entries. The report files are updated as runs finish; the caller completes them with
@@ -109,7 +136,7 @@ pub fn run_pooled(
     observe: &mut dyn FnMut(Progress<'_>),
 ) -> Result<Finished, BatchError> {
     let executor = &Adapter(executor);
-    current::run_pooled(entries, pool, executor, store, outputs, observe)
+    current::run_pooled(entries, pool, executor, store, outputs, observe).map(Into::into)
 }
 
 impl Entry {

@@ -6,7 +6,8 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use hearsay_report::batch::{KnownFindings, Night};
+use hearsay_report::batch::KnownFindings;
+use hearsay_report::internal::BatchTally;
 use serde::{Deserialize, Serialize};
 
 use super::outputs::write_file;
@@ -56,12 +57,12 @@ impl KnownFile {
     }
 
     /// Marks the batch's findings that are already known.
-    pub(super) fn mark(&self, batch: &mut Night) {
-        self.known.mark(batch);
+    pub(super) fn mark(&self, batch: &mut BatchTally) {
+        self.known.mark_findings(batch);
     }
 
     /// Adds the batch's findings to the file.
-    pub(super) fn add(&mut self, batch: &Night) -> Result<(), BatchError> {
+    pub(super) fn add(&mut self, batch: &BatchTally) -> Result<(), BatchError> {
         if self.is_shard {
             return Ok(());
         }
@@ -69,7 +70,7 @@ impl KnownFile {
             // Another batch may have updated the file in the meantime.
             self.known = read(&self.path)?;
         }
-        self.known.add(batch, &self.date);
+        self.known.record(batch, &self.date);
         self.write().map_err(|error| BatchError::WriteKnown(self.path.clone(), error))
     }
 
@@ -89,15 +90,15 @@ fn read(path: &Path) -> Result<KnownFindings, BatchError> {
 #[cfg(test)]
 mod tests {
     use hearsay_engine::exit::Outcome;
-    use hearsay_report::batch::CampaignTally;
+    use hearsay_report::internal::CampaignTally;
 
     use super::*;
 
-    fn batch(campaign: &str) -> Night {
+    fn batch(campaign: &str) -> BatchTally {
         let mut tally = CampaignTally::new(campaign, "hearsay run");
         tally.add_crash(7, "it crashed", "");
         tally.outcome = Outcome::HarnessFailed;
-        Night { campaigns: vec![tally], ..Night::default() }
+        BatchTally { campaigns: vec![tally], ..BatchTally::default() }
     }
 
     fn since(file: &KnownFile, campaign: &str) -> Option<String> {

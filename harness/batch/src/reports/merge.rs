@@ -1,12 +1,12 @@
-//! `hearsay merge`: combines the results of several machines into one batch (a [`Night`]). Each
+//! `hearsay merge`: combines the results of several machines into one batch (a [`BatchTally`]). Each
 //! machine runs one shard, which is a subset of the seeds. Missing, duplicate, inconsistent or
 //! damaged results are reported and prevent the batch from passing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use hearsay_report::batch::Night;
 use hearsay_report::batch::matrix::Matrix;
+use hearsay_report::internal::BatchTally;
 
 use super::results::{Results, find, read};
 use crate::Shard;
@@ -17,13 +17,13 @@ type LoadedResults = (PathBuf, Results);
 /// Merges the results files at or below `search_paths`, and returns the batch, its matrix and the
 /// number of files. `shards` is the number of shards that must be present; by default the files
 /// state it.
-pub fn merge(search_paths: &[PathBuf], shards: Option<u64>) -> (Night, Matrix, usize) {
-    let mut batch = Night::default();
+pub fn merge(search_paths: &[PathBuf], shards: Option<u64>) -> (BatchTally, Matrix, usize) {
+    let mut batch = BatchTally::default();
     let found = collect(search_paths, &mut batch.problems);
     join(&found, shards, &mut batch);
     let mut matrix = Matrix::default();
     found.iter().for_each(|(_, results)| matrix.add(results.matrix.clone()));
-    matrix.update_outcomes(&batch);
+    matrix.copy_outcomes(&batch);
     (batch, matrix, found.len())
 }
 
@@ -63,7 +63,7 @@ fn collect(search_paths: &[PathBuf], problems: &mut BTreeMap<String, String>) ->
 }
 
 /// Adds up the tallies and records inconsistencies as problems.
-fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut Night) {
+fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut BatchTally) {
     // A campaign that runs with two commands, such as simulated and real, counts as two.
     let mut by_campaign: BTreeMap<(&str, &str), Vec<&LoadedResults>> = BTreeMap::new();
     for file in found {
@@ -166,7 +166,7 @@ mod tests {
     use super::super::fingerprint::Fingerprint;
     use super::*;
     use hearsay_engine::exit::Outcome;
-    use hearsay_report::batch::CampaignTally;
+    use hearsay_report::internal::CampaignTally;
 
     /// Returns the results of a shard whose campaigns all ran as expected.
     fn part(number: u64, of: u64, campaigns: &[&str]) -> LoadedResults {
@@ -176,13 +176,13 @@ mod tests {
             tally.by_outcome.insert(Outcome::AsExpected, 5);
             tally
         };
-        let night = Night { campaigns: campaigns.iter().map(tally).collect(), ..Night::default() };
+        let night = BatchTally { campaigns: campaigns.iter().map(tally).collect(), ..BatchTally::default() };
         let results = Results::of(Shard { of, number }, night);
         (PathBuf::from(format!("{number}.json")), results)
     }
 
     fn joined(files: &[LoadedResults], shards: Option<u64>) -> (Outcome, Vec<String>) {
-        let mut batch = Night::default();
+        let mut batch = BatchTally::default();
         join(files, shards, &mut batch);
         (batch.outcome(), batch.problems.into_keys().chain(batch.notes).collect())
     }

@@ -2,14 +2,16 @@
 
 mod fingerprint;
 mod known;
-mod merge;
+pub(crate) mod merge;
 mod outputs;
 mod reserved;
 mod results;
 
 pub(crate) use fingerprint::short_hash;
-pub use merge::merge;
 pub(crate) use outputs::try_to_write;
 pub use outputs::{Notice, OutputPaths, Outputs};
 pub use results::ResultsFile;
 pub(crate) use results::read_versioned;
+
+#[cfg(not(without_legacy))]
+pub use crate::legacy::reports::merge;

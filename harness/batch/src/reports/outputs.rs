@@ -1,4 +1,4 @@
-//! Writes the reports of a batch (a [`Night`]): the requested files, and the summary and
+//! Writes the reports of a batch (a [`BatchTally`]): the requested files, and the summary and
 //! annotations for GitHub Actions.
 //!
 //! The files are tested for writability before the first run. They describe the batch as unfinished
@@ -11,7 +11,9 @@ use std::path::{Path, PathBuf};
 use hearsay_engine::store::write_atomically;
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::batch::sites::SiteTable;
-use hearsay_report::batch::{Night, annotations, html_with_matrix, html_with_sites, junit, markdown_with_matrix};
+use hearsay_report::internal::{
+    BatchTally, annotations, html_with_matrix, html_with_sites, junit, markdown_with_matrix,
+};
 
 use super::known::KnownFile;
 use super::reserved::{reserve_for, rewrite};
@@ -123,7 +125,8 @@ impl Outputs {
     }
 
     /// Marks the findings that earlier batches also had.
-    pub fn mark_known(&self, batch: &mut Night) {
+    #[doc(hidden)]
+    pub fn mark_known_findings(&self, batch: &mut BatchTally) {
         if let Some(known) = &self.known {
             known.mark(batch);
         }
@@ -131,11 +134,12 @@ impl Outputs {
 
     /// Rewrites the files that track the batch's progress. A failure of one does not prevent the
     /// others.
-    pub fn write_files(&mut self, batch: &Night, matrix: &Matrix) -> Result<(), BatchError> {
+    #[doc(hidden)]
+    pub fn update_files(&mut self, batch: &BatchTally, matrix: &Matrix) -> Result<(), BatchError> {
         self.rewrite_files(batch, matrix, reserve_for(batch))
     }
 
-    fn rewrite_files(&mut self, batch: &Night, matrix: &Matrix, reserve: usize) -> Result<(), BatchError> {
+    fn rewrite_files(&mut self, batch: &BatchTally, matrix: &Matrix, reserve: usize) -> Result<(), BatchError> {
         let results = self.results.as_mut().map_or(Ok(()), |file| file.write(batch, matrix, reserve));
         // A pipe gets only the final report.
         let reports = self.write_reports(batch, matrix, |path, content| match is_stream(path) {
@@ -148,7 +152,7 @@ impl Outputs {
     /// Passes the JUnit and HTML reports to `write`.
     fn write_reports(
         &self,
-        batch: &Night,
+        batch: &BatchTally,
         matrix: &Matrix,
         write: impl Fn(&Path, &[u8]) -> io::Result<()>,
     ) -> Result<(), BatchError> {
@@ -159,7 +163,7 @@ impl Outputs {
     }
 
     /// Renders the HTML report with links that are relative to `path`.
-    fn page_at(&self, path: &Path, batch: &Night, matrix: &Matrix) -> String {
+    fn page_at(&self, path: &Path, batch: &BatchTally, matrix: &Matrix) -> String {
         let page_of = |directory: &str| relative_path(path, &Path::new(directory).join("report.html"));
         match &self.sites {
             Some(sites) => html_with_sites(batch, sites, &page_of),
@@ -168,7 +172,13 @@ impl Outputs {
     }
 
     /// Writes the final reports. A failure of one does not prevent the others.
-    pub fn end(&mut self, batch: &Night, matrix: &Matrix, notify: impl Fn(Notice<'_>)) -> Result<(), BatchError> {
+    #[doc(hidden)]
+    pub fn complete(
+        &mut self,
+        batch: &BatchTally,
+        matrix: &Matrix,
+        notify: impl Fn(Notice<'_>),
+    ) -> Result<(), BatchError> {
         let write_stream =
             |path: &Path, content: &[u8]| if is_stream(path) { write_file(path, content) } else { Ok(()) };
         let files = self.rewrite_files(batch, matrix, 0).and(self.write_reports(batch, matrix, write_stream));
@@ -224,12 +234,12 @@ fn resolve_links(path: &Path) -> PathBuf {
 }
 
 /// Appends the Markdown summary. All commands of a GitHub step share the size limit of its file.
-fn append_summary(path: &Path, batch: &Night, matrix: &Matrix) -> Result<(), BatchError> {
+fn append_summary(path: &Path, batch: &BatchTally, matrix: &Matrix) -> Result<(), BatchError> {
     append_within_limit(path, batch, matrix, step_summary().is_some_and(|shared| shared == path))
 }
 
 /// Appends the summary. If `is_shared` is set, the existing content counts toward the size limit.
-fn append_within_limit(path: &Path, batch: &Night, matrix: &Matrix, is_shared: bool) -> Result<(), BatchError> {
+fn append_within_limit(path: &Path, batch: &BatchTally, matrix: &Matrix, is_shared: bool) -> Result<(), BatchError> {
     let failed = |error| BatchError::WriteSummary(path.to_owned(), error);
     let mut file: File = OpenOptions::new().append(true).create(true).open(path).map_err(failed)?;
     let used_bytes = if is_shared { file.metadata().map_or(0, |metadata| metadata.len()) } else { 0 };
@@ -270,13 +280,13 @@ mod tests {
         let place = tempfile::tempdir().expect("a temporary directory can be created");
         let path = place.path().join("summary.md");
         fs::write(&path, "x".repeat(SUMMARY_BYTES_MAX - 260)).expect("the file can be written");
-        append_within_limit(&path, &Night::default(), &Matrix::default(), true).expect("the headline fits");
+        append_within_limit(&path, &BatchTally::default(), &Matrix::default(), true).expect("the headline fits");
         assert!(fs::metadata(&path).expect("the path exists").len() <= SUMMARY_BYTES_MAX as u64);
-        let error = append_within_limit(&path, &Night::default(), &Matrix::default(), true)
+        let error = append_within_limit(&path, &BatchTally::default(), &Matrix::default(), true)
             .expect_err("the summary is full")
             .to_string();
         assert!(error.contains("is full"), "{error}");
-        append_within_limit(&path, &Night::default(), &Matrix::default(), false)
+        append_within_limit(&path, &BatchTally::default(), &Matrix::default(), false)
             .expect("a user's summary file has no size limit");
     }
 

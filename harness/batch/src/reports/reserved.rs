@@ -10,14 +10,14 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use hearsay_engine::store::StoreError;
-use hearsay_report::batch::Night;
+use hearsay_report::internal::BatchTally;
 
 /// The reserve for each campaign. A new kind of finding needs up to 3 KiB.
 const RESERVE_BYTES: usize = 16 << 10;
 const RESERVE_BYTES_MAX: usize = 4 << 20;
 
 /// Returns the number of bytes that a report of a running batch reserves.
-pub(super) fn reserve_for(batch: &Night) -> usize {
+pub(super) fn reserve_for(batch: &BatchTally) -> usize {
     (batch.campaigns.len() * RESERVE_BYTES).min(RESERVE_BYTES_MAX)
 }
 

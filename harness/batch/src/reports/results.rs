@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 
 use hearsay_engine::store::StoreError;
 use hearsay_plan::Inputs;
-use hearsay_report::batch::Night;
 use hearsay_report::batch::matrix::Matrix;
+use hearsay_report::internal::BatchTally;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -47,7 +47,7 @@ pub(super) struct Results {
     #[serde(default)]
     pub(super) fingerprints: BTreeMap<String, Fingerprint>,
     /// The tallies of the batch. The field name is part of the file format.
-    pub(super) night: Night,
+    pub(super) night: BatchTally,
     /// The results of `--matrix`.
     #[serde(default, skip_serializing_if = "Matrix::is_empty")]
     pub(super) matrix: Matrix,
@@ -55,7 +55,7 @@ pub(super) struct Results {
 
 impl Results {
     /// Creates results without a seed description or campaign hashes.
-    pub(super) fn of(shard: Shard, night: Night) -> Results {
+    pub(super) fn of(shard: Shard, night: BatchTally) -> Results {
         let (format, commit) = (FORMAT.to_owned(), hearsay_engine::commit().to_owned());
         let (campaigns, fingerprints, matrix) = (BTreeMap::new(), BTreeMap::new(), Matrix::default());
         Results { format, version: VERSION, commit, shard, seeds: None, campaigns, fingerprints, night, matrix }
@@ -104,18 +104,18 @@ impl ResultsFile {
             Some((chosen.name.clone(), Fingerprint::of(chosen.campaign.as_ref()?, Path::new(&chosen.typed))))
         };
         let fingerprints = chosen.iter().filter_map(fingerprint).collect();
-        let results = Results { seeds, campaigns, fingerprints, ..Results::of(shard, Night::default()) };
+        let results = Results { seeds, campaigns, fingerprints, ..Results::of(shard, BatchTally::default()) };
 
         let mut file = ResultsFile { path: directory.join(name), results };
         let failed = |error| BatchError::CreateResults(directory.to_owned(), error);
         fs::create_dir_all(directory)
             .map_err(|error| failed(io::Error::other(format!("cannot create the directory: {error}"))))?;
-        file.write(&Night::default(), &Matrix::default(), 0).map_err(|error| failed(io::Error::other(error)))?;
+        file.write(&BatchTally::default(), &Matrix::default(), 0).map_err(|error| failed(io::Error::other(error)))?;
         Ok(file)
     }
 
     /// Writes the current state of the batch, and reserves `reserve` bytes for later states.
-    pub(super) fn write(&mut self, night: &Night, matrix: &Matrix, reserve: usize) -> Result<(), StoreError> {
+    pub(super) fn write(&mut self, night: &BatchTally, matrix: &Matrix, reserve: usize) -> Result<(), StoreError> {
         self.results.matrix = matrix.clone();
         self.results.night = night.clone();
         let text = serde_json::to_string_pretty(&self.results).expect("reports always serialize") + "\n";

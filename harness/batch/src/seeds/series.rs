@@ -10,9 +10,10 @@ use hearsay_engine::internal::RunReport;
 use hearsay_engine::overload::Overload;
 use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_plan::internal::Plan;
+use hearsay_report::batch::Retries;
 use hearsay_report::batch::matrix::Configuration;
-use hearsay_report::batch::{CampaignTally, Retries, unavailable_clause};
 use hearsay_report::counted;
+use hearsay_report::internal::{CampaignTally, CoverageTally, unavailable_clause};
 use serde::Serialize;
 
 use super::findings::{Findings, Shortest, names};
@@ -43,6 +44,9 @@ pub struct Summary {
     by_outcome: BTreeMap<Outcome, u64>,
     /// Runs that were not as expected, by seed.
     failing: Vec<RunSummary>,
+    /// The account of what the runs tested.
+    #[serde(skip_serializing_if = "CoverageTally::is_empty")]
+    coverage: CoverageTally,
 }
 
 /// One run in the summary.
@@ -75,6 +79,7 @@ impl Summary {
             finished: 0,
             by_outcome: BTreeMap::new(),
             failing: Vec::new(),
+            coverage: CoverageTally::default(),
         }
     }
 
@@ -140,9 +145,9 @@ impl Series {
 
     /// Renders the summary as text.
     pub fn text(&self) -> String {
-        let tally = self.tally();
-        let gaps: String = tally.gaps().iter().map(|gap| format!("\n{gap}\n")).collect();
-        gaps + &text(&self.summary, self.seed_loop.seeds.count(), &self.seed_loop.replay, &unavailable_clause(&[tally]))
+        let Series { summary, seed_loop, .. } = self;
+        let coverage = summary.coverage.text(&summary.campaign, summary.finished);
+        coverage + &text(summary, seed_loop.seeds.count(), &seed_loop.replay, &unavailable_clause(&[self.tally()]))
     }
 
     /// Sends the tally, if a parent process expects one.
@@ -210,6 +215,7 @@ impl Series {
             JobResult::Crashed(reason) => run.why = format!("\n    {reason}"),
             JobResult::Reported(report, _) => {
                 self.summary.interrupted |= report.interrupted;
+                self.summary.coverage.record(&report.coverage);
                 matches_stop_on =
                     record_findings(&mut self.summary.findings, &report, self.seed_loop.stop_on.as_deref());
                 (run.outcome, run.overloaded) = (report.outcome, Overload::is_reported_in(&report));

@@ -11,6 +11,7 @@ use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::marks::{marks_count, marks_line, never_hit};
 use hearsay_plan::internal::Plan;
 use hearsay_report::counted;
+use hearsay_report::internal::CoverageTally;
 use hearsay_sim::internal::simulate;
 use hearsay_sim::{Settings, Simulated};
 use serde::Serialize;
@@ -45,6 +46,9 @@ pub struct Summary {
     too_few: Option<String>,
     /// Runs that were not as expected, by seed.
     failing: Vec<FailedRun>,
+    /// The account of what the runs tested.
+    #[serde(skip_serializing_if = "CoverageTally::is_empty")]
+    coverage: CoverageTally,
     /// The total hits of each coverage probe, by name.
     marks: BTreeMap<String, u64>,
     /// Hash over the hashes of all runs, in the order of their seeds.
@@ -228,6 +232,7 @@ struct Totals {
     by_outcome: BTreeMap<Outcome, u64>,
     findings: Findings,
     failing: BTreeMap<u64, FailedRun>,
+    coverage: CoverageTally,
     marks: BTreeMap<String, u64>,
     stopped: Option<String>,
     too_few: Option<String>,
@@ -245,6 +250,7 @@ impl Totals {
             self.events += simulation.events;
             self.virtual_ns += u128::from(simulation.virtual_ns);
         }
+        self.coverage.record(&report.coverage);
         for (name, count) in &report.marks {
             *self.marks.entry(name.clone()).or_default() += count;
         }
@@ -285,6 +291,7 @@ impl Totals {
             stopped: self.stopped,
             too_few: self.too_few,
             failing: self.failing.into_values().collect(),
+            coverage: self.coverage,
             marks: self.marks,
             hash_of_all: hasher.finalize().to_hex().to_string(),
             events: self.events,
@@ -315,6 +322,7 @@ fn write_text(
     if summary.interrupted {
         writeln!(out, "interrupted after {} of {requested_runs} runs", summary.runs)?;
     }
+    out.push_str(&summary.coverage.text(&summary.campaign, summary.runs));
     summary.findings.write(out, replay_prefix)?;
     if let Some(reason) = &summary.stopped {
         writeln!(out, "\nstopped early: {reason}")?;
@@ -348,6 +356,7 @@ mod tests {
     #[test]
     fn the_summary_counts_and_says_why_it_stopped() {
         let summary = Summary {
+            coverage: CoverageTally::default(),
             campaign: "q".to_owned(),
             planted: None,
             outcome: Outcome::Violation,

@@ -25,6 +25,29 @@ const COUNTS: [(&str, &str); 7] = [
     ("phase.faults.ok", "outage"),
 ];
 
+/// The counts of single models: the model, its evidence, and the name of the count. They apply only if
+/// the verdict has no evidence with [`OPPORTUNITIES_PREFIX`].
+const MODEL_COUNTS: [(&str, &str, &str); 18] = [
+    ("broadcast", "delivered_everywhere", "lost-message"),
+    ("broadcast", "messages_checked", "lost-message"),
+    ("convergence", "keys_compared", "divergence"),
+    ("convergence", "keys_judged", "divergence"),
+    ("counter", "reads", "wrong-sum"),
+    ("dot-log-bounded", "dots_seen", "retained-dot"),
+    ("forbidden-logs", "lines_checked", "forbidden-line"),
+    ("gossip-cost", "delivered", "redundant-message"),
+    ("hints-drained", "hints_kept", "undelivered-hint"),
+    ("membership", "failures", "undetected-failure"),
+    ("membership", "heals", "incomplete-view"),
+    ("removals", "gone_as_due", "resurrected-element"),
+    ("removals", "held_as_due", "lost-add"),
+    ("scans", "scans", "wrong-scan"),
+    ("second-exchange-empty", "ranges_compared", "differing-range"),
+    ("set", "acknowledged", "lost-add"),
+    ("set-full", "stable", "vanished-element"),
+    ("staleness", "reads_judged", "stale-read"),
+];
+
 /// The account of one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage {
@@ -84,26 +107,41 @@ impl Coverage {
     }
 }
 
+/// Describes the opportunities of a model, such as `lost-add 12, repair 3`.
+pub fn describe_opportunities(counts: &BTreeMap<String, u64>) -> String {
+    Vec::from_iter(counts.iter().map(|(name, count)| format!("{name} {count}"))).join(", ")
+}
+
+fn count_opportunities(case: &Case, verdict: &Verdict) -> BTreeMap<String, u64> {
+    let mut counts = BTreeMap::new();
+    for (key, count) in &verdict.evidence {
+        counts.extend(key.strip_prefix(OPPORTUNITIES_PREFIX).map(|name| (name.replace('_', "-"), *count as u64)));
+    }
+
+    let count = |key: &str, name: &str| Some((name.to_owned(), *verdict.evidence.get(key)? as u64));
+    if counts.is_empty() {
+        let own = MODEL_COUNTS.iter().filter(|(model, ..)| *model == verdict.checker);
+        counts.extend(own.filter_map(|(_, key, name)| count(key, name)));
+    }
+    counts.extend(COUNTS.iter().filter_map(|(key, name)| count(key, name)));
+
+    // Other models, such as the user's programs, do not report which situations test them.
+    if counts.is_empty() && verdict.judgement == Judgement::Holds {
+        counts.extend(count("reads_judged", "wrong-read").or(Some(("fault".to_owned(), case.faults.len() as u64))));
+    }
+    counts
+}
+
 impl ModelCoverage {
     fn of(plan: &Plan, case: &Case, verdict: &Verdict) -> ModelCoverage {
-        let counts = verdict.evidence.iter().filter_map(|(key, count)| {
-            let known = || COUNTS.iter().find(|(known, _)| known == key).map(|(_, name)| (*name).to_owned());
-            let name = key.strip_prefix(OPPORTUNITIES_PREFIX).map(|name| name.replace('_', "-")).or_else(known)?;
-            Some((name, *count as u64))
-        });
-        let mut covered =
-            ModelCoverage { model: verdict.checker.clone(), opportunities: counts.collect(), untested: Vec::new() };
+        let opportunities = count_opportunities(case, verdict);
+        let mut covered = ModelCoverage { model: verdict.checker.clone(), opportunities, untested: Vec::new() };
         // An unknown verdict has its own explanation.
         if verdict.judgement == Judgement::Holds {
             covered.add_missing_anomalies(case, verdict);
             covered.add_blind_spots(plan, case, verdict);
         }
         covered
-    }
-
-    /// Describes the opportunities, such as `lost-add 12, repair 3`.
-    pub fn describe_opportunities(&self) -> String {
-        Vec::from_iter(self.opportunities.iter().map(|(name, count)| format!("{name} {count}"))).join(", ")
     }
 
     fn add_gap(&mut self, name: &str, explanation: &str) {

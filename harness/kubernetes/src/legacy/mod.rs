@@ -1,12 +1,16 @@
-//! The released form of a batch, which holds released campaigns.
+//! The released forms of a batch and of its results.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use hearsay_batch::campaigns::Chosen;
+use hearsay_report::batch::Night;
+use hearsay_report::batch::matrix::Matrix;
 
-use crate::{Error, Job, Settings, batch as current};
+use crate::{Error, Event, Job, Settings, batch as current};
 
 /// A validated `hearsay run` or `hearsay explore`.
 #[derive(Default)]
@@ -70,7 +74,29 @@ impl Batch {
     }
 }
 
+/// The merged results of a Job, however it ended.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Finished {
+    /// The tally of each campaign, and the problems of the shards.
+    pub batch: Night,
+    /// The results of `--matrix`.
+    pub matrix: Matrix,
+    /// The error that ended the Job early, or for which a shard refused a campaign.
+    pub error: Option<Error>,
+}
+
 impl<'a> Job<'a> {
+    /// Runs the Job until it ends or `interrupted` is set, and then removes it.
+    ///
+    /// # Errors
+    /// Returns an error if the Job cannot be created. Later errors are part of the results.
+    #[inline]
+    pub fn run(&self, interrupted: &Arc<AtomicBool>, show: &dyn Fn(Event)) -> Result<Finished, Error> {
+        let crate::results::Finished { batch, matrix, error } = self.execute(interrupted, show)?;
+        Ok(Finished { batch: batch.into(), matrix, error })
+    }
+
     /// Builds the manifests without contacting the cluster.
     ///
     /// # Errors

@@ -1,7 +1,8 @@
-//! Renders the findings (unexpected results) of a batch of runs, a [`Night`], as GitHub Actions
+//! Renders the findings (unexpected results) of a batch of runs, a [`BatchTally`], as GitHub Actions
 //! workflow commands: `::error title=TITLE::MESSAGE`.
 
-use super::{Night, Row};
+use super::Row;
+use crate::batch::tally::BatchTally;
 
 /// The number of errors that GitHub shows per step.
 const ANNOTATIONS_MAX: usize = 10;
@@ -9,7 +10,7 @@ const ANNOTATIONS_MAX: usize = 10;
 const MESSAGE_CHARS_MAX: usize = 1_000;
 
 /// Returns one annotation for each of the worst findings, or an empty string if there are none.
-pub fn annotations(batch: &Night) -> String {
+pub fn annotations(batch: &BatchTally) -> String {
     batch.rows().iter().take(ANNOTATIONS_MAX).map(format_annotation).collect()
 }
 
@@ -38,15 +39,15 @@ fn escape_property(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::CampaignTally;
     use super::super::tally::tests::failing;
     use super::*;
+    use crate::batch::tally::CampaignTally;
 
     #[test]
     fn an_annotation_is_one_line_whatever_text_is_in_it() {
-        let batch = Night {
+        let batch = BatchTally {
             campaigns: vec![failing("a,b: 5%\n::error::x", "100% \u{1b}[31m,: sure\nSo it is.")],
-            ..Night::default()
+            ..BatchTally::default()
         };
         let expected = "::error title=a%2Cb%3A 5%25%0A%3A%3Aerror%3A%3Ax%3A monotonic-reads%3A stale-read::100%25 \u{fffd}[31m,: \
             sure%0Aseeds 4, 7, 9%0Areplay: hearsay run small --sim --seed 4\n";
@@ -56,7 +57,7 @@ mod tests {
     #[test]
     fn annotations_are_limited_to_ten_and_absent_on_success() {
         let campaigns: Vec<CampaignTally> = (0..30).map(|n| failing(&format!("c{n}"), "")).collect();
-        assert_eq!(annotations(&Night { campaigns, ..Night::default() }).lines().count(), 10);
-        assert_eq!(annotations(&Night::default()), "");
+        assert_eq!(annotations(&BatchTally { campaigns, ..BatchTally::default() }).lines().count(), 10);
+        assert_eq!(annotations(&BatchTally::default()), "");
     }
 }

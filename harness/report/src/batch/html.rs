@@ -1,4 +1,4 @@
-//! Renders the HTML page of a batch of runs (a [`Night`]). It lists new findings (unexpected
+//! Renders the HTML page of a batch of runs (a [`BatchTally`]). It lists new findings (unexpected
 //! results) from most to least severe, then findings known from earlier batches, then the
 //! campaigns.
 
@@ -8,34 +8,36 @@ use hearsay_engine::exit::Outcome;
 use hearsay_support::internal::OrderBy;
 use maud::{Markup, html};
 
+use super::Row;
 use super::matrix::{Matrix, render_matrix};
 use super::run_link::render_run_link;
 use super::sites::{SiteTable, with_code};
-use super::{CampaignTally, Night, Row};
+use crate::batch::tally::{BatchTally, CampaignTally};
 use crate::counted;
 use crate::page::document::{command, document, tone};
+use crate::text::OPPORTUNITIES_HEADING;
 
 /// The number of new findings that start expanded. One bug often violates a dozen models.
 const EXPANDED_MAX: usize = 3;
 
 /// Renders the batch as a self-contained HTML page. `page_of` maps a run's directory to the
 /// relative path of its page, or to `None` if that page is not available.
-pub fn html(batch: &Night, page_of: &dyn Fn(&str) -> Option<String>) -> String {
+pub fn html(batch: &BatchTally, page_of: &dyn Fn(&str) -> Option<String>) -> String {
     html_with_matrix(batch, &Matrix::default(), page_of)
 }
 
 /// Renders the batch like [`html()`], with the table of a matrix at the top.
-pub fn html_with_matrix(batch: &Night, matrix: &Matrix, page_of: &dyn Fn(&str) -> Option<String>) -> String {
+pub fn html_with_matrix(batch: &BatchTally, matrix: &Matrix, page_of: &dyn Fn(&str) -> Option<String>) -> String {
     render(batch, matrix, None, page_of)
 }
 
 /// Renders an exploration like [`html()`], with the table of its sites after the findings.
-pub fn html_with_sites(batch: &Night, sites: &SiteTable, page_of: &dyn Fn(&str) -> Option<String>) -> String {
+pub fn html_with_sites(batch: &BatchTally, sites: &SiteTable, page_of: &dyn Fn(&str) -> Option<String>) -> String {
     render(batch, &Matrix::default(), Some(sites), page_of)
 }
 
 fn render(
-    batch: &Night,
+    batch: &BatchTally,
     matrix: &Matrix,
     sites: Option<&SiteTable>,
     page_of: &dyn Fn(&str) -> Option<String>,
@@ -82,7 +84,7 @@ fn render(
             }
             @if let Some(sites) = sites { (sites.render()) }
             @if !batch.campaigns.is_empty() { (render_campaigns(batch)) }
-            @for gap in batch.campaigns.iter().flat_map(|tally| tally.gaps()) { p.soft { (gap) } }
+            (render_coverage(batch))
         }
         footer { "Exit code " (outcome.exit_code()) "." }
     };
@@ -119,8 +121,21 @@ fn render_finding(
     }
 }
 
+fn render_coverage(batch: &BatchTally) -> Markup {
+    let coverage = batch.coverage();
+    html! {
+        @if !coverage.is_empty() {
+            section {
+                h2 { (OPPORTUNITIES_HEADING) }
+                ul { @for (model, counts) in coverage.opportunities() { li { b { (model) } ": " (counts) } } }
+                @for gap in batch.gaps() { p { (with_code(&gap)) } }
+            }
+        }
+    }
+}
+
 /// Renders the table of campaigns, worst outcome first.
-fn render_campaigns(batch: &Night) -> Markup {
+fn render_campaigns(batch: &BatchTally) -> Markup {
     let mut tallies: Vec<&CampaignTally> = batch.campaigns.iter().collect();
     tallies.order_by_key(|tally| Reverse(tally.outcome));
     html! {
@@ -156,7 +171,7 @@ mod tests {
         let findings = tally.problems.values_mut().flat_map(|check| check.findings.values_mut());
         findings.for_each(|finding| finding.example.directory = "javascript:a#b".to_owned());
         let problems = [(evil.to_owned(), evil.to_owned())].into();
-        let batch = Night { campaigns: vec![tally], problems, notes: vec![evil.to_owned()] };
+        let batch = BatchTally { campaigns: vec![tally], problems, notes: vec![evil.to_owned()] };
         let page = html(&batch, &|directory| Some(directory.to_owned()));
         assert!(!page.contains("<img") && page.contains("&lt;img src=x&gt;"), "{page}");
         assert!(page.contains(r#"href="./javascript%3Aa%23b""#), "{page}");

@@ -1,4 +1,4 @@
-//! Renders a batch of runs (a [`Night`]) as JUnit XML, with one suite per campaign and one test
+//! Renders a batch of runs (a [`BatchTally`]) as JUnit XML, with one suite per campaign and one test
 //! case per checker, covering all seeds. A finding is one kind of unexpected result.
 //!
 //! A violation or a failure to converge is a `failure`. Anything that prevents a verdict is an
@@ -13,14 +13,14 @@ use hearsay_engine::programs::GOAL_PREFIX;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::labels::label;
-use super::tally::COVERAGE;
-use super::{Check, Finding, Night};
+use super::{Check, Finding};
+use crate::batch::tally::{BatchTally, CampaignTally};
 
 /// The name of the suite for problems of the batch itself.
 const BATCH_SUITE: &str = "night";
 
 /// Renders the batch as a JUnit XML document.
-pub fn junit(batch: &Night) -> String {
+pub fn junit(batch: &BatchTally) -> String {
     let mut report = Report::new("hearsay");
     let mut seconds = 0.0;
     for tally in &batch.campaigns {
@@ -28,8 +28,7 @@ pub fn junit(batch: &Night) -> String {
         let mut suite = TestSuite::new(&campaign);
         suite.set_time(duration(tally.real_s));
         seconds += tally.real_s;
-        for (name, check) in tally.checkers.iter().chain(&tally.problems) {
-            let mut case = TestCase::new(sanitize_xml(label(name)), status(name, check));
+        for mut case in test_cases(tally) {
             case.set_classname(&campaign);
             suite.add_test_case(case);
         }
@@ -50,6 +49,40 @@ pub fn junit(batch: &Night) -> String {
     report.to_string().expect("writing to a String cannot fail")
 }
 
+/// Returns the cases of a campaign's suite. The output of a model's case counts its opportunities.
+fn test_cases(tally: &CampaignTally) -> Vec<TestCase> {
+    let mut cases = Vec::new();
+    for (name, check) in tally.checkers.iter().chain(&tally.problems) {
+        let mut case = TestCase::new(sanitize_xml(label(name)), status(name, check));
+        if let Some((_, counts)) = tally.coverage.opportunities().find(|(model, _)| model == name) {
+            case.set_system_out(sanitize_xml(&format!("opportunities to fail: {counts}")));
+        }
+        cases.push(case);
+    }
+
+    for (message, runs) in &tally.goals {
+        let status = match runs {
+            0 => skipped("untested: no run reached and satisfied this assertion"),
+            _ => TestCaseStatus::success(),
+        };
+        cases.push(TestCase::new(sanitize_xml(&format!("{GOAL_PREFIX}{message}")), status));
+    }
+
+    let untested = tally.coverage.untested_titles();
+    if !untested.is_empty() {
+        let mut status = skipped(&format!("not tested: {}", untested.join("; ")));
+        status.set_description(sanitize_xml(&tally.gaps().join("\n\n")));
+        cases.push(TestCase::new("coverage", status));
+    }
+    cases
+}
+
+fn skipped(message: &str) -> TestCaseStatus {
+    let mut status = TestCaseStatus::skipped();
+    status.set_message(sanitize_xml(message));
+    status
+}
+
 /// Converts seconds to a duration. A damaged results file may contain invalid values, which become
 /// zero.
 fn duration(seconds: f64) -> Duration {
@@ -58,12 +91,6 @@ fn duration(seconds: f64) -> Duration {
 
 /// Returns the status of a checker's test case, which its worst finding determines.
 fn status(name: &str, check: &Check) -> TestCaseStatus {
-    if name.starts_with(GOAL_PREFIX) && check.runs == 0 {
-        let mut status = TestCaseStatus::skipped();
-        status.set_message("untested: no run reached and satisfied this assertion");
-        return status;
-    }
-
     let findings = check.worst_first();
     let Some((kind, worst)) = findings.first() else { return TestCaseStatus::success() };
     let mut status = match worst.outcome {
@@ -74,11 +101,7 @@ fn status(name: &str, check: &Check) -> TestCaseStatus {
     let message: Vec<String> =
         findings.iter().map(|(kind, finding)| summarize_finding(kind, finding, check.runs)).collect();
     let details: Vec<String> = findings.iter().map(|(kind, finding)| details(kind, finding, check.runs)).collect();
-    let prefix = match name {
-        FAULT_INJECTION => "could not inject ",
-        COVERAGE => "not tested: ",
-        _ => "",
-    };
+    let prefix = if name == FAULT_INJECTION { "could not inject " } else { "" };
     status
         .set_type(sanitize_xml(kind))
         .set_message(sanitize_xml(&format!("{prefix}{}", message.join("; "))))
@@ -130,7 +153,8 @@ mod tests {
 
     #[test]
     fn each_checker_is_a_case_and_failures_have_a_replay_command() {
-        let xml = junit(&Night { campaigns: vec![failing("small", "It went backward.")], ..Night::default() });
+        let xml =
+            junit(&BatchTally { campaigns: vec![failing("small", "It went backward.")], ..BatchTally::default() });
         for expected in [
             r#"<testsuite name="small" tests="3" skipped="0" errors="0" failures="1""#,
             r#"<testcase name="convergence" classname="small""#,
@@ -145,7 +169,7 @@ mod tests {
     #[test]
     fn any_text_round_trips_through_xml() {
         let hostile = "a\u{0}b\u{1b}]0;c\u{7}d ]]> <e> &amp; \"f\" 🦀 \u{ffff} \u{9b}31m\ng\u{b}h\ti";
-        let batch = Night { campaigns: vec![failing(hostile, hostile)], ..Night::default() };
+        let batch = BatchTally { campaigns: vec![failing(hostile, hostile)], ..BatchTally::default() };
         let xml = junit(&batch);
         assert!(xml.chars().all(|c| c == '\n' || !c.is_control() && c != '\u{ffff}'), "{xml:?}");
         let read = Report::deserialize_from_str(&xml).expect("it is valid");
@@ -160,7 +184,7 @@ mod tests {
     #[test]
     fn batch_problems_are_errors() {
         let problems = [("shard 3 of 3 is missing".to_owned(), "none of its results".to_owned())].into();
-        let xml = junit(&Night { problems, ..Night::default() });
+        let xml = junit(&BatchTally { problems, ..BatchTally::default() });
         assert!(xml.contains(r#"<testcase name="shard 3 of 3 is missing" classname="night""#), "{xml}");
         assert!(xml.contains(r#"errors="1""#), "{xml}");
     }

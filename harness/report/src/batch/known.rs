@@ -1,5 +1,5 @@
 //! Tracks the findings (unexpected results) of earlier batches of runs, so that the report of a
-//! batch (a [`Night`]) can list new findings first.
+//! batch (a [`BatchTally`]) can list new findings first.
 //!
 //! A finding is identified by campaign, checker and kind. Problems with the execution of a batch,
 //! such as an interruption, are not tracked.
@@ -12,7 +12,8 @@ use hearsay_support::internal::OrderBy;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{CampaignTally, Check, Finding, Night, RUNS};
+use super::{Check, Finding, RUNS};
+use crate::batch::tally::{BatchTally, CampaignTally};
 
 /// The maximum number of findings. Beyond it, the least recently seen are dropped.
 const FINDINGS_MAX: usize = 10_000;
@@ -51,7 +52,8 @@ impl KnownFinding {
 impl KnownFindings {
     /// Sets `known_since` on the batch's known findings, and adds a note that counts new and known
     /// ones.
-    pub fn mark(&self, batch: &mut Night) {
+    #[doc(hidden)]
+    pub fn mark_findings(&self, batch: &mut BatchTally) {
         let (mut new, mut known) = (0, 0);
         for tally in &mut batch.campaigns {
             let campaign = tally.campaign.clone();
@@ -73,7 +75,8 @@ impl KnownFindings {
     }
 
     /// Records the findings of a batch that ran on `date`.
-    pub fn add(&mut self, batch: &Night, date: &str) {
+    #[doc(hidden)]
+    pub fn record(&mut self, batch: &BatchTally, date: &str) {
         for tally in &batch.campaigns {
             let campaign = &tally.campaign;
             for (check, kind, finding) in findings(tally) {
@@ -127,8 +130,8 @@ mod tests {
     use super::super::tally::tests::failing;
     use super::*;
 
-    fn batch(campaigns: &[&str]) -> Night {
-        Night { campaigns: campaigns.iter().map(|name| failing(name, "")).collect(), ..Night::default() }
+    fn batch(campaigns: &[&str]) -> BatchTally {
+        BatchTally { campaigns: campaigns.iter().map(|name| failing(name, "")).collect(), ..BatchTally::default() }
     }
 
     #[test]
@@ -136,10 +139,10 @@ mod tests {
         let mut known = KnownFindings::default();
         let mut first = batch(&["a"]);
         first.campaigns[0].record_missing_runs("interrupted", Outcome::Unknown, "it was interrupted");
-        known.mark(&mut first);
+        known.mark_findings(&mut first);
         assert_eq!(first.notes, ["Findings: 1 new, 0 known from earlier batches."]);
-        known.add(&first, "2026-12-01");
-        known.add(&batch(&["a"]), "2026-12-02");
+        known.record(&first, "2026-12-01");
+        known.record(&batch(&["a"]), "2026-12-02");
         let expected = KnownFinding {
             campaign: "a".to_owned(),
             check: "monotonic-reads".to_owned(),
@@ -150,7 +153,7 @@ mod tests {
         };
         assert_eq!(known.findings, [expected]);
         let mut third = batch(&["a", "b"]);
-        known.mark(&mut third);
+        known.mark_findings(&mut third);
         assert_eq!(third.notes, ["Findings: 1 new, 1 known from earlier batches."]);
         let rows = third.rows();
         let since: Vec<_> = rows.iter().map(|row| (row.campaign.to_owned(), row.known_since())).collect();
@@ -169,7 +172,7 @@ mod tests {
             notes: BTreeMap::new(),
         };
         let mut known = KnownFindings { findings: names.iter().map(finding).collect() };
-        known.add(&Night::default(), "2026-12-03");
+        known.record(&BatchTally::default(), "2026-12-03");
         assert_eq!(known.findings.len(), FINDINGS_MAX);
         assert!(!known.findings.iter().any(|known| known.campaign == "c7"));
     }

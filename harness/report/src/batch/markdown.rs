@@ -1,4 +1,4 @@
-//! Renders a batch of runs (a [`Night`]) as Markdown for a CI job summary. It lists new findings
+//! Renders a batch of runs (a [`BatchTally`]) as Markdown for a CI job summary. It lists new findings
 //! (unexpected results) from most to least severe, then known findings, then the campaigns. All
 //! untrusted text is escaped.
 
@@ -6,8 +6,9 @@ use std::fmt::Write;
 
 use hearsay_support::internal::OrderBy;
 
+use super::Row;
 use super::matrix::{Entry, Matrix, Table};
-use super::{CampaignTally, Night, Row};
+use crate::batch::tally::{BatchTally, CampaignTally};
 use crate::counted;
 
 /// The maximum number of characters in a cell. The JUnit file and the store have the full text.
@@ -17,12 +18,12 @@ const OMISSION_NOTE_BYTES: usize = 200;
 
 /// Renders the batch in at most `bytes_max` bytes, and counts the rows that do not fit. Returns
 /// `None` if the headline does not fit.
-pub fn markdown(batch: &Night, bytes_max: usize) -> Option<String> {
+pub fn markdown(batch: &BatchTally, bytes_max: usize) -> Option<String> {
     markdown_with_matrix(batch, &Matrix::default(), bytes_max)
 }
 
 /// Renders the batch like [`markdown()`], with the table of a matrix at the top.
-pub fn markdown_with_matrix(batch: &Night, matrix: &Matrix, bytes_max: usize) -> Option<String> {
+pub fn markdown_with_matrix(batch: &BatchTally, matrix: &Matrix, bytes_max: usize) -> Option<String> {
     let mut page = BoundedText { text: String::new(), bytes_max: bytes_max.saturating_sub(OMISSION_NOTE_BYTES) };
     let outcome = batch.outcome();
     let head = format!("## Hearsay: {}\n\n{}\n\n", outcome.words(), matrix.headline(batch));
@@ -54,8 +55,11 @@ pub fn markdown_with_matrix(batch: &Night, matrix: &Matrix, bytes_max: usize) ->
         let header = "| campaign | verdict | runs |\n|---|---|---|\n";
         page.table(header, "campaign", tallies.into_iter().map(format_campaign));
     }
-    for gap in batch.campaigns.iter().flat_map(CampaignTally::gaps) {
+    for gap in batch.gaps() {
         page.push(&format!("{}\n\n", format_cell(&gap)));
+    }
+    for (model, counts) in batch.coverage().opportunities() {
+        page.push(&format!("- {}\n", format_cell(&format!("Opportunities for {model} to fail: {counts}"))));
     }
     Some(page.text)
 }
@@ -178,9 +182,9 @@ mod tests {
         let mut green = CampaignTally::new("calm", "");
         green.outcome = Outcome::AsExpected;
         green.by_outcome.insert(Outcome::AsExpected, 7);
-        let batch = Night {
+        let batch = BatchTally {
             campaigns: vec![green, failing("small", "It went backward.\nSo no order fits.")],
-            ..Night::default()
+            ..BatchTally::default()
         };
         let expected = "## Hearsay: VIOLATION\n\n2 campaigns (1 not as expected), 11 runs\n\n\
             | verdict | finding | runs | explanation | replay |\n|---|---|---|---|---|\n\
@@ -193,7 +197,7 @@ mod tests {
 
     #[test]
     fn known_findings_follow_new_ones() {
-        let mut batch = Night { campaigns: vec![failing("old", ""), failing("new", "")], ..Night::default() };
+        let mut batch = BatchTally { campaigns: vec![failing("old", ""), failing("new", "")], ..BatchTally::default() };
         let known = KnownFinding {
             campaign: "old".to_owned(),
             check: "monotonic-reads".to_owned(),
@@ -202,7 +206,7 @@ mod tests {
             last: "2026-12-22".to_owned(),
             notes: BTreeMap::new(),
         };
-        KnownFindings { findings: vec![known] }.mark(&mut batch);
+        KnownFindings { findings: vec![known] }.mark_findings(&mut batch);
         let text = markdown(&batch, CAPACITY).expect("there is room");
         let position = |needle: &str| text.find(needle).unwrap_or_else(|| panic!("{needle} is not in\n{text}"));
         let known =
@@ -217,7 +221,7 @@ mod tests {
     #[test]
     fn untrusted_text_is_escaped() {
         let hostile = "a|b `c` <img src=x> [d](e) *f* __g__ \\| & ~~h~~\u{1b}\r\n| i |";
-        let batch = Night { campaigns: vec![failing(hostile, hostile)], ..Night::default() };
+        let batch = BatchTally { campaigns: vec![failing(hostile, hostile)], ..BatchTally::default() };
         let text = markdown(&batch, CAPACITY).expect("there is room");
         for line in text.lines().filter(|line| line.starts_with('|')) {
             assert!([4, 6].contains(&line.matches('|').count()), "{line}");
@@ -229,7 +233,7 @@ mod tests {
     #[test]
     fn omitted_rows_are_counted() {
         let campaigns: Vec<CampaignTally> = (0..500).map(|n| failing(&format!("c{n}"), &"x".repeat(900))).collect();
-        let batch = Night { campaigns, ..Night::default() };
+        let batch = BatchTally { campaigns, ..BatchTally::default() };
         for bytes_max in [300, 1_000, 10_000, 100_000] {
             let text = markdown(&batch, bytes_max).expect("there is room for the headline");
             assert!(text.len() <= bytes_max, "{} of {bytes_max}", text.len());

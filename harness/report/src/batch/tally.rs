@@ -1,4 +1,4 @@
-//! Aggregates the results of many runs. A [`Night`] is a batch of campaigns. It has one
+//! Aggregates the results of many runs. A [`BatchTally`] is a batch of campaigns. It has one
 //! [`CampaignTally`] per campaign, which has one [`Check`] per checker, which has one [`Finding`]
 //! per kind of unexpected result. Tallies of the same campaign can be added, so that a batch can be
 //! split across machines.
@@ -14,7 +14,9 @@ use hearsay_engine::report::ProblemKind;
 use hearsay_support::internal::OrderBy;
 use serde::{Deserialize, Serialize};
 
+use super::coverage::CoverageTally;
 use super::labels::label;
+use super::stored::StoredTally;
 use crate::unavailable::clause;
 
 /// The maximum number of seeds recorded per finding.
@@ -25,12 +27,9 @@ pub(super) const EXPLANATION_CHARS_MAX: usize = 2_000;
 /// The name of the check that the requested runs took place. Every campaign has this check.
 pub const RUNS: &str = "runs";
 
-/// The name of the check whose findings are the parts that runs did not test. They fail no run.
-pub(super) const COVERAGE: &str = "coverage";
-
 /// The results of a batch of campaigns, such as a nightly run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Night {
+pub struct BatchTally {
     /// One tally for each campaign.
     pub campaigns: Vec<CampaignTally>,
     /// Problems of the batch itself, such as a missing shard, as titles and messages.
@@ -43,6 +42,7 @@ pub struct Night {
 
 /// The aggregate results of all runs of one campaign.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(from = "StoredTally", into = "StoredTally")]
 pub struct CampaignTally {
     /// The campaign's name.
     pub campaign: String,
@@ -56,11 +56,14 @@ pub struct CampaignTally {
     pub by_outcome: BTreeMap<Outcome, u64>,
     /// The total wall-clock time, in seconds.
     pub real_s: f64,
-    /// The results of each checker, by name. An assertion that a run should reach also has an entry, whose
-    /// name starts with `reached: ` and which counts the runs that reached it.
+    /// The results of each checker, by name.
     pub checkers: BTreeMap<String, Check>,
     /// Problems that no checker covers, by kind, such as `a node died`. Also contains [`RUNS`].
     pub problems: BTreeMap<String, Check>,
+    /// For each assertion that a run should reach, the number of runs that reached it.
+    pub goals: BTreeMap<String, u64>,
+    /// The account of what the runs tested.
+    pub coverage: CoverageTally,
 }
 
 /// The results of one checker, or one kind of problem, across runs.
@@ -214,11 +217,12 @@ impl CampaignTally {
             real_s: 0.0,
             checkers: BTreeMap::new(),
             problems: [(RUNS.to_owned(), Check::default())].into(),
+            goals: BTreeMap::new(),
+            coverage: CoverageTally::default(),
         }
     }
 
     /// Counts a run. `replay` is a command that repeats it on any machine.
-    #[doc(hidden)]
     pub fn record_run(&mut self, report: &RunReport, replay: &str) {
         self.count_run(report.outcome);
         let example = |said: &str| Example {
@@ -257,13 +261,9 @@ impl CampaignTally {
             }
         }
 
-        for (title, gap) in report.coverage.gaps() {
-            let check = self.checkers.entry(COVERAGE.to_owned()).or_default();
-            check.record_finding(&title, Outcome::AsExpected, example(&gap.explanation));
-        }
-
+        self.coverage.record(&report.coverage);
         for (goal, is_reached) in goals(&report.verdicts) {
-            self.checkers.entry(goal.to_owned()).or_default().runs += u64::from(is_reached);
+            *self.goals.entry(goal[GOAL_PREFIX.len()..].to_owned()).or_default() += u64::from(is_reached);
         }
 
         // A run counts once, however many problems of one kind it has.
@@ -282,7 +282,6 @@ impl CampaignTally {
 
     /// Records, for each finding of the already counted run `first`, whether its replay `retry` has
     /// it too.
-    #[doc(hidden)]
     pub fn record_retry(&mut self, first: &RunReport, retry: &RunReport) {
         let [first, retry] = [first, retry].map(|report| {
             let mut single_run = CampaignTally::new("", "");
@@ -342,14 +341,8 @@ impl CampaignTally {
     }
 
     /// Returns a paragraph for each part that some runs did not test.
-    #[doc(hidden)]
-    pub fn gaps(&self) -> Vec<String> {
-        let findings = self.checkers.get(COVERAGE).into_iter().flat_map(|check| &check.findings);
-        let describe = |(title, Finding { runs, example, .. }): (&String, &Finding)| {
-            let all = crate::counted(self.runs(), "run");
-            format!("Not tested in {runs} of {all} of {}: {title}. {}", self.campaign, example.said)
-        };
-        findings.map(describe).collect()
+    pub(super) fn gaps(&self) -> Vec<String> {
+        self.coverage.gaps(&self.campaign, self.runs())
     }
 
     /// Describes the runs, such as `2 VIOLATION, 98 as expected`.
@@ -366,6 +359,10 @@ impl CampaignTally {
         self.real_s += other.real_s;
         for (outcome, runs) in other.by_outcome {
             *self.by_outcome.entry(outcome).or_default() += runs;
+        }
+        self.coverage.add(&other.coverage);
+        for (message, runs) in other.goals {
+            *self.goals.entry(message).or_default() += runs;
         }
         for (name, check) in other.checkers {
             self.checkers.entry(name).or_default().add(check);
@@ -393,7 +390,7 @@ pub struct Row<'a> {
     pub said: &'a str,
 }
 
-impl Night {
+impl BatchTally {
     /// Returns the worst outcome. A batch without campaigns has the outcome `NothingRan`.
     pub fn outcome(&self) -> Outcome {
         let campaigns = self.campaigns.iter().map(|tally| tally.outcome);
@@ -415,37 +412,65 @@ impl Night {
         format!("{campaigns}{verdict}, {runs}{}", unavailable_clause(&self.campaigns))
     }
 
+    /// Returns the sum of the accounts of all campaigns.
+    pub(super) fn coverage(&self) -> CoverageTally {
+        let mut sum = CoverageTally::default();
+        self.campaigns.iter().for_each(|tally| sum.add(&tally.coverage));
+        sum
+    }
+
+    /// Returns a paragraph for each part of a campaign that some runs did not test.
+    pub(crate) fn gaps(&self) -> Vec<String> {
+        self.campaigns.iter().flat_map(CampaignTally::gaps).collect()
+    }
+
+    /// Renders the account of what the runs tested, for a terminal.
+    pub fn coverage_text(&self) -> String {
+        self.coverage().text_with(&self.gaps())
+    }
+
     /// Returns the new findings, worst first, followed by the known findings, most frequent first.
     pub fn rows(&self) -> Vec<Row<'_>> {
-        let batch_problems = self.problems.iter().map(|(kind, said)| Row {
-            outcome: Outcome::Unknown,
-            campaign: "",
-            check: "",
-            kind,
-            finding: None,
-            said,
-        });
-        let campaign_findings = self.campaigns.iter().flat_map(|tally| {
-            tally.checkers.iter().chain(&tally.problems).flat_map(|(check, found)| {
-                found.findings.iter().map(|(kind, finding)| Row {
-                    outcome: finding.outcome,
-                    campaign: &tally.campaign,
-                    check,
-                    kind,
-                    finding: Some(finding),
-                    said: &finding.example.said,
-                })
-            })
-        });
-        let mut rows: Vec<Row<'_>> = batch_problems.chain(campaign_findings).collect();
-        rows.retain(|row| row.outcome != Outcome::AsExpected);
-        rows.order_by_key(|row| {
-            let runs = row.finding.map_or(u64::MAX, |finding| finding.runs);
-            let is_known = row.known_since().is_some();
-            (is_known, Reverse((Some(row.outcome).filter(|_| !is_known), runs)))
-        });
-        rows
+        rows_of(
+            &self.problems,
+            self.campaigns.iter().map(|tally| (&tally.campaign, [&tally.checkers, &tally.problems])),
+        )
     }
+}
+
+/// Returns the rows for the problems of a batch, and for the checks of each named campaign.
+pub(crate) fn rows_of<'a>(
+    problems: &'a BTreeMap<String, String>,
+    campaigns: impl Iterator<Item = (&'a String, [&'a BTreeMap<String, Check>; 2])>,
+) -> Vec<Row<'a>> {
+    let batch_problems = problems.iter().map(|(kind, said)| Row {
+        outcome: Outcome::Unknown,
+        campaign: "",
+        check: "",
+        kind,
+        finding: None,
+        said,
+    });
+    let campaign_findings = campaigns.flat_map(|(campaign, checks)| {
+        checks.into_iter().flatten().flat_map(move |(check, found)| {
+            found.findings.iter().map(move |(kind, finding)| Row {
+                outcome: finding.outcome,
+                campaign,
+                check,
+                kind,
+                finding: Some(finding),
+                said: &finding.example.said,
+            })
+        })
+    });
+    let mut rows: Vec<Row<'_>> = batch_problems.chain(campaign_findings).collect();
+    rows.retain(|row| row.outcome != Outcome::AsExpected);
+    rows.order_by_key(|row| {
+        let runs = row.finding.map_or(u64::MAX, |finding| finding.runs);
+        let is_known = row.known_since().is_some();
+        (is_known, Reverse((Some(row.outcome).filter(|_| !is_known), runs)))
+    });
+    rows
 }
 
 impl Row<'_> {
@@ -490,10 +515,8 @@ pub fn unavailable_clause(campaigns: &[CampaignTally]) -> String {
 fn untested_clause(campaigns: &[CampaignTally]) -> String {
     const NAMED_MAX: usize = 10;
     let mut runs: BTreeMap<&str, u64> = BTreeMap::new();
-    for (name, check) in campaigns.iter().flat_map(|tally| &tally.checkers) {
-        if let Some(message) = name.strip_prefix(GOAL_PREFIX) {
-            *runs.entry(message).or_default() += check.runs;
-        }
+    for (message, count) in campaigns.iter().flat_map(|tally| &tally.goals) {
+        *runs.entry(message).or_default() += count;
     }
 
     runs.retain(|_, runs| *runs == 0);
@@ -575,16 +598,16 @@ pub(super) mod tests {
         let mut tally = CampaignTally::new("small", "");
         let example = failing("", "").checkers["monotonic-reads"].findings["stale-read"].example.clone();
         tally.problems.entry(stored.to_owned()).or_default().record_finding(stored, Outcome::Unknown, example);
-        let batch = Night { campaigns: vec![tally], ..Night::default() };
+        let batch = BatchTally { campaigns: vec![tally], ..BatchTally::default() };
         assert_eq!(batch.rows()[0].title(), "small: a fault did not take effect");
-        let xml = super::super::junit(&batch);
+        let xml = crate::internal::junit(&batch);
         assert!(xml.contains(r#"message="a fault did not take effect: seed 4" type="a fault never bit""#), "{xml}");
     }
 
     #[test]
     fn a_batch_without_runs_does_not_pass() {
-        assert_eq!(Night::default().outcome(), Outcome::NothingRan);
+        assert_eq!(BatchTally::default().outcome(), Outcome::NothingRan);
         let campaigns = vec![CampaignTally::new("small", "")];
-        assert_eq!(Night { campaigns, ..Night::default() }.outcome(), Outcome::NothingRan);
+        assert_eq!(BatchTally { campaigns, ..BatchTally::default() }.outcome(), Outcome::NothingRan);
     }
 }

@@ -1,5 +1,6 @@
 //! Module paths and method names that earlier releases published.
 
+pub(crate) mod batch;
 pub(crate) mod page;
 pub(crate) mod reports;
 

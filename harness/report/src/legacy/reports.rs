@@ -58,13 +58,13 @@ impl CampaignTally {
     /// it too.
     #[inline]
     pub fn add_retry(&mut self, first: &RunReport, retry: &RunReport) {
-        self.record_retry(&first.into(), &retry.into())
+        self.change(|tally| tally.record_retry(&first.into(), &retry.into()));
     }
 
     /// Counts a run. `replay` is a command that repeats it on any machine.
     #[inline]
     pub fn add_run(&mut self, report: &RunReport, replay: &str) {
-        self.record_run(&report.into(), replay)
+        self.change(|tally| tally.record_run(&report.into(), replay));
     }
 }
 

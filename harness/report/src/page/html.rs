@@ -24,8 +24,8 @@ use crate::logs::LogExcerpt;
 use crate::unavailable::unavailable_in_run;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::gossip::Curve;
-use hearsay_engine::internal::Coverage;
 use hearsay_engine::internal::RunReport;
+use hearsay_engine::internal::{Coverage, describe_opportunities};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations};
 
 const SCRIPT: &str = concat!(include_str!("page.js"), include_str!("input.js"), include_str!("logs.js"));
@@ -263,7 +263,7 @@ fn render_coverage(coverage: &Coverage) -> Markup {
         @if !counted.is_empty() {
             section {
                 h2 { (crate::text::OPPORTUNITIES_HEADING) }
-                ul { @for covered in counted { li { b { (covered.model) } ": " (covered.describe_opportunities()) } } }
+                ul { @for covered in counted { li { b { (covered.model) } ": " (describe_opportunities(&covered.opportunities)) } } }
             }
         }
         @if coverage.gaps().next().is_some() {

@@ -1,5 +1,5 @@
 //! `hearsay run` with several campaigns or with report files. This is called a batch, and a
-//! [`Night`] holds its results. Each campaign runs in a child process, unless the campaigns share
+//! [`BatchTally`] holds its results. Each campaign runs in a child process, unless the campaigns share
 //! a pool of runs ([`pooled`]).
 
 use std::collections::BTreeSet;
@@ -14,8 +14,9 @@ use hearsay_batch::internal::{
 };
 use hearsay_batch::reports::{Notice, OutputPaths, Outputs, ResultsFile};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
+use hearsay_report::batch::Row;
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::batch::{Night, Row, unavailable_clause};
+use hearsay_report::internal::{BatchTally, unavailable_clause};
 use hearsay_report::{Layout, counted};
 use serde::Serialize;
 use serde_json::Value;
@@ -109,7 +110,7 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
         (false, false) => {}
     }
 
-    match outputs.end(&batch, &matrix, show) {
+    match outputs.complete(&batch, &matrix, show) {
         Ok(()) if bad_usage && outcome != Outcome::Violation => ExitCode::from(EXIT_USAGE),
         written => exit_after(written, outcome),
     }
@@ -209,10 +210,11 @@ pub(super) fn show(notice: Notice<'_>) {
 
 /// Prints the findings, new ones first, followed by the table of the matrix or by the campaigns.
 /// `page` is the path of the matrix's HTML page.
-pub(super) fn print_batch(batch: &Night, matrix: &Matrix, page: Option<&str>) {
+pub(super) fn print_batch(batch: &BatchTally, matrix: &Matrix, page: Option<&str>) {
     let notes = batch.notes.iter().map(|note| format!("{note}\n"));
-    let gaps = batch.campaigns.iter().flat_map(|tally| tally.gaps()).map(|gap| format!("\n{gap}\n"));
-    announce_wrapped(&notes.chain(batch.rows().iter().map(finding_text)).chain(gaps).collect::<String>());
+    announce_wrapped(
+        &(notes.chain(batch.rows().iter().map(finding_text)).collect::<String>() + &batch.coverage_text()),
+    );
     if !matrix.is_empty() {
         // In a file or a pipe, each configuration stays on one line.
         let width = std::io::stdout().is_terminal().then(|| Layout::terminal().width());
@@ -240,7 +242,7 @@ fn finding_text(row: &Row<'_>) -> String {
 }
 
 /// Renders one line per campaign, followed by the verdict.
-fn campaigns_text(batch: &Night) -> String {
+fn campaigns_text(batch: &BatchTally) -> String {
     let width = batch.campaigns.iter().map(|tally| tally.campaign.chars().count()).max().unwrap_or_default();
     let mut text = if batch.campaigns.is_empty() { "\n" } else { "\nCampaigns\n" }.to_owned();
     for tally in &batch.campaigns {
@@ -251,7 +253,7 @@ fn campaigns_text(batch: &Night) -> String {
     text + &verdict_text(batch)
 }
 
-fn verdict_text(batch: &Night) -> String {
+fn verdict_text(batch: &BatchTally) -> String {
     let outcome = batch.outcome();
     format!(
         "verdict: {} (exit code {}){}\n",

@@ -5,8 +5,9 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use hearsay_batch::explore::{Coverage, Explorer, Options, Progress, ReportedFinding, Search, Summary};
+use hearsay_batch::explore::{Coverage, Explorer, Options, ReportedFinding, Search};
 use hearsay_batch::internal::{Chosen, Job, Processes, Variation, choose_all, is_collection};
+use hearsay_batch::internal::{SearchProgress, SearchSummary};
 use hearsay_batch::reports::{Outputs, ResultsFile};
 use hearsay_batch::{BatchError, Shard};
 use hearsay_engine::internal::judge::shell_word;
@@ -15,8 +16,8 @@ use hearsay_plan::campaign::overrides::Override;
 use hearsay_plan::internal::make_plan;
 use hearsay_report::batch::Retries;
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::batch::unavailable_clause;
 use hearsay_report::counted;
+use hearsay_report::internal::unavailable_clause;
 use serde::Serialize;
 
 use super::args::{OUTPUT, OutputArgs, STORE, set_options};
@@ -81,7 +82,7 @@ pub(crate) struct ExploreArgs {
 #[derive(Serialize)]
 struct Printed<'a> {
     #[serde(flatten)]
-    summary: &'a Summary,
+    summary: &'a SearchSummary,
     page: String,
     state: String,
 }
@@ -108,7 +109,7 @@ pub(crate) fn run(args: &ExploreArgs) -> ExitCode {
 
     let (bar, heartbeat) = (progress_bar(None), Heartbeat::new(&args.campaign));
     bar.enable_steady_tick(Duration::from_millis(200));
-    let show = |Progress { summary, elapsed, announcements, .. }: Progress<'_>| {
+    let show = |SearchProgress { summary, elapsed, announcements, .. }: SearchProgress<'_>| {
         for line in announcements {
             bar.suspend(|| announce_wrapped(&format!("after {} s, {line}\n", elapsed.as_secs())));
         }
@@ -128,7 +129,7 @@ pub(crate) fn run(args: &ExploreArgs) -> ExitCode {
     } else {
         print_summary(&summary_text(&printed));
     }
-    exit_after(outputs.end(&summary.batch, &Matrix::default(), super::batch::show), summary.outcome)
+    exit_after(outputs.complete(&summary.batch, &Matrix::default(), super::batch::show), summary.outcome)
 }
 
 impl ExploreArgs {
@@ -186,7 +187,7 @@ impl ExploreArgs {
     }
 }
 
-fn coverage_text(summary: &Summary) -> String {
+fn coverage_text(summary: &SearchSummary) -> String {
     let Coverage { sites, pairs, tried, .. } = summary.coverage;
     format!("{}, {tried} of {pairs} pairs tried", counted(sites as u64, "site"))
 }

@@ -5,11 +5,12 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_batch::SHARDS_MAX;
-use hearsay_batch::reports::{Outputs, merge};
+use hearsay_batch::internal::merge;
+use hearsay_batch::reports::Outputs;
 use hearsay_engine::exit::Outcome;
-use hearsay_report::batch::Night;
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::counted;
+use hearsay_report::internal::BatchTally;
 use serde::Serialize;
 
 use super::args::OutputArgs;
@@ -39,7 +40,7 @@ struct Merged<'a> {
     outcome: Outcome,
     exit_code: u8,
     #[serde(flatten)]
-    batch: &'a Night,
+    batch: &'a BatchTally,
     #[serde(skip_serializing_if = "Matrix::is_empty")]
     matrix: &'a Matrix,
 }
@@ -57,18 +58,18 @@ pub(crate) fn run(args: &MergeArgs) -> ExitCode {
 
 /// Prints merged results and writes their reports. `page` is the path of the matrix's HTML page.
 pub(super) fn report_merged(
-    mut batch: Night,
+    mut batch: BatchTally,
     matrix: &Matrix,
     page: Option<&str>,
     mut outputs: Outputs,
     json: bool,
 ) -> ExitCode {
-    outputs.mark_known(&mut batch);
+    outputs.mark_known_findings(&mut batch);
     let outcome = batch.outcome();
     if json {
         print_json(&Merged { outcome, exit_code: outcome.exit_code(), batch: &batch, matrix });
     } else {
         print_batch(&batch, matrix, page);
     }
-    exit_after(outputs.end(&batch, matrix, show), outcome)
+    exit_after(outputs.complete(&batch, matrix, show), outcome)
 }

@@ -22,8 +22,9 @@ use hearsay_workloads::Expectation;
 use serde::{Deserialize, Serialize};
 
 use self::stale_reads::StaleReads;
+use super::Example;
 use super::tally::EXPLANATION_CHARS_MAX;
-use super::{Example, Night};
+use crate::batch::tally::BatchTally;
 
 pub(super) use html::render_matrix;
 pub use operations::Operations;
@@ -112,7 +113,8 @@ impl Matrix {
     }
 
     /// Copies each configuration's outcome and number of runs from its tally.
-    pub fn update_outcomes(&mut self, batch: &Night) {
+    #[doc(hidden)]
+    pub fn copy_outcomes(&mut self, batch: &BatchTally) {
         for row in &mut self.configurations {
             let tally = batch.campaigns.iter().find(|tally| tally.campaign == row.name && tally.command == row.command);
             if let Some(tally) = tally {
@@ -122,7 +124,7 @@ impl Matrix {
     }
 
     /// Summarizes the batch, whose tallies are configurations unless the matrix is empty.
-    pub(super) fn headline(&self, batch: &Night) -> String {
+    pub(super) fn headline(&self, batch: &BatchTally) -> String {
         batch.headline(if self.is_empty() { "campaign" } else { "configuration" })
     }
 

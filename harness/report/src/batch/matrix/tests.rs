@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::batch::{html_with_matrix, markdown_with_matrix};
+use crate::internal::{html_with_matrix, markdown_with_matrix};
 
 /// Returns a report with these verdicts, each given as checker, expectation and judgement.
 fn report(seed: u64, verdicts: &[[&str; 3]]) -> RunReport {
@@ -84,7 +84,7 @@ fn the_percentile_covers_the_operations_of_all_runs() {
 #[test]
 fn violated_cells_link_to_the_counterexample_with_the_lowest_seed() {
     let matrix = merged(["violated", "holds", "violated"]);
-    let page = html_with_matrix(&Night::default(), &matrix, &|directory| Some(format!("{directory}/report.html")));
+    let page = html_with_matrix(&BatchTally::default(), &matrix, &|directory| Some(format!("{directory}/report.html")));
     for expected in [
         r##"href="#counterexample-0-1""##,
         r#"id="counterexample-0-1""#,
@@ -95,7 +95,7 @@ fn violated_cells_link_to_the_counterexample_with_the_lowest_seed() {
     ] {
         assert!(page.contains(expected), "{expected} is not in\n{page}");
     }
-    let markdown = markdown_with_matrix(&Night::default(), &matrix, 10_000).unwrap();
+    let markdown = markdown_with_matrix(&BatchTally::default(), &matrix, 10_000).unwrap();
     assert!(
         markdown.contains("| strong | VIOLATED 2/3 | - | holds 3/3 | 98.0% | 2 ms | 3 ms | as expected |"),
         "{markdown}"

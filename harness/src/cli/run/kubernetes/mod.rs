@@ -10,10 +10,11 @@ use std::sync::Arc;
 use hearsay_batch::reports::{Outputs, ResultsFile};
 use hearsay_batch::{BatchError, freeze_inputs, watch_signals_in_stages};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_kubernetes::{Error, Event, Finished, Inventory, Job, act_in_pod};
-use hearsay_report::batch::Night;
+use hearsay_kubernetes::internal::Finished;
+use hearsay_kubernetes::{Error, Event, Inventory, Job, act_in_pod};
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::counted;
+use hearsay_report::internal::BatchTally;
 
 use super::batch::show;
 use super::heartbeat::Heartbeat;
@@ -70,7 +71,7 @@ fn open_outputs(task: &Task) -> Result<Outputs, BatchError> {
     let mut outputs = outputs.with_results(task.results.as_deref().map(create).transpose()?);
 
     let problem = ("the batch did not end".to_owned(), "its Job was not created, or the command was killed".to_owned());
-    outputs.write_files(&Night { problems: [problem].into(), ..Night::default() }, &Matrix::default())?;
+    outputs.update_files(&BatchTally { problems: [problem].into(), ..BatchTally::default() }, &Matrix::default())?;
     Ok(outputs)
 }
 
@@ -83,7 +84,7 @@ fn run_job(task: &Task, job: &Job<'_>) -> Result<Finished, Error> {
     show_inventory(job.inventory());
 
     let (bar, heartbeat) = (progress_bar(None), Heartbeat::new("the Job"));
-    let finished = job.run(&interrupted, &|event| match event {
+    let finished = job.execute(&interrupted, &|event| match event {
         Event::Progress(runs, shards) => {
             heartbeat.set(format!("{}, {shards}", counted(runs, "run")));
             bar.set_position(runs);
@@ -119,7 +120,7 @@ fn report(task: &Task, Finished { batch, matrix, error, .. }: Finished, mut outp
     match &error {
         // Without any result, a list of missing shards would only bury the error.
         Some(error) if batch.runs() == 0 && !is_violated => {
-            outputs.end(&batch, &matrix, show).unwrap_or_else(|error| print_error(&error));
+            outputs.complete(&batch, &matrix, show).unwrap_or_else(|error| print_error(&error));
             return report_error(error);
         }
         Some(error) => print_error(error),

@@ -1,0 +1,99 @@
+//! The account of what several runs tested together.
+
+use std::collections::BTreeMap;
+
+use hearsay_engine::internal::{Coverage, describe_opportunities};
+use serde::{Deserialize, Serialize};
+
+use crate::counted;
+use crate::text::OPPORTUNITIES_HEADING;
+
+/// The sum of the [`Coverage`] of some runs. It does not depend on their order.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CoverageTally {
+    /// For each model, the number of opportunities for each kind of failure.
+    opportunities: BTreeMap<String, BTreeMap<String, u64>>,
+    /// The parts that some runs did not test, by title.
+    untested: BTreeMap<String, Untested>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Untested {
+    runs: u64,
+    explanation: String,
+}
+
+impl CoverageTally {
+    /// Counts a run.
+    pub fn record(&mut self, coverage: &Coverage) {
+        for covered in coverage.models.iter().filter(|covered| !covered.opportunities.is_empty()) {
+            self.add_opportunities(&covered.model, &covered.opportunities);
+        }
+        for (title, gap) in coverage.gaps() {
+            self.add_untested(title, 1, &gap.explanation);
+        }
+    }
+
+    pub(super) fn add(&mut self, other: &CoverageTally) {
+        for (model, counts) in &other.opportunities {
+            self.add_opportunities(model, counts);
+        }
+        for (title, part) in &other.untested {
+            self.add_untested(title.clone(), part.runs, &part.explanation);
+        }
+    }
+
+    fn add_opportunities(&mut self, model: &str, counts: &BTreeMap<String, u64>) {
+        let sums = self.opportunities.entry(model.to_owned()).or_default();
+        for (name, count) in counts {
+            let sum = sums.entry(name.clone()).or_default();
+            *sum = sum.saturating_add(*count);
+        }
+    }
+
+    fn add_untested(&mut self, title: String, runs: u64, explanation: &str) {
+        let part = self.untested.entry(title).or_insert(Untested { runs: 0, explanation: explanation.to_owned() });
+        part.runs = part.runs.saturating_add(runs);
+        if explanation < part.explanation.as_str() {
+            explanation.clone_into(&mut part.explanation);
+        }
+    }
+
+    /// Returns whether there is nothing to report.
+    pub fn is_empty(&self) -> bool {
+        self.opportunities.is_empty() && self.untested.is_empty()
+    }
+
+    /// Returns each model with a description of its opportunities.
+    pub(super) fn opportunities(&self) -> impl Iterator<Item = (&str, String)> {
+        self.opportunities.iter().map(|(model, counts)| (model.as_str(), describe_opportunities(counts)))
+    }
+
+    pub(super) fn untested_titles(&self) -> Vec<&str> {
+        self.untested.keys().map(String::as_str).collect()
+    }
+
+    /// Returns a paragraph for each part that some of the `runs` of a campaign did not test.
+    pub(super) fn gaps(&self, campaign: &str, runs: u64) -> Vec<String> {
+        let all = counted(runs, "run");
+        let describe = |(title, Untested { runs, explanation }): (&String, &Untested)| {
+            format!("Not tested in {runs} of {all} of {campaign}: {title}. {explanation}")
+        };
+        self.untested.iter().map(describe).collect()
+    }
+
+    /// Renders the account of the `runs` of one campaign for a terminal.
+    pub fn text(&self, campaign: &str, runs: u64) -> String {
+        self.text_with(&self.gaps(campaign, runs))
+    }
+
+    pub(super) fn text_with(&self, gaps: &[String]) -> String {
+        let mut text = String::new();
+        if !self.opportunities.is_empty() {
+            text = format!("\n{OPPORTUNITIES_HEADING}\n");
+            text.extend(self.opportunities().map(|(model, counts)| format!("  {model}: {counts}\n")));
+        }
+        text.extend(gaps.iter().map(|gap| format!("\n{gap}\n")));
+        text
+    }
+}
