@@ -2,7 +2,8 @@
 
 Options: boot=SECONDS (the time to start), repair=SECONDS (the interval; 0 repairs only when a node starts),
 disk=memory (keeps the data only in memory), latency=SECONDS (the time for each request of a client),
-commit=SECONDS (the additional time for each write), reads=repair (pushes a key to the peers after each read).
+commit=SECONDS (the additional time for each write), reads=repair (pushes a key to the peers after each read),
+frozen=SECONDS (the time after a start in which the node refuses writes).
 """
 
 import contextlib
@@ -18,8 +19,8 @@ Message = dict[str, Any]
 Peer = tuple[str, int]
 
 address, data, others = sys.argv[1:4]
-options = {"boot": "0", "repair": "1", "disk": "yes", "latency": "0", "commit": "0", "reads": "plain"}
-options.update(option.split("=") for option in sys.argv[4:])
+options = {"boot": "0", "repair": "1", "disk": "yes", "latency": "0", "commit": "0", "reads": "plain", "frozen": "0"}
+options |= dict(option.split("=") for option in sys.argv[4:])
 peers = [(peer, 7000) for peer in others.split(",")]
 store: Message = {}
 log: int | None = None
@@ -52,6 +53,8 @@ def serve(request: Message, sender: Peer) -> None:
         send_all([sender])
     elif request["op"] == "merge":
         merge(request["entries"])
+    elif request["op"] in ("write", "delete", "add") and time.monotonic() < started + float(options["frozen"]):
+        send({"fail": "read-only"}, [sender])
     elif request["op"] in ("write", "delete", "add"):
         time.sleep(float(options["commit"]))
         key = f"{request['key']}/{time.time_ns()}" if request["op"] == "add" else request["key"]
@@ -86,7 +89,8 @@ udp.bind((address, 7000))
 udp.settimeout(0.1)
 send({"op": "hello"}, peers)
 send_all(peers)
-repaired = time.monotonic()
+started = time.monotonic()
+repaired = started
 while True:
     if 0 < float(options["repair"]) < time.monotonic() - repaired:
         repaired = time.monotonic()

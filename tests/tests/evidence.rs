@@ -46,13 +46,69 @@ fn a_store_that_repairs_only_at_startup_fails_however_slowly_it_starts() {
 }
 
 #[test]
+fn a_partition_waits_until_the_restarted_nodes_accept_writes() {
+    require!(python);
+
+    let place = store();
+    run(&place, "register", "frozen: '6', repair: '0'", &[]).expect_code(3);
+    run(&place, "register", "frozen: '6'", &[]).expect_code(0);
+}
+
+#[test]
+fn the_probe_of_deletes_waits_until_the_cluster_accepts_writes() {
+    require!(python);
+
+    let place = store();
+    let subject = fs::read_to_string(place.path().join("register.yaml")).unwrap();
+    place.file("register.yaml", &subject.replace("deletes: permanent\n", ""));
+    let output = place.run(&[
+        "run",
+        "register.yaml",
+        "--set",
+        "frozen=9",
+        "--set",
+        "faults=null",
+        "--set",
+        "phases={warmup: 2s}",
+    ]);
+    output.expect_code(0);
+    assert!(!output.stdout.contains("Not tested: deletes"), "{}", output.stdout);
+}
+
+#[test]
+fn every_summary_of_a_batch_has_the_account_of_its_runs() {
+    hearsay_tests::run_as_computation();
+    let place = store();
+    let seeds = ["run", "no-anti-entropy.yaml", "--sim", "--seed", "1", "--seeds", "2", "--set", "cold_keys=0"];
+    let run = |options: &[&str]| place.run(&[&seeds, options].concat());
+    let gap = "Not tested in 2 of 2 runs";
+    run(&[]).expect_code(0).expect_output(gap).expect_output("repair 0");
+    let summary: Value = serde_json::from_str(&run(&["--json"]).stdout).unwrap();
+    assert_eq!(summary["coverage"]["untested"]["repair (convergence)"]["runs"], 2);
+    let keys = summary["coverage"]["opportunities"]["convergence"]["divergence"].as_u64().unwrap();
+
+    for shard in ["1/2", "2/2"] {
+        run(&["--shard", shard, "--results", "results"]).expect_code(0);
+    }
+    let merge = ["merge", "results", "--junit", "a.xml", "--html", "a.html", "--summary", "a.md", "--known", "known"];
+    place.run(&merge).expect_code(0).expect_output(gap);
+    let read = |name: &str| fs::read_to_string(place.path().join(name)).unwrap();
+    for report in ["a.xml", "a.html", "a.md"].map(read) {
+        assert!(report.contains(gap) && report.contains(&format!("divergence {keys},")), "{report}");
+    }
+    assert!(!read("known").contains("repair"), "an untested part is not a finding");
+}
+
+#[test]
 fn read_repair_is_no_evidence_of_anti_entropy_in_a_set_or_a_counter() {
     require!(python);
 
     for workload in ["set", "counter"] {
         let place = store();
-        run(&place, workload, "reads: repair, repair: '0'", &[]).expect_code(2).expect_output("`cold_keys:");
-        place.run(&["check", "store/latest"]).expect_code(2);
+        run(&place, workload, "reads: repair, repair: '0'", &[]).expect_code(3);
+        run(&place, workload, "reads: repair, repair: '0'", &["--set", "cold_keys=0"])
+            .expect_code(0)
+            .expect_output("Not tested: repair");
 
         // The first repair comes several seconds after the workload.
         run(&place, workload, "reads: repair, repair: '9'", &["--set", "converge_within=20s"]).expect_code(0);

@@ -144,6 +144,11 @@ impl<'a> CollectionRun<'a> {
     }
 
     fn witnesses(&self) -> Vec<Witness> {
+        // This setting lets reads repair every key.
+        if self.plan.workload.load().settings.get(Setting::ColdKeys) == Some(0) {
+            return Vec::new();
+        }
+
         let readers = Vec::from_iter(Load::from_plan(self.plan).readers().map(|(node, _)| node));
         let mut keys = Vec::from_iter(self.uses.values());
         keys.order_by_key(|uses| uses.last().map(|last| last.began));

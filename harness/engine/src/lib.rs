@@ -84,7 +84,7 @@ pub mod internal {
     pub use crate::report::staleness::StalenessMeasurement;
     pub use crate::report::types::{PreventedOperations, RunReport};
     pub use crate::report::unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
-    pub use crate::run::run;
+    pub use crate::run::{recovery_limit, run};
     pub use crate::schedule::{load, non_members, timeline};
     pub use crate::semantics::sessions::likely_sessions;
     pub use crate::verdicts::judge;

@@ -251,7 +251,18 @@ impl<'a> Observer<'a> {
         let waited = loop {
             let round = self.primitives().now();
             let extension = self.environment.extension(began, deadline);
-            let answers = join_all(nodes.iter().map(|node| self.poll(*node, timeout, began, None))).await;
+            let answers = join_all(nodes.iter().map(|node| self.poll(*node, timeout, began, None)));
+            // A slow round that began in time would postpone the round that decides.
+            let end = began + deadline + extension;
+            let may_be_cut = self.topic == Topic::Replicas && !was_agreed && !is_final && round < end;
+            let answers = if may_be_cut {
+                match select(answers, self.primitives().sleep_until(end + SHORT_POLL)).await {
+                    Either::Left((answers, _)) => answers,
+                    Either::Right(_) => continue,
+                }
+            } else {
+                answers.await
+            };
             let all_answered = !answers.into_iter().collect::<HarnessResult<Vec<bool>>>()?.contains(&false);
             let (now, waited) = (self.primitives().now(), round.saturating_sub(began));
             let is_late = is_final || waited >= deadline + extension;

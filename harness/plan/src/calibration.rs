@@ -1,7 +1,7 @@
 //! Fits the workload of a standard campaign to the speed of its subject.
 //!
 //! Clients that cannot keep up skip operations, but their keys still retire as planned. A run would then
-//! use many keys and test none of them well. The faults and the phases do not change.
+//! use many keys and test none of them well. The planned faults and phases do not change.
 
 use hearsay_faults::reading::{Value, show_ms};
 use hearsay_workloads::internal::{Setting, WorkloadSpec};
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::campaign::load::is_standard;
 use crate::campaign::overrides::Override;
-use crate::internal::Plan;
+use crate::internal::{Plan, separates_nodes};
 use crate::make::{generate_operations, route_operations};
 
 /// The rates to choose from. The steps are wide, so that most runs of a seed get the same plan.
@@ -19,11 +19,15 @@ const RATES_PER_S: [u32; 11] = [100, 70, 50, 35, 25, 20, 14, 10, 7, 5, 3];
 const USABLE_PERCENT: u64 = 70;
 /// The shortest `client_timeout`, in multiples of the latency.
 const TIMEOUT_LATENCIES: u64 = 5;
+/// The shortest partition, in multiples of the latency. A client must write, read and fail over in it.
+const PARTITION_LATENCIES: u64 = 10;
+/// No partition is lengthened beyond the lowest limit of a wait.
+const PARTITION_MS_MAX: u64 = 30_000;
 /// A workload keeps at least this many of its cold keys.
 const COLD_KEYS_MIN: u64 = 50;
 
 /// The measured speed of a subject.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Speed {
     /// The time that the cluster needed to start.
@@ -33,6 +37,9 @@ pub struct Speed {
     /// The median latency of a write while all clients were writing, if it was measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_ms: Option<u64>,
+    /// The time until which a run holds the partitions that were planned to be shorter.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub partition_min_ms: Option<u64>,
 }
 
 impl Speed {
@@ -53,6 +60,7 @@ impl Speed {
 pub struct Calibration {
     keeps_timeout: bool,
     keeps_cold_keys: bool,
+    keeps_partitions: bool,
 }
 
 impl Calibration {
@@ -65,7 +73,11 @@ impl Calibration {
             (is_workload || DataType::named(section).is_some()) && matches!(&setting.value.value, Value::Map(_))
         };
         let is_free = !sets("rate") && !overrides.iter().any(replaces_workload) && is_standard(name_or_path);
-        is_free.then(|| Calibration { keeps_timeout: sets("client_timeout"), keeps_cold_keys: sets("cold_keys") })
+        is_free.then(|| Calibration {
+            keeps_timeout: sets("client_timeout"),
+            keeps_cold_keys: sets("cold_keys"),
+            keeps_partitions: ["faults", "kinds", "partition", "for"].into_iter().any(sets),
+        })
     }
 }
 
@@ -98,7 +110,10 @@ impl Plan {
         }
         plan.operations = generate_operations(&plan, &plan.workload, plan.phases.load_ms());
         route_operations(&mut plan);
-        plan.speed = Some(speed);
+        let needed_ms = (PARTITION_LATENCIES * speed.slowest_ms()).min(PARTITION_MS_MAX);
+        let has_brief_partition = plan.faults.iter().any(|it| separates_nodes(&it.fault) && it.duration_ms < needed_ms);
+        let partition_min_ms = (has_brief_partition && !request.keeps_partitions).then_some(needed_ms);
+        plan.speed = Some(Speed { partition_min_ms, ..speed });
         plan.validate().is_empty().then_some(plan)
     }
 
@@ -106,13 +121,16 @@ impl Plan {
     pub fn describe_fit(&self) -> Option<String> {
         let load = self.workload.load();
         let cold_keys = load.settings.get(Setting::ColdKeys).map(|count| format!(", `cold_keys: {count}`"));
+        let partitions =
+            self.speed?.partition_min_ms.map(|ms| format!("; partitions were lengthened to {}", show_ms(ms)));
         let write = self.speed?.write_ms.map(|ms| format!(" and a write {ms} ms")).unwrap_or_default();
         Some(format!(
-            "a read took {} ms{write}, so the workload was lowered to `rate: {}`, with `client_timeout: {}`{}",
+            "a read took {} ms{write}, so the workload was lowered to `rate: {}`, with `client_timeout: {}`{}{}",
             self.speed?.read_ms,
             load.rate_per_s,
             show_ms(load.client_timeout_ms),
-            cold_keys.unwrap_or_default()
+            cold_keys.unwrap_or_default(),
+            partitions.unwrap_or_default()
         ))
     }
 }
@@ -124,7 +142,7 @@ mod tests {
     use crate::internal::make_plan;
 
     fn fitted(campaign: &str, read_ms: u64) -> Option<Plan> {
-        make_plan(&load(campaign).unwrap(), 1).fitted(Speed { startup_ms: 900, read_ms, write_ms: None })
+        make_plan(&load(campaign).unwrap(), 1).fitted(Speed { startup_ms: 900, read_ms, ..Speed::default() })
     }
 
     #[test]
@@ -144,10 +162,11 @@ mod tests {
 
     #[test]
     fn slow_writes_lower_the_rate_and_raise_the_timeout() {
-        let speed = Speed { startup_ms: 900, read_ms: 1, write_ms: Some(2_500) };
+        let speed = Speed { startup_ms: 900, read_ms: 1, write_ms: Some(2_500), ..Speed::default() };
         let plan = make_plan(&load("couchdb:set").unwrap(), 1).fitted(speed).unwrap();
         assert!(plan.workload.rate_per_s() <= 5, "{:?}", plan.describe_fit());
         assert_eq!(plan.workload.client_timeout_ms(), 13_000);
+        assert_eq!(plan.speed.unwrap().partition_min_ms, Some(25_000));
     }
 
     #[test]
@@ -162,8 +181,9 @@ mod tests {
         assert!(needs("etcd:set", "nodes=5") && !needs("etcd-members", "nodes=5") && !needs("quickstart", "nodes=5"));
 
         let mut plan = make_plan(&load("couchdb:set").unwrap(), 1);
-        plan.calibration = Calibration::of("couchdb:set", &["client_timeout=2s".parse().unwrap()]);
-        let fitted = plan.fitted(Speed { startup_ms: 900, read_ms: 1_000, write_ms: None }).unwrap();
+        plan.calibration =
+            Calibration::of("couchdb:set", &["client_timeout=2s", "partition.for=3s"].map(|it| it.parse().unwrap()));
+        let fitted = plan.fitted(Speed { startup_ms: 900, read_ms: 1_000, ..Speed::default() }).unwrap();
         let note =
             "a read took 1000 ms, so the workload was lowered to `rate: 3`, with `client_timeout: 2s`, `cold_keys: 50`";
         assert_eq!(fitted.describe_fit().unwrap(), note);

@@ -62,8 +62,8 @@ pub(super) async fn drive<C: Client>(
         tokio::select! {
             biased;
             Some((completion, session, mut client)) = calls.next() => {
-                if let Some(schedule) = client.schedule().filter(|_| completion.kind() == EventType::Ok) {
-                    schedule.report_success();
+                if let Some(schedule) = client.schedule() {
+                    schedule.report_result(completion.kind() == EventType::Ok, completion.is_unconditional_write());
                 }
                 recorder.record(completion)?;
                 sessions.end(session);

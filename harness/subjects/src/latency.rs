@@ -64,7 +64,7 @@ pub(crate) async fn measure(operator: &SubjectOperator, startup: Duration) -> Op
     join_all(clients.iter_mut().map(|client| client.time(Kind::Read))).await;
     let read_ms = under_load_ms(&mut clients, Kind::Read).await?;
     let write_ms = if write_alone.is_some() { under_load_ms(&mut clients, Kind::Write).await } else { None };
-    Some(Speed { startup_ms: startup.as_millis() as u64, read_ms, write_ms })
+    Some(Speed { startup_ms: startup.as_millis() as u64, read_ms, write_ms, partition_min_ms: None })
 }
 
 /// Returns whether the workload has writes, and cannot observe a write to another key. A system that is

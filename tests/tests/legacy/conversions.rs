@@ -68,3 +68,23 @@ fn a_measurement_is_a_verdict_only_in_the_released_report_and_in_json() {
     assert_eq!(serde_json::to_string(&current).unwrap(), serde_json::to_string(&released).unwrap());
     assert_eq!(report::RunReport::from(current), released);
 }
+
+#[test]
+fn a_released_batch_lists_its_goals_as_checkers_and_its_untested_parts_as_notes() {
+    let mut tally = report::batch::CampaignTally::new("c", "hearsay run c");
+    tally.checkers.insert("reached: a retry".to_owned(), report::batch::Check::default());
+    tally.add_crash(7, "it panicked", "hearsay run c --seed 7");
+    let released = report::batch::Night { campaigns: vec![tally], ..Default::default() };
+
+    let current = report::internal::BatchTally::from(&released);
+    assert_eq!(current.campaigns[0].goals, [("a retry".to_owned(), 0)].into());
+    assert_eq!(released.rows()[0].title(), current.rows()[0].title());
+    let mut stored = serde_json::to_value(&current).unwrap();
+    assert_eq!(stored, serde_json::to_value(&released).unwrap());
+    assert_eq!(report::batch::Night::from(current), released);
+
+    stored["campaigns"][0]["coverage"] =
+        serde_json::json!({"opportunities": {}, "untested": {"deletes": {"runs": 1, "explanation": "None."}}});
+    let current: report::internal::BatchTally = serde_json::from_value(stored).unwrap();
+    assert_eq!(report::batch::Night::from(current).notes, ["Not tested in 1 of 1 run of c: deletes. None."]);
+}

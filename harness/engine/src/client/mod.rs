@@ -10,6 +10,7 @@ mod replies;
 mod schedule;
 mod sessions;
 mod values;
+mod write_service;
 
 #[cfg(not(without_legacy))]
 pub use crate::legacy::marks::*;

@@ -15,6 +15,7 @@ use hearsay_plan::internal::{Continuation, Coordinators, Plan};
 use hearsay_support::internal::SortedMap;
 
 use super::Due;
+use super::write_service::WriteService;
 use crate::units::NS_PER_MS;
 
 /// The interval at which a client without operations asks for more.
@@ -37,6 +38,7 @@ struct Shared {
     added: Mutex<Added>,
     /// For each node, the start of the latest operation that succeeded there.
     served: SortedMap<NodeId, AtomicU64>,
+    writes: Mutex<WriteService>,
 }
 
 /// The operations after the planned end.
@@ -61,6 +63,7 @@ impl Pace {
             ended: AtomicU64::new(0),
             added: Mutex::new(added),
             served: nodes.map(|node| (node, AtomicU64::new(0))).collect(),
+            writes: Mutex::default(),
         }))
     }
 
@@ -109,6 +112,10 @@ impl Pace {
         if let Some(latest) = self.0.served.get(&node) {
             latest.fetch_max(started, Ordering::Relaxed);
         }
+    }
+
+    pub(crate) fn writes(&self) -> MutexGuard<'_, WriteService> {
+        self.0.writes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn pause(&self) -> u64 {

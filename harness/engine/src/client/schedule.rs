@@ -101,11 +101,15 @@ impl Schedule {
         self.pace = Some((pace.clone(), client));
     }
 
-    /// Reports that the latest operation succeeded, which shows that its node serves.
+    /// Reports the result of the latest operation, which shows whether its node serves.
     #[doc(hidden)]
-    pub fn report_success(&self) {
-        if let (Some((pace, _)), Some((node, started))) = (&self.pace, self.latest) {
+    pub fn report_result(&self, has_succeeded: bool, is_unconditional_write: bool) {
+        let (Some((pace, _)), Some((node, started))) = (&self.pace, self.latest) else { return };
+        if has_succeeded {
             pace.record_success(node, started);
+        }
+        if is_unconditional_write {
+            pace.writes().record(node, started, has_succeeded);
         }
     }
 

@@ -1,10 +1,11 @@
 //! Chooses the registers that a poll reads. Each key costs one request, so a poll during the workload
 //! reads the keys that are in use and only a few of the others.
 
+use std::cmp::Reverse;
 use std::rc::Rc;
 
 use hearsay_plan::PlannedOperation;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::Action;
 
 use super::NS_PER_MS;
@@ -51,9 +52,13 @@ impl PolledKeys {
         }
     }
 
-    /// Returns every key that may have changed by `now`.
+    /// Returns every key that may have changed by `now`. A slow poll gives its last keys more time, so the
+    /// keys that were used last, which are the most likely to differ, come first.
     pub(crate) fn all(&self, now: u64) -> Vec<Rc<str>> {
-        until(&self.first_changes, now).iter().map(|(_, key)| key.clone()).collect()
+        let mut keys =
+            Vec::from_iter(until(&self.first_changes, now).iter().map(|(_, key)| (self.last_uses.get(key), key)));
+        keys.order_by_key(|(last_use, _)| Reverse(*last_use));
+        keys.into_iter().map(|(_, key)| key.clone()).collect()
     }
 
     /// Returns the `count` keys that went cold last, in sorted order. If a node can answer for only a few

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_checkers::{Case, EventType, Judgement, Verdict, opportunities};
+use hearsay_checkers::{Case, EventType, Function, Judgement, Verdict, opportunities};
 use hearsay_plan::internal::Plan;
 use hearsay_workloads::internal::Setting;
 use hearsay_workloads::{DataType, Expectation};
@@ -84,10 +84,18 @@ impl Coverage {
             judged.expectation == Expectation::Holds && judged.verdict.judgement != Judgement::Violated
         });
         let omissions = plan.omissions().into_iter();
+        let load = plan.workload.load();
+        let may_omit_deletes = plan.subject.is_some() && load.mix.delete > 0 && load.settings.has_optional_deletes();
+        let deletes = (may_omit_deletes && !has_deletes(case)).then(|| Gap {
+            name: "deletes".to_owned(),
+            explanation: "The clients sent none. If they should work, set `deletes: permanent` in the subject file."
+                .to_owned(),
+        });
         Coverage {
             models: passes.map(|judged| ModelCoverage::of(plan, case, &judged.verdict)).collect(),
             untested: omissions
                 .map(|omission| Gap { name: omission.name, explanation: omission.explanation })
+                .chain(deletes)
                 .collect(),
         }
     }
@@ -110,6 +118,11 @@ impl Coverage {
 /// Describes the opportunities of a model, such as `lost-add 12, repair 3`.
 pub fn describe_opportunities(counts: &BTreeMap<String, u64>) -> String {
     Vec::from_iter(counts.iter().map(|(name, count)| format!("{name} {count}"))).join(", ")
+}
+
+fn has_deletes(case: &Case) -> bool {
+    case.history.operations.iter().any(|operation| operation.f == Function::Delete)
+        || case.recording.iter().flat_map(|recording| &recording.records).any(|record| &*record.f == "delete")
 }
 
 fn count_opportunities(case: &Case, verdict: &Verdict) -> BTreeMap<String, u64> {
@@ -185,7 +198,15 @@ impl ModelCoverage {
             return;
         }
 
-        if self.lacks("missed-delete") && load.mix.delete > 0 && verdict.checker == "convergence" {
+        let deadline_ms = plan.phases.healed_ms + plan.phases.converge_within_ms;
+        if verdict.evidence.get("converged_after_ms").is_some_and(|after_ms| *after_ms > deadline_ms as f64) {
+            self.add_gap(
+                "deadline",
+                "The nodes or the machine were too slow to show the agreement within `converge_within`, so a repair \
+                 may have been late. Raise `phases.converge_within`.",
+            );
+        }
+        if self.lacks("missed-delete") && has_deletes(case) && verdict.checker == "convergence" {
             self.add_gap(
                 "missed-delete",
                 "No replica is known to have missed a delete. Raise `cold_keys` or `mix.delete`.",

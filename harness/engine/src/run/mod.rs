@@ -38,7 +38,8 @@ use crate::units::NS_PER_MS;
 use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::internal::Plan;
 use load_end::Stage;
-use nemesis::{LIMIT_HELP, Nemesis, ScheduleEnd, recovery_limit};
+pub use nemesis::recovery_limit;
+use nemesis::{LIMIT_HELP, Nemesis, ScheduleEnd};
 
 /// The number of nodes sampled at once. Thousands of statuses would not fit in the CPU cache.
 const SAMPLED_AT_ONCE: usize = 256;

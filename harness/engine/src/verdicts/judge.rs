@@ -295,7 +295,10 @@ pub fn build_report(
             let is_violated = |judged: &JudgedVerdict| {
                 judged.expectation != Expectation::Any && judged.verdict.judgement == Judgement::Violated
             };
-            if has_success && !verdicts.iter().chain(&restarts).chain(&logs).any(is_violated) {
+            if verdicts.iter().chain(&restarts).chain(&logs).any(is_violated) {
+                let refusals = problems.extract_if(.., |problem| problem.kind == ProblemKind::OperationNeverSucceeded);
+                run_outcome.notes.extend(refusals.map(|problem| problem.message));
+            } else if has_success {
                 problems.extend(unexercised_operations(plan, case));
                 problems.extend(unexercised_upgrades(plan, case));
                 problems.extend(unexercised_faults(plan, case).map(|(_, problem)| problem));

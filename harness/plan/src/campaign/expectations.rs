@@ -50,6 +50,11 @@ pub(crate) fn expected_in_zones(
     if workload.load().settings.bounds_staleness() {
         expect.insert(hearsay_workloads::STALENESS.to_owned(), Expectation::Holds);
     }
+    if let Some(availability) = expect.get_mut("availability")
+        && workload.load().success_in_faults_percent.is_some()
+    {
+        *availability = Expectation::Holds;
+    }
     expect
 }
 

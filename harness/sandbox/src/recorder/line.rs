@@ -70,6 +70,13 @@ impl Line {
         self.kind() == EventType::Ok && !is_read
     }
 
+    /// Returns whether the record is of a change that a healthy system accepts, whatever it stores.
+    pub(crate) fn is_unconditional_write(&self) -> bool {
+        let Line::Record(record) = self else { return false };
+        matches!(record.f.as_ref(), "write" | "add" | "txn" | "transfer" | "enqueue" | "send" | "publish")
+            && !is_read_only_transaction(record)
+    }
+
     /// Sets the event's position in the history and its time in nanoseconds.
     pub(super) fn stamp(&mut self, index: u64, time: u64) {
         match self {

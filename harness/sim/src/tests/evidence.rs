@@ -4,7 +4,7 @@ use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
 use hearsay_plan::campaign;
-use hearsay_plan::internal::{Plan, make_plan};
+use hearsay_plan::internal::{Plan, Speed, make_plan};
 
 use crate::Settings;
 use crate::internal::simulate;
@@ -46,7 +46,7 @@ fn availability_counts_the_operations_that_an_outage_prevented_but_not_those_of_
             "cluster: {{nodes: 3}}\nzones: {{names: [a, b, c], latency: 40ms}}\n\
              workload: {{register: {{clients: 3, success_in_faults: 90%, {workload}}}}}\n\
              phases: {{warmup: 1s, faults: 12s, healed: 1s}}\n\
-             faults: {{between: 500ms, kinds: [{fault}]}}\nexpect: {{availability: holds}}"
+             faults: {{between: 500ms, kinds: [{fault}]}}"
         );
         report(&plan(&text, 1))
     };
@@ -60,6 +60,33 @@ fn availability_counts_the_operations_that_an_outage_prevented_but_not_those_of_
     let overload = run("rate: 150", "slow-disk: {nodes: one, sync: 5ms, for: 10s, weight: 0}");
     assert!(overload.operations_skipped > 500, "{overload:?}");
     assert_eq!((overload.outcome, overload.operations_prevented.total), (Outcome::AsExpected, 0));
+}
+
+#[test]
+fn every_model_that_must_hold_counts_its_own_opportunities() {
+    for workload in ["register: {}", "set: {}", "set: {mix: {read: 2, add: 2, remove: 1}}", "counter: {}"] {
+        let text = format!("cluster: {{nodes: 3, conflict: dcc}}\nworkload: {{{workload}}}\nphases: {{warmup: 2s}}");
+        let models = report(&plan(&text, 1)).coverage.models;
+        assert!(models.len() > 1, "{workload}: {models:?}");
+        for covered in models {
+            assert!(covered.opportunities.values().any(|count| *count > 0), "{workload}: {covered:?}");
+        }
+    }
+}
+
+#[test]
+fn a_fitted_plan_lengthens_its_partitions_and_keeps_its_other_faults() {
+    let text = "cluster: {nodes: 3}\nworkload: {register: {rate: 20}}\nphases: {warmup: 1s, faults: 5s, healed: 1s}\n\
+                faults: {between: 500ms, kinds: [partition: {shapes: halves, for: 1s}, pause: {nodes: one, for: 1s}]}";
+    let mut plan = plan(text, 1);
+    plan.speed = Some(Speed { partition_min_ms: Some(4_000), ..Speed::default() });
+    let report = report(&plan);
+
+    assert_eq!(report.outcome, Outcome::AsExpected);
+    for fault in report.faults {
+        let length_ms = (fault.to.unwrap() - fault.from.unwrap()) / 1_000_000;
+        assert!(length_ms.abs_diff(if fault.name == "pause" { 1_000 } else { 4_000 }) < 50, "{fault:?}");
+    }
 }
 
 #[test]

@@ -13,6 +13,7 @@ use hearsay_plan::subject::Deletes;
 use hearsay_workloads::Action;
 use hearsay_workloads::internal::WorkloadSpec;
 use serde_json::Value;
+use tokio::time::Instant;
 
 use crate::Answer;
 use crate::clients::Session;
@@ -56,6 +57,7 @@ pub(super) async fn probe(
     nodes: &[NodeId],
     workload: &WorkloadSpec,
     reads_replicas: bool,
+    writable_within: Duration,
 ) -> Result<Support, String> {
     let timeout = START_WITHIN + Duration::from_millis(workload.client_timeout_ms());
     let mut probe = Probe { session, timeout };
@@ -66,7 +68,9 @@ pub(super) async fn probe(
     let is_absent = |result: &Value| result.is_null() || result.as_array().is_some_and(Vec::is_empty);
     let is_written = |result: &Value| *result == VALUE || result[0] == VALUE;
 
-    for &node in nodes {
+    // A cluster may serve reads long before it accepts writes.
+    let deadline = Instant::now() + writable_within;
+    for &node in nodes.iter().chain(nodes.iter().cycle().take_while(|_| Instant::now() < deadline)) {
         // A node that refuses all writes, such as a standby, reveals nothing about the client.
         if probe.repeat(node, &write, |_| true).await.is_err() || probe.repeat(node, &read, is_written).await.is_err() {
             continue;
@@ -93,7 +97,7 @@ pub(super) async fn probe(
             .map(|_| Support::Effective)
             .map_err(|result| format!("`read-local` after a test delete {result}"));
     }
-    Err("no node returned the value of a test write".to_owned())
+    Err("no node returned the value of a test write within `phases.converge_within`".to_owned())
 }
 
 struct Probe<'a> {

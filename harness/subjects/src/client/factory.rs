@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_engine::client::{ClientSettings, Next, Schedule};
+use hearsay_engine::internal::recovery_limit;
 use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Client, TransactionShapes};
@@ -44,6 +45,8 @@ pub(crate) struct ClientFactory {
     needs_probe: bool,
     uses_single_appends: AtomicBool,
     pub(crate) needs_delete_probe: bool,
+    /// The time that the cluster gets to accept the write of that probe.
+    writable_within: Duration,
     /// Whether the run sends `read-local`.
     reads_replicas: bool,
     /// The reason why reads replace the planned deletes.
@@ -77,6 +80,7 @@ impl ClientFactory {
             needs_probe: program.is_some() && declared.is_none(),
             uses_single_appends: AtomicBool::new(declared == Some(TransactionShapes::SingleAppend)),
             needs_delete_probe: deletes::needs_probe(plan),
+            writable_within: recovery_limit(plan, Duration::ZERO),
             reads_replicas: plan.expect.contains_key("convergence"),
             delete_obstacle: deletes::declared_obstacle(plan).map(OnceLock::from).unwrap_or_default(),
             started_programs: Mutex::default(),
@@ -94,7 +98,8 @@ impl ClientFactory {
     /// Replaces the planned deletes with reads if the client program cannot delete.
     pub(crate) async fn probe_deletes(&self, session: Box<dyn Session>, nodes: &[NodeId]) -> Option<deletes::Support> {
         let mut session = padded(session, self.workload.load().value_bytes);
-        let support = deletes::probe(session.as_mut(), nodes, &self.workload, self.reads_replicas).await;
+        let support =
+            deletes::probe(session.as_mut(), nodes, &self.workload, self.reads_replicas, self.writable_within).await;
         support.inspect_err(|reason| self.disable_deletes(reason)).ok()
     }
 
@@ -120,13 +125,12 @@ impl ClientFactory {
     }
 
     pub(crate) fn disable_deletes(&self, reason: &str) {
-        let help = "If deletes should work, set `deletes: permanent` in the subject file";
-        self.delete_obstacle.get_or_init(|| format!("{reason}. {help}"));
+        self.delete_obstacle.get_or_init(|| reason.to_owned());
     }
 
     /// Returns a note for the report if the clients omit the planned deletes.
     pub(crate) fn untested_deletes(&self) -> Option<String> {
-        self.delete_obstacle.get().map(|reason| format!("Not tested: deletes, because {reason}."))
+        self.delete_obstacle.get().map(|reason| format!("reads replaced the planned deletes, because {reason}"))
     }
 
     /// Creates a client that sends its requests through `session`. `slot` is its index and the number

@@ -20,6 +20,7 @@ mod backups;
 mod gaps;
 mod triggers;
 mod waits;
+mod write_waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -46,8 +47,10 @@ use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, RingCh
 use hearsay_plan::Zones;
 use hearsay_plan::internal::{Plan, PlannedFault};
 use triggers::Triggers;
-pub(super) use waits::{LIMIT_HELP, recovery_limit};
+pub(super) use waits::LIMIT_HELP;
+pub use waits::recovery_limit;
 use waits::{TOLERANCE_MAX, Waits};
+use write_waits::WriteWaits;
 
 /// The largest cluster in which every member is asked about a ring change at the end of its fault.
 const RING_POLL_ALL_MAX: usize = 64;
@@ -77,6 +80,7 @@ pub(super) struct Nemesis<'a> {
     plan: &'a Plan,
     faults: &'a [PlannedFault],
     waits: Waits,
+    write_waits: WriteWaits,
     /// The nanoseconds by which triggers have delayed the schedule. They use up the fault phase.
     trigger_delay: u64,
     /// The nanoseconds by which the warm-up was extended.
@@ -127,6 +131,7 @@ impl<'a> Nemesis<'a> {
             plan,
             faults: &plan.faults,
             waits: Waits::new(plan, startup),
+            write_waits: WriteWaits::default(),
             trigger_delay: 0,
             warmup_extension: 0,
             at_leader: plan.at_leader,
@@ -187,6 +192,11 @@ impl<'a> Nemesis<'a> {
             if unless_ended(environment, self.record_verifications_until(self.due(upcoming[0]))).await.is_none() {
                 return Ok(ScheduleEnd::Interrupted);
             }
+            let gap_ms = steps[..position].last().map_or(0, |(previous_ms, ..)| at_ms - previous_ms);
+            match step {
+                FaultStep::Inject => self.await_writes(index, gap_ms).await,
+                FaultStep::Heal => self.hold_partition(index).await,
+            }
             let safety = if step == FaultStep::Inject { self.await_copies(upcoming).await? } else { Ok(()) };
             if unless_ended(environment, std::future::ready(())).await.is_none() {
                 return Ok(ScheduleEnd::Interrupted);
@@ -214,6 +224,7 @@ impl<'a> Nemesis<'a> {
                 self.await_service(next_ms.saturating_sub(at_ms)).await;
             }
         }
+        self.await_last_writes().await;
         Ok(ScheduleEnd::Complete)
     }
 
@@ -473,6 +484,7 @@ impl<'a> Nemesis<'a> {
         let Some(injected) = self.injected.remove(&index) else { return Ok(()) };
         let (id, fault) = (&self.faults[index].id, &self.fault(index).clone());
         let mut evidence = self.probe.injector.heal(self.environment.primitives(), id).await?;
+        self.write_waits.healed = self.now();
         let took_effect = evidence.bit;
         if fault.changes_ring() && !self.environment.primitives().nodes_tell() {
             evidence.sentences.insert(0, injected.sentences.join(" "));

@@ -4,6 +4,8 @@
 //! |---|---|
 //! | the warm-up has written data | for the first acknowledged write |
 //! | a healed node serves clients | after the heal, unless the next step is meant to hit its recovery |
+//! | the cluster accepts writes | before the next fault and the healed phase, while a subject refuses them |
+//! | a partition outlasts several operations | before the heal, if the subject was measured to be slow |
 //! | lost data has other copies | before a fault that destroys data, until earlier losses are repaired |
 //!
 //! A short wait changes nothing. A longer wait delays all later steps and extends the run by its entire
@@ -19,9 +21,8 @@ use futures::future::{Either, select};
 use hearsay_core::NodeId;
 use hearsay_faults::internal::Fault;
 use hearsay_faults::{ActiveFaults, HarnessResult, Requirements};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::internal::{Plan, separates_nodes};
 use hearsay_support::internal::SortedMap;
-use hearsay_workloads::Action;
 
 use super::{NS_PER_MS, Nemesis, Obstacle};
 use crate::RunOutcome;
@@ -37,15 +38,15 @@ pub(super) const TOLERANCE_MAX: u64 = 500 * NS_PER_MS;
 /// The shortest tolerance, which a single poll of a healthy cluster does not exceed.
 const TOLERANCE_MIN: u64 = 50 * NS_PER_MS;
 /// A step that the plan puts closer than this to the previous one is meant to hit the recovery.
-const DELIBERATE_GAP_MS: u64 = 100;
-const TICK: u64 = 10 * NS_PER_MS;
+pub(super) const DELIBERATE_GAP_MS: u64 = 100;
+pub(super) const TICK: u64 = 10 * NS_PER_MS;
 
 /// The way to give a slow cluster more time.
 pub(crate) const LIMIT_HELP: &str = "if the system needs longer, raise `phases.converge_within`";
 
 /// Returns the time that a cluster gets to recover, which is the limit of every wait. `startup` is the
 /// time that the cluster needed to start.
-pub(crate) fn recovery_limit(plan: &Plan, startup: Duration) -> Duration {
+pub fn recovery_limit(plan: &Plan, startup: Duration) -> Duration {
     let changes_members = plan.faults.iter().any(|planned| planned.fault.changes_ring());
     let lowest = if changes_members { 2 * LIMIT_MIN } else { LIMIT_MIN };
     lowest.max(Duration::from_millis(plan.phases.converge_within_ms)).max(3 * startup)
@@ -147,31 +148,15 @@ impl Nemesis<'_> {
         }
     }
 
-    /// Waits until the cluster has acknowledged a write, if the warm-up has time for that.
-    pub(super) async fn await_first_write(&mut self, first_write_ms: u64) {
-        self.record_verifications_until(first_write_ms * NS_PER_MS).await;
-        let primitives = self.environment.primitives();
-        let wait = self.begin_wait(TOLERANCE_MAX);
-        let is_served = |_: &Self| primitives.acknowledged_writes() > 0;
-        // Paused operations would never end the wait.
-        if !self.wait_until(wait, TOLERANCE_MAX - TICK, is_served).await && self.has_continuation() {
-            self.wait_until(wait, self.limit(), is_served).await;
+    /// Keeps the partition at `index` until a slow subject has had time for several operations.
+    pub(super) async fn hold_partition(&mut self, index: usize) {
+        let needed_ms = self.plan.speed.and_then(|speed| speed.partition_min_ms).unwrap_or(0);
+        let limit_ms = self.limit() / NS_PER_MS;
+        let missing_ms = needed_ms.saturating_sub(self.faults[index].duration_ms).min(limit_ms);
+        if missing_ms > 0 && self.injected.contains_key(&index) && separates_nodes(self.fault(index)) {
+            let end = self.environment.primitives().sleep_until(self.now() + missing_ms * NS_PER_MS);
+            self.wait_for(self.begin_wait(0), end).await;
         }
-        self.warmup_extension = self.waits.extension;
-    }
-
-    /// Returns the time of the first write, if the plan gives it time to succeed during the warm-up.
-    pub(super) fn first_write_ms(&self) -> Option<u64> {
-        let is_write = |action: &Action| !matches!(action, Action::Read { .. } | Action::Scan { .. });
-        let writes = self.plan.operations.iter().filter(|operation| is_write(&operation.action));
-        let first_ms = writes.map(|operation| operation.at_ms).min()?;
-        let has_writes = self.plan.workload.load().mix.write > 0 && !self.faults.is_empty();
-        (has_writes && first_ms + TOLERANCE_MAX / NS_PER_MS <= self.plan.phases.warmup_ms).then_some(first_ms)
-    }
-
-    fn has_continuation(&self) -> bool {
-        let after_end = self.plan.phases.load_ms() * NS_PER_MS + 1;
-        self.environment.pace().is_some_and(|pace| pace.supply(self.plan, after_end) == after_end)
     }
 
     /// Waits until the healed nodes serve. The next step is planned `gap_ms` after the one just taken.
@@ -271,13 +256,13 @@ impl Nemesis<'_> {
         if self.waits.has_expired { 0 } else { self.waits.limit.as_nanos() as u64 }
     }
 
-    fn begin_wait(&self, tolerance: u64) -> Wait {
+    pub(super) fn begin_wait(&self, tolerance: u64) -> Wait {
         let tolerance = tolerance.clamp(TOLERANCE_MIN, TOLERANCE_MAX);
         Wait { began: self.now(), tolerance, extension: self.waits.extension }
     }
 
     /// Waits for at most `limit` from now, plus the delays of the machine. Returns whether it `is_done`.
-    async fn wait_until(&mut self, wait: Wait, limit: u64, is_done: impl Fn(&Self) -> bool) -> bool {
+    pub(super) async fn wait_until(&mut self, wait: Wait, limit: u64, is_done: impl Fn(&Self) -> bool) -> bool {
         let began = self.now();
         while !is_done(self) {
             let is_over = self.now() - began >= limit + self.environment.extension(began, limit);
@@ -321,6 +306,7 @@ impl Nemesis<'_> {
             let message = format!("later faults began while {nodes} had not served for {seconds} s; {LIMIT_HELP}");
             outcome.problem(ProblemKind::HealNotProven, message);
         }
+        self.report_refusal(outcome);
         let seconds = self.waits.extension as f64 / 1e9;
         if seconds >= 1.0 {
             outcome.notes.push(format!("the faults waited for the cluster, which extended the run by {seconds:.1} s"));
