@@ -131,7 +131,7 @@ fn the_standard_campaign_lowers_its_rate_for_a_slow_store_and_stores_that_plan()
     let place = store();
     let brief = ["--set", "faults=null", "--set", "phases={warmup: 2s}", "--set", "expect={regular: any}"];
     let command = [&["run", "register.yaml", "--seed", "1", "--set", "latency=0.05"], &brief[..]].concat();
-    let note = "so the workload was lowered to";
+    let note = "so the workload was fitted to";
     place.run(&command).expect_output(note);
 
     let plan = fs::read_to_string(place.latest().join("plan.yaml")).unwrap();

@@ -17,6 +17,8 @@ use crate::make::{generate_operations, route_operations};
 const RATES_PER_S: [u32; 11] = [100, 70, 50, 35, 25, 20, 14, 10, 7, 5, 3];
 /// The percentage of the measured rate that the workload may use. The rest is for polls and repairs.
 const USABLE_PERCENT: u64 = 70;
+/// The factor by which a slow subject may get more clients.
+const CLIENTS_FACTOR: u32 = 4;
 /// The shortest `client_timeout`, in multiples of the latency.
 const TIMEOUT_LATENCIES: u64 = 5;
 /// The shortest partition, in multiples of the latency. A client must write, read and fail over in it.
@@ -37,6 +39,9 @@ pub struct Speed {
     /// The median latency of a write while all clients were writing, if it was measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_ms: Option<u64>,
+    /// The number of clients in these measurements, if the subject served more than the planned number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clients: Option<u32>,
     /// The time until which a run holds the partitions that were planned to be shorter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_min_ms: Option<u64>,
@@ -58,6 +63,7 @@ impl Speed {
 /// A request to fit a plan to its subject. It names the values that the user has chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Calibration {
+    keeps_clients: bool,
     keeps_timeout: bool,
     keeps_cold_keys: bool,
     keeps_partitions: bool,
@@ -74,6 +80,7 @@ impl Calibration {
         };
         let is_free = !sets("rate") && !overrides.iter().any(replaces_workload) && is_standard(name_or_path);
         is_free.then(|| Calibration {
+            keeps_clients: ["clients", "sticky", "sessions"].into_iter().any(sets),
             keeps_timeout: sets("client_timeout"),
             keeps_cold_keys: sets("cold_keys"),
             keeps_partitions: ["faults", "kinds", "partition", "for"].into_iter().any(sets),
@@ -88,17 +95,34 @@ impl Plan {
         self.workload.has_reads() && !self.workload.kind().is_fully_replicated() && !is_command
     }
 
+    fn usable_rate_per_s(&self, speed: Speed, clients: u32) -> u64 {
+        u64::from(clients) * 10 * USABLE_PERCENT / speed.mean_ms(self.workload.load().mix).max(1)
+    }
+
+    fn is_sustained(&self, speed: Speed) -> bool {
+        self.usable_rate_per_s(speed, self.workload.clients()) >= u64::from(self.workload.rate_per_s())
+    }
+
+    /// Returns a number of clients to try if the planned clients cannot reach their rate. A lower rate
+    /// would miss brief anomalies.
+    pub fn more_clients(&self, speed: Speed) -> Option<u32> {
+        let may_change = !self.calibration.unwrap_or_default().keeps_clients;
+        (may_change && !self.is_sustained(speed)).then(|| CLIENTS_FACTOR * self.workload.clients())
+    }
+
     /// Returns the plan with a workload that a subject of this speed sustains, or `None` if it sustains this one.
     pub fn fitted(&self, speed: Speed) -> Option<Plan> {
-        let planned = self.workload.load();
-        let usable_per_s = u64::from(planned.clients) * 10 * USABLE_PERCENT / speed.mean_ms(planned.mix).max(1);
-        if usable_per_s >= u64::from(planned.rate_per_s) {
+        if self.is_sustained(speed) {
             return None;
         }
+        let planned = self.workload.load();
+        let clients = speed.clients.unwrap_or(planned.clients);
+        let usable_per_s = self.usable_rate_per_s(speed, clients).min(planned.rate_per_s.into());
 
         let mut plan = self.clone();
         let request = plan.calibration.take().unwrap_or_default();
         let load = plan.workload.load_mut();
+        load.clients = clients;
         load.rate_per_s = RATES_PER_S.into_iter().find(|rate| u64::from(*rate) <= usable_per_s).unwrap_or(2);
         if !request.keeps_timeout {
             let needed_ms = (TIMEOUT_LATENCIES * speed.slowest_ms()).next_multiple_of(1_000);
@@ -125,9 +149,10 @@ impl Plan {
             self.speed?.partition_min_ms.map(|ms| format!("; partitions were lengthened to {}", show_ms(ms)));
         let write = self.speed?.write_ms.map(|ms| format!(" and a write {ms} ms")).unwrap_or_default();
         Some(format!(
-            "a read took {} ms{write}, so the workload was lowered to `rate: {}`, with `client_timeout: {}`{}{}",
+            "a read took {} ms{write}, so the workload was fitted to `rate: {}`, with `clients: {}`, `client_timeout: {}`{}{}",
             self.speed?.read_ms,
             load.rate_per_s,
+            load.clients,
             show_ms(load.client_timeout_ms),
             cold_keys.unwrap_or_default(),
             partitions.unwrap_or_default()
@@ -161,6 +186,18 @@ mod tests {
     }
 
     #[test]
+    fn more_clients_keep_the_rate_of_a_slow_subject_high() {
+        let mut plan = make_plan(&load("couchdb:set").unwrap(), 1);
+        let speed = Speed { read_ms: 205, ..Speed::default() };
+        let fitted = plan.fitted(Speed { clients: plan.more_clients(speed), ..speed }).unwrap();
+        assert_eq!((fitted.workload.clients(), fitted.workload.rate_per_s()), (24, 70));
+
+        assert_eq!(plan.more_clients(Speed { read_ms: 10, ..speed }), None);
+        plan.calibration = Calibration::of("couchdb:set", &["clients=6".parse().unwrap()]);
+        assert_eq!(plan.more_clients(speed), None);
+    }
+
+    #[test]
     fn slow_writes_lower_the_rate_and_raise_the_timeout() {
         let speed = Speed { startup_ms: 900, read_ms: 1, write_ms: Some(2_500), ..Speed::default() };
         let plan = make_plan(&load("couchdb:set").unwrap(), 1).fitted(speed).unwrap();
@@ -184,8 +221,8 @@ mod tests {
         plan.calibration =
             Calibration::of("couchdb:set", &["client_timeout=2s", "partition.for=3s"].map(|it| it.parse().unwrap()));
         let fitted = plan.fitted(Speed { startup_ms: 900, read_ms: 1_000, ..Speed::default() }).unwrap();
-        let note =
-            "a read took 1000 ms, so the workload was lowered to `rate: 3`, with `client_timeout: 2s`, `cold_keys: 50`";
+        let note = "a read took 1000 ms, so the workload was fitted to `rate: 3`, with `clients: 6`, \
+                    `client_timeout: 2s`, `cold_keys: 50`";
         assert_eq!(fitted.describe_fit().unwrap(), note);
     }
 }

@@ -367,7 +367,7 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         }
         self.progress.phase("measuring the latency", None);
         let Some(fitted) = self.system.calibrate(self.plan, startup).await else { return Ok(None) };
-        self.progress.phase(&format!("lowering the load to {} operations", fitted.operations.len()), None);
+        self.progress.phase(&format!("fitting the load to {} operations", fitted.operations.len()), None);
         fitted.save(&self.directory.plan()).map_err(harness_error)?;
         Ok(Some(self.fitted.get_or_init(|| fitted)))
     }

@@ -364,7 +364,8 @@ impl System for Cluster {
     }
 
     async fn calibrate(&self, plan: &Plan, startup: Duration) -> Option<Plan> {
-        let fitted = plan.fitted(crate::latency::measure(&self.operator, startup).await?)?;
+        let fitted = plan.fitted(crate::latency::measure(&self.operator, plan, startup).await?)?;
+        self.factory.set_sessions(fitted.workload.sessions());
         self.fitted_keys.get_or_init(|| keys_of(&fitted));
         Some(fitted)
     }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Speed;
+use hearsay_plan::internal::{Plan, Speed};
 use hearsay_support::internal::OrderBy;
 use hearsay_workloads::DataType;
 use hearsay_workloads::internal::WorkloadSpec;
@@ -32,13 +32,13 @@ enum Kind {
 
 /// Returns the median latencies while all clients are busy. Returns `None` if the subject is fast, or if no
 /// read succeeds.
-pub(crate) async fn measure(operator: &SubjectOperator, startup: Duration) -> Option<Speed> {
+pub(crate) async fn measure(operator: &SubjectOperator, plan: &Plan, startup: Duration) -> Option<Speed> {
     let workload: &WorkloadSpec = &operator.workload;
     let count = workload.load().clients as usize;
     let nodes = Vec::from_iter(operator.places.servers());
     let open = |index: usize| {
         let node = nodes[index % nodes.len()];
-        TimedClient { session: operator.probe_session(), workload, node, index, writes: 0 }
+        TimedClient { session: operator.probe_session(), workload, node, index, writes: 0, has_succeeded: false }
     };
 
     let mut first = nodes.first().map(|_| open(0))?;
@@ -55,16 +55,42 @@ pub(crate) async fn measure(operator: &SubjectOperator, startup: Duration) -> Op
         }
     }
     let write_alone = median(writes);
-    if median(reads)?.max(write_alone.unwrap_or_default()) <= FAST {
+    let read_alone = median(reads)?;
+    if read_alone.max(write_alone.unwrap_or_default()) <= FAST {
         return None;
     }
 
     first.node = nodes[0];
     let mut clients = Vec::from_iter(std::iter::once(first).chain((1..count).map(open)));
+    let alone = Speed {
+        startup_ms: startup.as_millis() as u64,
+        read_ms: read_alone.as_millis() as u64,
+        write_ms: write_alone.map(|latency| latency.as_millis() as u64),
+        ..Speed::default()
+    };
+    let speed = under_load(&mut clients, alone).await?;
+
+    // More clients help only if the subject serves them in parallel.
+    let Some(more) = plan.more_clients(speed).filter(|_| is_about_as_fast(speed, alone)) else { return Some(speed) };
+    clients.extend((count..more as usize).map(open));
+    let crowded = under_load(&mut clients, Speed { clients: Some(more), ..speed }).await;
+    let serves_all = clients.iter().all(|client| client.has_succeeded);
+    Some(crowded.filter(|crowded| serves_all && is_about_as_fast(*crowded, speed)).unwrap_or(speed))
+}
+
+/// Returns whether writes were measured, and no latency has grown by much more than 50%.
+fn is_about_as_fast(speed: Speed, earlier: Speed) -> bool {
+    let limit_ms = |earlier_ms: u64| earlier_ms * 3 / 2 + FAST.as_millis() as u64;
+    speed.read_ms <= limit_ms(earlier.read_ms)
+        && speed.write_ms.is_some_and(|ms| Some(ms) <= earlier.write_ms.map(limit_ms))
+}
+
+/// Measures the latencies of `earlier` again, with all clients at once.
+async fn under_load(clients: &mut [TimedClient<'_>], earlier: Speed) -> Option<Speed> {
     join_all(clients.iter_mut().map(|client| client.time(Kind::Read))).await;
-    let read_ms = under_load_ms(&mut clients, Kind::Read).await?;
-    let write_ms = if write_alone.is_some() { under_load_ms(&mut clients, Kind::Write).await } else { None };
-    Some(Speed { startup_ms: startup.as_millis() as u64, read_ms, write_ms, partition_min_ms: None })
+    let read_ms = under_load_ms(clients, Kind::Read).await?;
+    let write_ms = if earlier.write_ms.is_some() { under_load_ms(clients, Kind::Write).await } else { None };
+    Some(Speed { read_ms, write_ms, ..earlier })
 }
 
 /// Returns whether the workload has writes, and cannot observe a write to another key. A system that is
@@ -87,6 +113,7 @@ struct TimedClient<'a> {
     node: NodeId,
     index: usize,
     writes: u64,
+    has_succeeded: bool,
 }
 
 impl TimedClient<'_> {
@@ -96,6 +123,7 @@ impl TimedClient<'_> {
         let mut latencies = Vec::new();
         while latencies.len() < SAMPLES_MIN || (began.elapsed() < duration && latencies.len() < SAMPLES_MAX) {
             let Some(latency) = self.time(kind).await else { break };
+            self.has_succeeded = true;
             latencies.push(latency);
         }
         latencies

@@ -1,7 +1,7 @@
 //! Creates the clients of a run, and holds the state that they share.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -38,6 +38,8 @@ const DRAIN_TIME_MAX: Duration = Duration::from_secs(600);
 /// Creates the clients and the final readers of one run.
 pub(crate) struct ClientFactory {
     workload: Arc<WorkloadSpec>,
+    /// The number of slots that precede those of the final readers.
+    sessions: AtomicU64,
     logs: Logs,
     rules: ResultRules,
     extra_time: ExtraTime,
@@ -70,6 +72,7 @@ impl ClientFactory {
 
         ClientFactory {
             workload: Arc::new(plan.workload.clone()),
+            sessions: AtomicU64::new(plan.workload.sessions()),
             logs: Logs::default(),
             rules: ResultRules::of(plan),
             extra_time: ExtraTime {
@@ -120,6 +123,11 @@ impl ClientFactory {
         }
     }
 
+    /// Adopts the number of sessions of a fitted plan.
+    pub(crate) fn set_sessions(&self, sessions: u64) {
+        self.sessions.store(sessions, Ordering::Relaxed);
+    }
+
     pub(crate) fn take_started_program(&self) -> Option<Box<dyn Session>> {
         self.started_programs.lock().unwrap_or_else(PoisonError::into_inner).pop()
     }
@@ -142,7 +150,7 @@ impl ClientFactory {
         operations: VecDeque<PlannedOperation>,
         session: Box<dyn Session>,
     ) -> SubjectClient {
-        let is_final_reader = slot.0 >= self.workload.sessions();
+        let is_final_reader = slot.0 >= self.sessions.load(Ordering::Relaxed);
         let mut session = self.rules.enforce(padded(session, self.workload.load().value_bytes));
         if self.workload.data_type() == Some(DataType::Log) {
             let log = LogSession::new(session, self.logs.clone(), self.workload.name() == "maelstrom");
