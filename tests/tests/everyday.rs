@@ -163,7 +163,8 @@ fn an_unexpected_result_is_retried_with_the_same_plan() {
 fn real_and_simulated_seed_summaries_have_the_same_json_shape() {
     // A misspelled counter gives the same finding in both environments, however slow the machine is.
     let workdir = TestDirectory::new();
-    workdir.file("strict.yaml", &(small_campaign("", NO_FAULT_PHASES) + "limits: {writes_aplied: 5}\n"));
+    let campaign = small_campaign("", NO_FAULT_PHASES).replace(": holds", ": any");
+    workdir.file("strict.yaml", &(campaign + "limits: {writes_aplied: 5}\n"));
     let result = |environment: &[&str]| -> Value {
         let output =
             workdir.run(&[&["run", "strict.yaml", "--seed", "5", "--seeds", "2", "--json"], environment].concat());

@@ -106,9 +106,10 @@ fn wait_for_handler(place: &TestDirectory) {
 fn commands_under_nohup_survive_a_hangup_at_any_moment() {
     require!(python);
     let place = example("");
+    // On a busy machine, a brief real run has too few reads to test a session guarantee.
     for line in [
-        "run small.yaml",
-        "run small.yaml --seeds 1 --junit junit.xml",
+        "run small.yaml --set expect.monotonic-reads=any --set expect.monotonic-quorum-reads=any",
+        "run small.yaml --set expect.monotonic-reads=any --set expect.monotonic-quorum-reads=any --seeds 1 --junit a.xml",
         "run small.yaml --sim --set phases.warmup=30s",
         "run small.yaml --sim --for 2s --jobs 1",
         "shell subject.yaml -- true",
