@@ -110,6 +110,14 @@ impl Plan {
         (may_change && !self.is_sustained(speed)).then(|| CLIENTS_FACTOR * self.workload.clients())
     }
 
+    /// Returns whether the clients of `after` complete at least twice as many operations of the planned mix
+    /// as the clients of `before`. Reads alone do not show that, so the writes must have been measured.
+    pub fn doubles_throughput(&self, before: Speed, after: Speed) -> bool {
+        let mix = self.workload.load().mix;
+        let clients = |speed: Speed| u64::from(speed.clients.unwrap_or(self.workload.clients()));
+        after.write_ms.is_some() && clients(after) * before.mean_ms(mix) >= 2 * clients(before) * after.mean_ms(mix)
+    }
+
     /// Returns the plan with a workload that a subject of this speed sustains, or `None` if it sustains this one.
     pub fn fitted(&self, speed: Speed) -> Option<Plan> {
         if self.is_sustained(speed) {
@@ -195,6 +203,18 @@ mod tests {
         assert_eq!(plan.more_clients(Speed { read_ms: 10, ..speed }), None);
         plan.calibration = Calibration::of("couchdb:set", &["clients=6".parse().unwrap()]);
         assert_eq!(plan.more_clients(speed), None);
+    }
+
+    #[test]
+    fn more_clients_must_double_the_throughput() {
+        let plan = make_plan(&load("couchdb:set").unwrap(), 1);
+        let before = Speed { read_ms: 200, write_ms: Some(200), ..Speed::default() };
+        let helps = |read_ms, write_ms| {
+            plan.doubles_throughput(before, Speed { read_ms, write_ms, clients: Some(24), ..before })
+        };
+        assert!(helps(210, Some(390)), "a burst of writes is slower on a busy machine");
+        assert!(!helps(800, Some(800)), "the subject serves its clients in turn");
+        assert!(!helps(200, None));
     }
 
     #[test]

@@ -71,18 +71,12 @@ pub(crate) async fn measure(operator: &SubjectOperator, plan: &Plan, startup: Du
     let speed = under_load(&mut clients, alone).await?;
 
     // More clients help only if the subject serves them in parallel.
-    let Some(more) = plan.more_clients(speed).filter(|_| is_about_as_fast(speed, alone)) else { return Some(speed) };
+    let is_parallel = plan.doubles_throughput(Speed { clients: Some(1), ..alone }, speed);
+    let Some(more) = plan.more_clients(speed).filter(|_| is_parallel) else { return Some(speed) };
     clients.extend((count..more as usize).map(open));
     let crowded = under_load(&mut clients, Speed { clients: Some(more), ..speed }).await;
     let serves_all = clients.iter().all(|client| client.has_succeeded);
-    Some(crowded.filter(|crowded| serves_all && is_about_as_fast(*crowded, speed)).unwrap_or(speed))
-}
-
-/// Returns whether writes were measured, and no latency has grown by much more than 50%.
-fn is_about_as_fast(speed: Speed, earlier: Speed) -> bool {
-    let limit_ms = |earlier_ms: u64| earlier_ms * 3 / 2 + FAST.as_millis() as u64;
-    speed.read_ms <= limit_ms(earlier.read_ms)
-        && speed.write_ms.is_some_and(|ms| Some(ms) <= earlier.write_ms.map(limit_ms))
+    Some(crowded.filter(|crowded| serves_all && plan.doubles_throughput(speed, *crowded)).unwrap_or(speed))
 }
 
 /// Measures the latencies of `earlier` again, with all clients at once.
