@@ -16,12 +16,10 @@
 //! erased. The segment number is stored in the table and changes in the commit that adds the
 //! groups.
 //!
-//! An invalid record with no valid record after it is a group whose sync was interrupted by a power
-//! cut. It was never acknowledged and is discarded. An invalid record followed by a valid one is
-//! corruption, and the journal is rejected.
-//!
-//! Limitation: corruption in the last group is indistinguishable from a power cut. The store
-//! therefore checkpoints its journals when it closes, and only a killed node leaves groups in them.
+//! An invalid record followed by a valid one is corruption, and the journal is rejected. An invalid
+//! record with no valid record after it ends the log. The journal cannot tell whether a power cut
+//! interrupted that record or synced groups were lost. The [watermark](crate::storage::watermark)
+//! decides that.
 
 use std::fs::File;
 use std::io::{Error, ErrorKind, Result};
@@ -51,15 +49,15 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// Opens or creates the file and discards a partly written last group. `record_bytes_max` is
-    /// the limit on [`record_bytes`] for any group.
+    /// Opens the file, without changing it, and skips a partly written last group.
+    /// `record_bytes_max` is the limit on [`record_bytes`] for any group.
     ///
     /// # Errors
     /// Returns an error if I/O fails or the file is corrupted.
     pub(crate) fn open(path: &Path, segment: u64, record_bytes_max: usize) -> Result<Journal> {
         let record_bytes_max = u32::try_from(record_bytes_max).expect("the length is far below 4 GiB");
         let config = WalConfig::new().with_max_record_size(record_bytes_max).with_open_policy(OpenPolicy::Strict);
-        let file = Arc::new(File::options().read(true).write(true).create(true).truncate(false).open(path)?);
+        let file = Arc::new(File::options().read(true).write(true).open(path)?);
         let mut header = [0; LOG_OFFSET];
         let bytes = file.metadata()?.len();
         let has_header = bytes >= LOG_OFFSET as u64 && {

@@ -33,9 +33,8 @@
 //!
 //! The stored state is the table plus the groups of its segment and the next, in group order. A
 //! store that was not closed is checkpointed when it is opened. The entire store is read at boot,
-//! and later reads are served from the replica's memory. A corrupted store is rejected, never
-//! served. However, corruption in the last group, or in the last two if they were in flight
-//! together, is indistinguishable from a power cut.
+//! and later reads are served from the replica's memory. [Recovery](crate::storage::recovery)
+//! refuses a store that has lost synced data, and lists the losses that it cannot detect.
 //!
 //! # Invariants
 //!
@@ -45,27 +44,30 @@
 //! - Journal headers are written before the table is initialized, so a table without them is
 //!   corruption.
 //! - A segment is overwritten only after its groups are durable in the table.
+//! - The [watermark](crate::storage::watermark) covers a group after the group is durable and
+//!   before it is acknowledged.
 
 use std::collections::{BTreeMap, HashMap};
-use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
 use hearsay_core::{RecoveredState, WriteBatch};
-use redb::DatabaseError;
 
 use crate::counters::Counters;
 use crate::storage::commit::{Disk, Place};
-use crate::storage::group::{Change, Group, decode};
+use crate::storage::directory::Directory;
+use crate::storage::group::{Change, Group};
 use crate::storage::journal::{Journal, record_bytes};
-use crate::storage::table::{Entries, Labels, Latest, Table, damaged, yield_cpu};
+use crate::storage::recovery::{Recovered, recover, replay};
+use crate::storage::table::{Labels, Table, damaged, yield_cpu};
+use crate::storage::watermark::Watermark;
 
 /// The maximum number of groups in flight. Each uses its own journal.
 pub(crate) const IN_FLIGHT_MAX: usize = 2;
 /// The journals of two segments. One segment receives groups while the other is checkpointed.
-const JOURNALS: usize = 2 * IN_FLIGHT_MAX;
+pub(crate) const JOURNALS: usize = 2 * IN_FLIGHT_MAX;
 /// The journal size at which a segment is sealed. It bounds the memory of a boot or checkpoint.
 const JOURNAL_BYTES_MAX: usize = 1 << 20;
 
@@ -78,47 +80,17 @@ pub enum StoreError {
     /// Another process has the store open.
     #[error("another process has {0} open\nhelp: stop that process, or give this node its own data directory")]
     InUse(PathBuf),
-    /// The store is corrupted or has the format of another release.
+    /// The store is corrupted, has lost synced data, or has the format of another release.
     #[error(
         "the store {0} is damaged or was written by another release ({1})\n\
          help: start the release that wrote it, or move the data directory away so that the node starts empty and \
-         catches up from the other replicas"
+         catches up from the other replicas; if no other replica has the data, replace the entire directory \
+         with a backup"
     )]
     Damaged(PathBuf, String),
     /// Any other failure, with the action that failed.
     #[error("the store {0} could not be {1}: {2}")]
     Failed(PathBuf, &'static str, Box<redb::Error>),
-}
-
-/// Creates the directory and empty files, and syncs their directory entries. Syncing a file does
-/// not sync its entry, and a power cut that loses the entry loses the file's contents.
-fn create_files(directory: &Path, files: impl IntoIterator<Item = PathBuf>) -> std::io::Result<()> {
-    let first_existing = directory.ancestors().find(|ancestor| ancestor.exists()).unwrap_or(Path::new(""));
-    std::fs::create_dir_all(directory)?;
-    for file in files {
-        File::options().write(true).create(true).truncate(false).open(file)?;
-    }
-    for ancestor_path in directory.ancestors() {
-        // The last ancestor of a relative path is empty and stands for the working directory.
-        File::open(if ancestor_path.as_os_str().is_empty() { Path::new(".") } else { ancestor_path })?.sync_all()?;
-        if ancestor_path == first_existing {
-            break;
-        }
-    }
-    Ok(())
-}
-
-/// Calls `visit` with each change of an encoded group.
-fn replay<'a>(number: u64, group: &'a [u8], mut visit: impl FnMut(Change<'a>)) -> Result<(), redb::Error> {
-    let mut rest = group;
-    while !rest.is_empty() {
-        let Some((change, remaining)) = decode(rest) else {
-            return Err(damaged(format_args!("cannot read commit group {number}")));
-        };
-        visit(change);
-        rest = remaining;
-    }
-    Ok(())
 }
 
 /// Returns the index of the journal for group `number` in `segment`.
@@ -145,7 +117,10 @@ pub(crate) struct Store {
 struct Files {
     path: PathBuf,
     table: Table,
+    /// The number of the first group that is not in the table.
+    table_end: AtomicU64,
     journals: [Mutex<Journal>; JOURNALS],
+    watermark: Watermark,
 }
 
 /// The progress of the journals and checkpoints.
@@ -179,55 +154,43 @@ impl Store {
     /// Opens the store with the given journal size. Reads the table, replays the journals onto it,
     /// and checkpoints any groups that they contain.
     fn open_with(directory: &Path, journal_bytes_max: usize) -> Result<(Store, RecoveredState), StoreError> {
-        let path = directory.join("store.redb");
-        let journal_path = |index| directory.join(format!("store.journal-{index}"));
+        let directory = Directory(directory.to_owned());
+        let path = directory.table();
+        let failed = |action, error| store_error(path.clone(), action, error);
+        let directory_error = |error| StoreError::Directory(directory.0.clone(), error);
+        let had_table = directory.had_table().map_err(directory_error)?;
         if !path.exists() {
-            if (0..JOURNALS).any(|index| journal_path(index).metadata().is_ok_and(|file| file.len() > 0)) {
-                return Err(StoreError::Damaged(path, "the journals exist, but the table is missing".to_owned()));
+            if had_table {
+                return Err(StoreError::Damaged(path, "the table is missing, but other files exist".to_owned()));
             }
-            create_files(directory, (0..JOURNALS).map(journal_path).chain([path.clone()]))
-                .map_err(|error| StoreError::Directory(directory.to_owned(), error))?;
+            directory.create_files().map_err(directory_error)?;
         }
 
-        let table = match Table::open(&path) {
-            Ok(table) => table,
-            Err(DatabaseError::DatabaseAlreadyOpen) => return Err(StoreError::InUse(path)),
-            Err(error) => return Err(store_error(path, "opened", error.into())),
-        };
-        let contents = table.read().map_err(|error| store_error(path.clone(), "read", error))?;
-        let has_table = contents.is_some();
-        let mut contents = contents.unwrap_or_default();
+        // The table's file lock also protects the other files.
+        let table = Table::open(&path, !had_table).map_err(|error| failed("opened", error))?;
+        let Recovered { contents, journals, latest, has_table, has_groups } =
+            recover(&directory, &table, journal_bytes_max).map_err(|error| failed("read", error))?;
+        table.enable_writes().map_err(|error| failed("opened", error))?;
 
-        // The table's file lock is held by now, so another process's journals are never touched.
-        let open = |pair: u64, slot: u64| {
-            // Each pair holds the table's segment or the next one, whichever has its parity.
-            let segment = contents.segment + (contents.segment + pair) % 2;
-            let journal = Journal::open(&journal_path(journal_of(segment, slot)), segment, journal_bytes_max);
-            journal.map(Mutex::new).map_err(|error| store_error(path.clone(), "opened", redb::Error::Io(error)))
-        };
-        let journals = [open(0, 0)?, open(0, 1)?, open(1, 0)?, open(1, 1)?];
-        let files = Files { path, table, journals };
-
-        let recovered = if has_table {
-            files.recover(&mut contents.entries, contents.next)
-        } else {
-            files.expect_no_group().map(|()| Recovered::default())
-        };
-        let Recovered { latest, next, has_groups } =
-            recovered.map_err(|error| store_error(files.path.clone(), "read", error))?;
-
-        let (mut segment, next) = (contents.segment, if has_table { next } else { 0 });
+        let next = contents.next;
+        let mut segment = contents.segment;
         if has_groups {
             // Skip both segments, so that a group after a gap is never mistaken for a later group
             // with the same number.
             segment += 2;
             let changes = latest.iter().map(|(key, value)| (key.as_slice(), value.as_deref()));
-            let begun = files
-                .table
-                .commit(changes, &[], next, segment)
-                .and_then(|()| files.begin_segments([segment, segment + 1]));
-            begun.map_err(|error| store_error(files.path.clone(), "written", error))?;
+            table.commit(changes, &[], next, segment).map_err(|error| failed("written", error))?;
         }
+        // A killed process can leave an unsynced group, which only the commit above makes durable.
+        let watermark = Watermark::open(&directory, next).map_err(|error| failed("written", error.into()))?;
+        let files = Files {
+            path: path.clone(),
+            table,
+            table_end: AtomicU64::new(next),
+            journals: journals.map(Mutex::new),
+            watermark,
+        };
+        files.begin_segments([segment, segment + 1]).map_err(|error| failed("written", error))?;
 
         let segments = Segments {
             has_table,
@@ -256,12 +219,15 @@ impl Store {
     }
 
     /// Stores labels and the changes that they require atomically. No group may have been written yet.
+    /// The commit takes a group number, so that recovery notices a table that lacks it.
     pub(crate) fn relabel(&self, labels: Labels<'_>, batch: &WriteBatch) -> Result<(), StoreError> {
         let mut segments = lock(&self.segments);
         let puts = batch.puts.iter().map(|(key, value)| (key.as_slice(), Some(value.as_slice())));
         let changes = puts.chain(batch.deletes.iter().map(|key| (key.as_slice(), None)));
         self.check_write(self.files.begin())?;
-        self.check_write(self.files.table.commit(changes, labels, segments.next, segments.current))?;
+        self.check_write(self.files.commit(changes, labels, segments.next + 1, segments.current))?;
+        segments.next += 1;
+        segments.durable_end = segments.next;
         segments.has_table = true;
         Ok(())
     }
@@ -344,7 +310,8 @@ impl Disk for Store {
         match place {
             Place::Segment(segment) => {
                 let mut journal = lock(&self.files.journals[journal_of(segment, number)]);
-                self.check_write(journal.append(number, durable_end, group.encoded()).map_err(redb::Error::Io))
+                let appended = journal.append(number, durable_end, group.encoded());
+                self.check_write(appended.and_then(|()| self.files.watermark.advance(number)).map_err(redb::Error::Io))
             }
             Place::WriteThrough => {
                 assert!(
@@ -374,13 +341,13 @@ impl Disk for Store {
 }
 
 impl Drop for Store {
-    /// Checkpoints the journals, because the table detects corruption that a journal cannot.
+    /// Checkpoints the journals, so that a closed store has all its data in the table.
     fn drop(&mut self) {
         if !self.is_healthy.load(Ordering::Acquire) {
             return;
         }
         if let Err(error) = self.close() {
-            tracing::warn!("could not checkpoint the store; no data was lost: {error}");
+            tracing::warn!("could not checkpoint the store; the next start reads its journals: {error}");
         }
     }
 }
@@ -399,17 +366,6 @@ impl Store {
     }
 }
 
-/// The result of replaying the journals.
-#[derive(Default)]
-struct Recovered {
-    /// The last change of each key in the replayed groups.
-    latest: Latest,
-    /// The number after the last valid group.
-    next: u64,
-    /// Whether the journals contain any group, including a discarded one.
-    has_groups: bool,
-}
-
 impl Files {
     /// Writes the groups of `segment`, and optionally a `last` group, to the table. The table
     /// records that group `next` starts segment `segment + 1`. The freed journals then start
@@ -423,9 +379,12 @@ impl Files {
             })?;
         }
         groups.extend(last.map(|(number, group)| (number, group.to_vec())));
+        let expected = self.table_end.load(Ordering::Acquire)..next;
+        if !groups.keys().copied().eq(expected.clone()) {
+            return Err(damaged(format_args!("the journals no longer contain the commit groups {expected:?}")));
+        }
         let mut latest = HashMap::new();
         for (number, group) in &groups {
-            assert!(*number < next, "group {number} in a segment that ends before {next}");
             replay(*number, group, |(key, value)| {
                 latest.insert(key, value);
             })?;
@@ -433,8 +392,23 @@ impl Files {
         }
         let mut latest: Vec<Change<'_>> = latest.into_iter().collect();
         latest.sort_unstable();
-        self.table.commit(latest, &[], next, segment + 1)?;
+        self.commit(latest, &[], next, segment + 1)?;
         self.begin_segments([segment + 2])
+    }
+
+    /// Calls [`Table::commit`], and makes the watermark durable up to group `next`.
+    fn commit<'a>(
+        &self,
+        changes: impl IntoIterator<Item = Change<'a>>,
+        labels: Labels<'_>,
+        next: u64,
+        segment: u64,
+    ) -> Result<(), redb::Error> {
+        self.table.commit(changes, labels, next, segment)?;
+        self.table_end.store(next, Ordering::Release);
+        // Only the last group can have bypassed the journals.
+        self.watermark.advance(next - 1)?;
+        Ok(self.watermark.sync()?)
     }
 
     /// Starts each of `segments` as an empty segment in its pair of journals.
@@ -451,66 +425,13 @@ impl Files {
     fn begin(&self) -> Result<(), redb::Error> {
         self.journals.iter().try_for_each(|journal| lock(journal).begin()).map_err(redb::Error::Io)
     }
-
-    /// Checks that the journals are empty, which they must be if the table was never initialized.
-    fn expect_no_group(&self) -> Result<(), redb::Error> {
-        let group_alone = |number, _, _: &[u8]| {
-            Err(damaged(format_args!("the journal contains commit group {number}, but the table is missing")))
-        };
-        self.journals.iter().try_for_each(|journal| lock(journal).read(group_alone))
-    }
-
-    /// Replays the journals onto `entries`. `next` is the first group that is not in the table.
-    fn recover(&self, entries: &mut Entries, mut next: u64) -> Result<Recovered, redb::Error> {
-        let mut groups = BTreeMap::new();
-        for (index, journal) in self.journals.iter().enumerate() {
-            let journal = lock(journal);
-            if !journal.has_header() {
-                return Err(damaged(format_args!("journal {index} is missing or has no valid header")));
-            }
-            journal.read(|number, durable_end, group| {
-                let is_in_right_journal = number % IN_FLIGHT_MAX as u64 == (index % IN_FLIGHT_MAX) as u64;
-                if !is_in_right_journal || groups.insert(number, (durable_end, group.to_vec())).is_some() {
-                    return Err(damaged(format_args!("commit group {number} is out of place")));
-                }
-                Ok(())
-            })?;
-        }
-
-        let mut recovered = Recovered { has_groups: !groups.is_empty(), ..Recovered::default() };
-        for (number, (durable_end, group)) in &groups {
-            if *number != next {
-                // A gap is valid only before the last group, and only if that group recorded the
-                // missing one as not durable. Power was then lost with both groups in flight, so
-                // neither was acknowledged.
-                let follows_gap = *number == next + 1
-                    && *durable_end == next
-                    && groups.last_key_value().is_some_and(|(last, _)| last == number);
-                if follows_gap {
-                    break;
-                }
-                return Err(damaged(format_args!("commit group {number} is out of place; expected group {next}")));
-            }
-
-            next += 1;
-            replay(*number, group, |(key, value)| {
-                match value {
-                    Some(value) => drop(entries.insert(key.to_vec(), value.to_vec())),
-                    None => drop(entries.remove(key)),
-                }
-                recovered.latest.insert(key.to_vec(), value.map(<[u8]>::to_vec));
-            })?;
-        }
-
-        recovered.next = next;
-        Ok(recovered)
-    }
 }
 
 /// Converts a redb error, distinguishing corruption from other failures.
 fn store_error(path: PathBuf, action: &'static str, error: redb::Error) -> StoreError {
     use std::io::ErrorKind::{InvalidData, UnexpectedEof};
     match error {
+        redb::Error::DatabaseAlreadyOpen => StoreError::InUse(path),
         redb::Error::Corrupted(reason) => StoreError::Damaged(path, reason),
         redb::Error::Io(error) if matches!(error.kind(), InvalidData | UnexpectedEof) => {
             StoreError::Damaged(path, error.to_string())

@@ -7,6 +7,9 @@ use super::*;
 use crate::storage::journal::LOG_OFFSET;
 use crate::storage::table::Table;
 
+#[path = "recovery_tests.rs"]
+mod recovery;
+
 fn put(key: &str, value: &str) -> WriteBatch {
     WriteBatch { puts: vec![(key.into(), value.into())], deletes: vec![] }
 }
@@ -59,6 +62,12 @@ impl Store {
 struct Stored {
     table: Vec<u8>,
     journals: [Vec<u8>; JOURNALS],
+    watermark: Vec<u8>,
+}
+
+/// The tests open thousands of stores, and a memory file system makes their syncs free.
+fn memory_directory() -> tempfile::TempDir {
+    tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }
 
 fn journal_name(index: usize) -> String {
@@ -70,11 +79,12 @@ impl Stored {
     fn read_from(directory: &Path) -> Stored {
         let read = |name: &str| std::fs::read(directory.join(name)).unwrap();
         let journals = std::array::from_fn(|index| read(&journal_name(index)));
-        Stored { table: read("store.redb"), journals }
+        Stored { table: read("store.redb"), journals, watermark: read("store.watermark") }
     }
 
     fn write_to(&self, directory: &Path) {
         std::fs::write(directory.join("store.redb"), &self.table).unwrap();
+        std::fs::write(directory.join("store.watermark"), &self.watermark).unwrap();
         for (index, journal) in self.journals.iter().enumerate() {
             std::fs::write(directory.join(journal_name(index)), journal).unwrap();
         }
@@ -92,8 +102,7 @@ impl Stored {
 
     /// Opens a store on these files, returns its contents and closes it.
     fn open(&self) -> Result<RecoveredState, StoreError> {
-        // The tests open thousands of stores, and a memory file system makes their syncs free.
-        let directory = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
+        let directory = memory_directory();
         self.write_to(directory.path());
         Store::open(directory.path()).map(|(_, recovered)| recovered)
     }
@@ -200,8 +209,8 @@ struct Specimen {
     complete: RecoveredState,
     /// The contents of the killed store without its last group, which is in journal 3.
     but_last: RecoveredState,
-    /// Journal 3 before the last group was written.
-    before: Vec<u8>,
+    /// The files before the last group was written.
+    before: Stored,
     /// The byte range of the last group in journal 3.
     last: std::ops::Range<usize>,
     /// The end offset of each journal's last group.
@@ -231,15 +240,14 @@ fn specimen() -> Specimen {
     assert_ne!(but_last.entries, complete.entries);
     assert!(ends.iter().all(|end| 1_000 < *end) && begin < end);
     assert!(end + 500 < killed.journals[3].len(), "data of an earlier segment follows");
-    let [.., before] = before.journals;
     Specimen { closed, killed, complete, but_last, before, last: begin..end, ends }
 }
 
-/// Opens the store with one byte corrupted. Returns `None` if redb panics, which also stops a node.
-fn flipped(files: &Stored, journal: Option<usize>, at: usize) -> Option<Result<RecoveredState, StoreError>> {
+/// Opens the store with one byte corrupted.
+fn flipped(files: &Stored, journal: Option<usize>, at: usize) -> Result<RecoveredState, StoreError> {
     let mut files = files.clone();
     journal.map_or(&mut files.table, |index| &mut files.journals[index])[at] ^= 0x55;
-    std::panic::catch_unwind(move || files.open()).ok()
+    files.open()
 }
 
 #[test]
@@ -249,9 +257,8 @@ fn a_flipped_byte_is_never_served() {
         let mut refused = 0;
         for at in (0..files.table.len()).step_by(997) {
             match flipped(files, None, at) {
-                Some(Ok(recovered)) => assert_eq!(recovered.entries, specimen.complete.entries, "byte {at}"),
-                Some(Err(error)) => refused += usize::from(matches!(error, StoreError::Damaged(..))),
-                None => {}
+                Ok(recovered) => assert_eq!(recovered.entries, specimen.complete.entries, "byte {at}"),
+                Err(error) => refused += usize::from(matches!(error, StoreError::Damaged(..))),
             }
         }
         assert!(refused > 10, "only {refused}");
@@ -259,13 +266,13 @@ fn a_flipped_byte_is_never_served() {
 }
 
 #[test]
-fn a_flipped_byte_of_a_journal_is_refused_but_for_the_last_group() {
+fn a_flipped_byte_of_a_journal_is_refused_unless_it_is_unused() {
     let specimen = specimen();
     for (is_killed, files) in [(false, &specimen.closed), (true, &specimen.killed)] {
         for (index, journal) in files.journals.iter().enumerate() {
             for at in (0..journal.len()).step_by(31) {
                 let case = format!("byte {at} of journal {index}, killed: {is_killed}");
-                let opened = flipped(files, Some(index), at).expect("only redb panics");
+                let opened = flipped(files, Some(index), at);
                 // Bytes after `end` are left from earlier segments. A closed store has no live
                 // groups.
                 let end = if is_killed { specimen.ends[index] } else { LOG_OFFSET };
@@ -274,11 +281,7 @@ fn a_flipped_byte_of_a_journal_is_refused_but_for_the_last_group() {
                         assert!(at < end, "{case}: {error}");
                         assert!(matches!(error, StoreError::Damaged(..)), "{case}: {error}");
                     }
-                    // A corrupted last group is indistinguishable from a power cut.
-                    Ok(recovered) if at < end => {
-                        assert!(index == 3 && specimen.last.contains(&at), "{case}");
-                        assert_eq!(recovered.entries, specimen.but_last.entries, "{case}");
-                    }
+                    Ok(_) if at < end => panic!("{case} was accepted"),
                     Ok(recovered) => assert_eq!(recovered.entries, specimen.complete.entries, "{case}"),
                 }
             }
@@ -314,8 +317,8 @@ fn a_torn_group_is_discarded_and_the_store_remains_usable() {
     for length in last.step_by(23) {
         let half = &killed.journals[3][..length];
         let rest = killed.journals[3].len() - length;
-        for tail in [vec![0; rest], vec![0xa5; rest], vec![], before[length..].to_vec()] {
-            killed.with_journal(3, [half, &tail].concat()).write_to(directory.path());
+        for tail in [vec![0; rest], vec![0xa5; rest], vec![], before.journals[3][length..].to_vec()] {
+            before.with_journal(3, [half, &tail].concat()).write_to(directory.path());
             let (store, recovered) = Store::open(directory.path()).unwrap();
             assert_eq!(recovered.entries, but_last.entries, "after {length} bytes");
             apply(&store, &[put("zz", "later")]);
@@ -507,6 +510,7 @@ fn a_journal_with_a_group_missing_or_without_its_table_is_refused() {
     }
 
     let path = new.path().join("a group alone");
+    std::fs::write(&path, "").unwrap();
     let mut journal = Journal::open(&path, 1, 1_000).unwrap();
     journal.begin().unwrap();
     journal.append(0, 0, b"").unwrap();
@@ -526,7 +530,10 @@ fn an_unrelated_log_and_a_corrupted_group_number_are_rejected() {
     let reason = Stored::read_from(directory.path()).with_journal(1, std::fs::read(&path).unwrap()).refused();
     assert!(reason.contains("has no valid header"), "{reason}");
 
-    Table::open(&directory.path().join("store.redb")).unwrap().forge_next();
+    let table = Table::open(&directory.path().join("store.redb"), false).unwrap();
+    table.enable_writes().unwrap();
+    table.forge_next();
+    drop(table);
     let reason = Stored::read_from(directory.path()).refused();
     assert!(reason.contains("checksum mismatch in the next group number"), "{reason}");
 }

@@ -10,18 +10,26 @@
 //! | `meta` | `lap` | checksum, number of the segment that starts with that group |
 //! | `meta` | `cluster`, `placement` | checksum, a [label](crate::storage::labels); earlier releases ignore them |
 //!
-//! redb detects a partly written commit and falls back to the previous one. Later corruption is
-//! detected when the table is read, by checksums and by counting the entries.
+//! redb verifies the checksum of every page when it opens the file. If the last commit is partly
+//! written or damaged, redb can fall back to the previous one. The
+//! [watermark](crate::storage::watermark) reveals whether that lost a group.
+//!
+//! Limitation: redb trusts the pages of an open file. If a page is damaged while the node runs, a
+//! commit can panic, or copy the damage to a page with a valid checksum. The entries therefore have
+//! their own checksums, and are counted when the table is read.
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::fs::File;
+use std::io::Read;
 use std::path::Path;
 
 use redb::{
-    Database, DatabaseError, Durability, ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition,
+    Database, Durability, ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition,
     TableError,
 };
 
+use crate::storage::deferred_file::DeferredFile;
 use crate::storage::group::{Change, encode};
 
 /// The first 8 bytes of a BLAKE3 hash.
@@ -31,6 +39,8 @@ const META: TableDefinition<'static, &str, (Checksum, u64)> = TableDefinition::n
 /// The keys in [`META`]. Existing stores use the name `lap` for the segment.
 const NEXT: &str = "next";
 const SEGMENT: &str = "lap";
+/// The length of the magic number at the start of a redb file.
+const MAGIC_BYTES: u64 = 9;
 /// The size of redb's page cache. It also holds the dirty pages of a commit.
 const CACHE_BYTES: usize = 2 << 20;
 /// The number of changes between two yields of the CPU, which is tens of microseconds of work.
@@ -46,7 +56,10 @@ pub(crate) type Labels<'a> = &'a [(&'a str, u64)];
 
 /// An open table.
 #[derive(Debug)]
-pub(crate) struct Table(Database);
+pub(crate) struct Table {
+    database: Database,
+    file: DeferredFile,
+}
 
 /// The entire contents of a table.
 #[derive(Debug, Default)]
@@ -59,14 +72,30 @@ pub(crate) struct Contents {
 }
 
 impl Table {
-    /// Opens or creates the file.
-    pub(crate) fn open(path: &Path) -> Result<Table, DatabaseError> {
-        Database::builder().set_cache_size(CACHE_BYTES).create(path).map(Table)
+    /// Locks, opens and verifies the file, which does not change until [`Table::enable_writes`].
+    /// If `may_be_unfinished`, a file whose creation was interrupted counts as empty.
+    pub(crate) fn open(path: &Path, may_be_unfinished: bool) -> Result<Table, redb::Error> {
+        let file = File::options().read(true).write(true).open(path)?;
+        let is_unfinished = may_be_unfinished && is_unfinished(&file)?;
+        let file = DeferredFile::new(file)?;
+        if is_unfinished {
+            file.set_len(0)?;
+        }
+        let database = Database::builder()
+            .set_cache_size(CACHE_BYTES)
+            .set_check_integrity_on_open(true)
+            .create_with_backend(file.clone())?;
+        Ok(Table { database, file })
+    }
+
+    /// Makes the opened contents durable. No commit reaches the file before this call.
+    pub(crate) fn enable_writes(&self) -> Result<(), redb::Error> {
+        Ok(self.file.enable_writes()?)
     }
 
     /// Reads and verifies the entire table. Returns `None` if nothing was ever committed.
     pub(crate) fn read(&self) -> Result<Option<Contents>, redb::Error> {
-        let transaction = self.0.begin_read()?;
+        let transaction = self.database.begin_read()?;
         if transaction.list_tables()?.next().is_none() {
             return Ok(None);
         }
@@ -94,7 +123,7 @@ impl Table {
 
     /// Returns a label of an initialized table.
     pub(crate) fn label(&self, name: &str) -> Result<Option<u64>, redb::Error> {
-        match self.0.begin_read()?.open_table(META)?.get(name)?.map(|entry| entry.value()) {
+        match self.database.begin_read()?.open_table(META)?.get(name)?.map(|entry| entry.value()) {
             Some((stored_checksum, number)) if stored_checksum != checksum(&number.to_le_bytes()) => {
                 Err(damaged(format_args!("checksum mismatch in the label `{name}`")))
             }
@@ -111,7 +140,7 @@ impl Table {
         next: u64,
         segment: u64,
     ) -> Result<(), redb::Error> {
-        let mut transaction = self.0.begin_write()?;
+        let mut transaction = self.database.begin_write()?;
         transaction.set_durability(Durability::Immediate)?;
         let mut table = transaction.open_table(ENTRIES)?;
         for (index, (key, value)) in changes.into_iter().enumerate() {
@@ -133,6 +162,14 @@ impl Table {
     }
 }
 
+/// Returns whether redb was interrupted while it created the file. It writes the magic number last,
+/// and refuses a file that has none.
+fn is_unfinished(file: &File) -> std::io::Result<bool> {
+    let mut magic = Vec::new();
+    file.take(MAGIC_BYTES).read_to_end(&mut magic)?;
+    Ok(!magic.is_empty() && magic.iter().all(|byte| *byte == 0))
+}
+
 /// Yields the CPU during a checkpoint, which is not urgent. Without this, a checkpoint delays the
 /// node's event loop and the commit threads. Under full load, delays of 4 ms were measured eleven
 /// times per second.
@@ -140,7 +177,7 @@ pub(crate) fn yield_cpu() {
     std::thread::yield_now();
 }
 
-fn checksum(encoded: &[u8]) -> Checksum {
+pub(crate) fn checksum(encoded: &[u8]) -> Checksum {
     let hash = blake3::hash(encoded);
     let (first, _) = hash.as_bytes().split_first_chunk().expect("the hash is longer than the checksum");
     Checksum::from_le_bytes(*first)
@@ -170,12 +207,12 @@ fn missing_table_error(error: TableError) -> redb::Error {
 impl Table {
     /// Blocks commits until the returned transaction is dropped.
     pub(crate) fn hold(&self) -> redb::WriteTransaction {
-        self.0.begin_write().unwrap()
+        self.database.begin_write().unwrap()
     }
 
     /// Stores a next group number that does not match its checksum.
     pub(crate) fn forge_next(&self) {
-        let transaction = self.0.begin_write().unwrap();
+        let transaction = self.database.begin_write().unwrap();
         transaction.open_table(META).unwrap().insert(NEXT, (checksum(b"of something else"), 7)).unwrap();
         transaction.commit().unwrap();
     }
