@@ -103,6 +103,12 @@ fn is_causal(order: &WriteOrder) -> bool {
 }
 
 impl Subject {
+    /// Returns the declared `repair_interval` in milliseconds.
+    #[doc(hidden)]
+    pub fn repair_interval_ms(&self) -> Option<u64> {
+        self.levels.behavior.repair_interval_ms
+    }
+
     /// Returns the declared lifetime of the session guarantees. By default, they last until Hearsay
     /// restarts the client program.
     pub fn session_scope(&self) -> Option<SessionScope> {

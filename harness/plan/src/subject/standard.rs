@@ -58,7 +58,7 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str, chosen: Option<&s
         true => ("graceful restarts", "leave: {nodes: one"),
         false => ("power cuts", "power-cut: {nodes: [one, all]"),
     };
-    let repair_s = subject.levels.behavior.repair_interval_ms.unwrap_or(0).div_ceil(1_000);
+    let repair_s = subject.repair_interval_ms().unwrap_or(0).div_ceil(1_000);
     // A repair may just have started, and the next one needs time as well.
     let quiet_s = QUIET_MIN_S.max(repair_s + repair_s / 4 + 2);
     let needs = Needs::of(subject, workload);

@@ -18,6 +18,7 @@
 
 mod backups;
 mod gaps;
+mod sole_copies;
 mod triggers;
 mod waits;
 mod write_waits;
@@ -198,6 +199,9 @@ impl<'a> Nemesis<'a> {
                 FaultStep::Heal => self.hold_partition(index).await,
             }
             let safety = if step == FaultStep::Inject { self.await_copies(upcoming).await? } else { Ok(()) };
+            if step == FaultStep::Inject && safety.is_ok() {
+                self.await_second_copies(index, gap_ms).await;
+            }
             if unless_ended(environment, std::future::ready(())).await.is_none() {
                 return Ok(ScheduleEnd::Interrupted);
             }

@@ -7,6 +7,7 @@
 //! | the cluster accepts writes | before the next fault and the healed phase, while a subject refuses them |
 //! | a partition outlasts several operations | before the heal, if the subject was measured to be slow |
 //! | lost data has other copies | before a fault that destroys data, until earlier losses are repaired |
+//! | a round of repairs has succeeded | before that fault, while one replica has the only copy of a write |
 //!
 //! A short wait changes nothing. A longer wait delays all later steps and extends the run by its entire
 //! length, so each fault and each gap keeps its planned duration.
@@ -120,7 +121,7 @@ impl Waits {
 impl Nemesis<'_> {
     /// Returns whether a fault removes a copy of some data before the other nodes have made a new one. A
     /// subject does not report whether a retiring node has handed over its data.
-    fn destroys_data(&self, fault: &Fault) -> bool {
+    pub(super) fn destroys_data(&self, fault: &Fault) -> bool {
         let removes_member = fault.ring_change().is_some_and(|change| {
             change.leaving_node().is_some() && (change.joining_node().is_some() || self.plan.subject.is_some())
         });
