@@ -6,6 +6,7 @@ pub use crate::api::peer::PeerMessage;
 pub use crate::api::peer::dissemination::DisseminationMessage;
 pub use crate::api::peer::protocol::PeerProtocol;
 pub use crate::api::peer::proximity::{Costs, ProximityMessage, TradeId};
+pub use crate::api::peer::recovery::{CrashVector, ProcessId, RecoveryMessage, RecoveryStep};
 pub use crate::api::peer::retirement::{RetirementReport, RetirementStep};
 pub use crate::config::settings::{Setting, SettingDefault, SettingValues};
 pub use crate::config::{ClusterConfig, Detection, SETTINGS};

@@ -30,7 +30,7 @@ impl Planted {
 
     /// Returns the bug called `name`, or `None` if this build has no such bug.
     pub fn named(name: &str) -> Option<Planted> {
-        Bug::ALL.iter().copied().find(|bug| bug.name() == name).map(Planted::of)
+        Bug::every().find(|bug| bug.name() == name).map(Planted::of)
     }
 
     /// Returns whether `bug` is planted.
@@ -70,29 +70,41 @@ macro_rules! planted {
     };
 }
 
-/// Declares [`Bug`] from a list of variants, each with its description and name.
+/// Declares [`Bug`] from a list of variants, each with its description and name. The bugs after the
+/// semicolon have a test in `tests/schedules` instead of a campaign.
 #[cfg(feature = "planted-bugs")]
 macro_rules! bugs {
-    ($($(#[doc = $meaning:literal])+ $bug:ident = $name:literal,)+) => {
+    ($($(#[doc = $meaning:literal])+ $bug:ident = $name:literal,)+ ;
+     $(#[doc = $rare_meaning:literal] $rare:ident = $rare_name:literal,)+) => {
         /// Bugs that can be planted.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[non_exhaustive]
         pub enum Bug {
             $($(#[doc = $meaning])+ $bug,)+
+            $(#[doc = $rare_meaning] #[doc(hidden)] $rare,)+
         }
 
         impl Bug {
-            /// Every bug.
+            /// Every bug that a shipped campaign finds.
             pub const ALL: &[Bug] = &[$(Bug::$bug,)+];
+
+            /// Returns [`Bug::ALL`], followed by the bugs that need the schedule search.
+            #[doc(hidden)]
+            pub fn every() -> impl Iterator<Item = Bug> {
+                Bug::ALL.iter().copied().chain([$(Bug::$rare,)+])
+            }
 
             /// Returns the name used on command lines and in reports.
             pub fn name(self) -> &'static str {
-                match self { $(Bug::$bug => $name,)+ }
+                match self { $(Bug::$bug => $name,)+ $(Bug::$rare => $rare_name,)+ }
             }
 
             /// Returns a description of the bug, without a final period.
             pub fn meaning(self) -> &'static str {
-                match self { $(Bug::$bug => concat!($($meaning),+).trim_ascii(),)+ }
+                match self {
+                    $(Bug::$bug => concat!($($meaning),+).trim_ascii(),)+
+                    $(Bug::$rare => $rare_meaning.trim_ascii(),)+
+                }
             }
         }
     };
@@ -296,6 +308,21 @@ bugs! {
     LocalReadLeavesZone = "local-read-leaves-zone",
     /// each-quorum ignores a zone whose nodes are all marked down
     EachQuorumSkipsZone = "each-quorum-skips-zone",
+    ;
+    /// a coordinator counts the acknowledgment of a replica that has since lost its disk
+    ForgottenAckCounts = "forgotten-ack-counts",
+    /// a node is ready after a lost disk although a sloppy write has only one copy left
+    FallbacksNotAwaited = "fallbacks-not-awaited",
+    /// nodes that accepted their leaves at the same time all leave, however few members remain
+    LeavesNotOrdered = "leaves-not-ordered",
+    /// a restored node chooses the epoch of its actor by its wall clock alone
+    EpochFromClock = "epoch-from-clock",
+    /// a leaving node passes a fallback copy to the node that has the only other copy
+    TransferMergesCopies = "transfer-merges-copies",
+    /// a hint is delivered to a former owner that has already handed over its range
+    HintToFormerOwner = "hint-to-former-owner",
+    /// a joining node drops a range that it has served when another node enters the same range
+    InterimOwnerDrops = "interim-owner-drops",
 }
 
 #[cfg(all(test, feature = "planted-bugs"))]
@@ -304,7 +331,7 @@ mod tests {
 
     #[test]
     fn each_name_identifies_one_bug() {
-        for &bug in Bug::ALL {
+        for bug in Bug::every() {
             assert!(Planted::named(bug.name()).is_some_and(|planted| planted.is(bug)));
             assert!(bug.name().bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-'), "{}", bug.name());
             assert!(!bug.meaning().starts_with(' ') && !bug.meaning().ends_with(['.', ' ']), "{}", bug.meaning());

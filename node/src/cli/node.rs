@@ -42,7 +42,7 @@ pub struct NodeArgs {
 /// Returns a message that lists the valid names if `name` is not one of them.
 #[cfg(feature = "planted-bugs")]
 pub fn bug_name(name: &str) -> Result<String, String> {
-    let names = Vec::from_iter(hearsay_core::internal::Bug::ALL.iter().map(|bug| bug.name()));
+    let names = Vec::from_iter(hearsay_core::internal::Bug::every().map(|bug| bug.name()));
     let is_known = names.contains(&name);
     is_known
         .then(|| name.to_owned())

@@ -287,8 +287,11 @@ impl Driver {
 
     /// Decides whether a connection becomes a link, and sends the decision to its task.
     fn decide_offer(&mut self, offer: Offer<quinn::Connection>, verdict: oneshot::Sender<Verdict<quinn::Connection>>) {
-        let peer = offer.peer;
+        let Offer { peer, incarnation, protocol, .. } = offer;
         let (decision, changes) = self.links.offer(offer);
+        if matches!(decision, Verdict::Link(..)) {
+            self.replica.on_hello(peer, incarnation, protocol);
+        }
         self.report_link_changes(changes);
         // The connection's task has already ended and will not report the loss.
         if let Err(Verdict::Link(link, _)) = verdict.send(decision) {

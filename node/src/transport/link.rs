@@ -115,6 +115,7 @@ async fn establish_outgoing(context: &Context, order: DialOrder) -> Result<Estab
     let offer = Offer {
         peer: order.peer,
         incarnation: hello.incarnation,
+        protocol,
         from: connection.remote_address(),
         silent: None,
         dial: Some(order.dial),
@@ -226,7 +227,7 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
     }
 
     let incarnation = hello.incarnation;
-    let offer = Offer { peer, incarnation, from, silent: None, dial: None, connection: connection.clone() };
+    let offer = Offer { peer, incarnation, protocol, from, silent: None, dial: None, connection: connection.clone() };
     let (link, queues) = match offer_to_driver(&context, offer).await {
         Ok(link) => link,
         Err(None) => return connection.close(code::DUPLICATE, b"this pair has another connection"),

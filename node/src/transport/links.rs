@@ -16,6 +16,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
+use hearsay_core::internal::PeerProtocol;
 use hearsay_core::links::limits::{LANES, lane_index};
 use hearsay_core::links::{self, Wanted};
 use hearsay_core::{Lane, Link, NodeId, Time};
@@ -83,6 +84,7 @@ pub(crate) struct Offer<C> {
     pub(crate) peer: NodeId,
     /// The random number that identifies the peer's process.
     pub(crate) incarnation: u64,
+    pub(crate) protocol: PeerProtocol,
     /// The peer's address.
     pub(crate) from: SocketAddr,
     /// The existing link that failed its probe after this offer was contested.
@@ -248,7 +250,7 @@ impl<C: Clone + LinkConnection> Links<C> {
     /// Decides whether a connection becomes the link. Also returns the changes of link state that
     /// the caller must report. The caller must close a duplicate.
     pub(crate) fn offer(&mut self, offer: Offer<C>) -> (Verdict<C>, Vec<LinkChange>) {
-        let Offer { peer: id, incarnation, from, silent, dial, connection } = offer;
+        let Offer { peer: id, incarnation, from, silent, dial, connection, .. } = offer;
         let link = dial.unwrap_or_else(|| self.new_id());
         // A joining node has no configured address, so use the address that it connects from.
         let peer = self.peers.entry(id).or_insert_with(|| Peer::new(from));

@@ -275,6 +275,8 @@ fn describe_message(peer_message: &PeerMessage) -> String {
         PeerMessage::Dissemination(message) => format!("dissemination: {message:?}"),
         PeerMessage::Metadata(message) => format!("metadata: {message:?}"),
         PeerMessage::InView { view, message: inner } => format!("{} (in view {:x})", describe_message(inner), view.0),
+        PeerMessage::Answer { message, .. } => describe_message(message),
+        PeerMessage::Recovery(message) => format!("recovery: {message:?}"),
         PeerMessage::Retirement(report) => format!("retirement: {report:?}"),
         PeerMessage::Ring(message) => format!("ring: {message:?}"),
         PeerMessage::Sync(message) => describe_sync_message(message),

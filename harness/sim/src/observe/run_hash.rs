@@ -148,6 +148,7 @@ impl RunHash {
         };
         self.tag(9, &[u64::from(to.0), lane, number]);
         // Sizes affect timing, so stored runs replay only with the encoding that they were recorded with.
+        let message = if let PeerMessage::Answer { message, .. } = message { message } else { message };
         self.encode(PeerProtocol::Version1.downgrade(message).as_ref().unwrap_or(message))
     }
 

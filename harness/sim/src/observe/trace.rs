@@ -390,8 +390,11 @@ impl Trace {
             PeerMessage::Heartbeat
             | PeerMessage::Dissemination(_)
             | PeerMessage::Metadata(_)
+            | PeerMessage::Recovery(_)
             | PeerMessage::Ring(_) => Vec::new(),
-            PeerMessage::InView { message, .. } => self.traced_parts(from, to, message),
+            PeerMessage::InView { message, .. } | PeerMessage::Answer { message, .. } => {
+                self.traced_parts(from, to, message)
+            }
             PeerMessage::Write { operation, key, version }
             | PeerMessage::StandInWrite { operation, key, version, .. }
                 if self.keys.contains(key) =>

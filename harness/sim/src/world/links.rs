@@ -280,7 +280,15 @@ impl World {
         if former.is_some() {
             self.input(own, Input::Link { peer: dialler, state: Link::Down }, 0);
         }
-        self.input(own, Input::Link { peer: dialler, state: Link::Up }, 0);
+        self.report_link(own, dialler, incarnation);
+    }
+
+    /// Reports a new link to a replica.
+    fn report_link(&mut self, own: NodeId, peer: NodeId, incarnation: u64) {
+        if let Some(replica) = &mut self.nodes[node_index(own)].replica {
+            replica.on_hello(peer, incarnation, hearsay_core::internal::PeerProtocol::LATEST);
+        }
+        self.input(own, Input::Link { peer, state: Link::Up }, 0);
     }
 
     /// Handles the acceptor's hello: the dialer makes the connection its link or closes a
@@ -302,7 +310,7 @@ impl World {
             let early = std::mem::take(&mut connection.early);
             let queues = node.unlinked.remove(&acceptor).unwrap_or_default();
             self.send_queued(id, Side::Dialler, queues);
-            self.input(own, Input::Link { peer: acceptor, state: Link::Up }, 0);
+            self.report_link(own, acceptor, incarnation);
             for (lane, frame) in early {
                 self.take_frame(id, Side::Dialler, lane, frame);
             }

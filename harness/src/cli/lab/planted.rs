@@ -14,7 +14,7 @@ use hearsay_node::cli::parse_time;
 use indicatif::ProgressStyle;
 use serde::Serialize;
 
-use crate::cli::output::{failed, print, print_json, progress_bar};
+use crate::cli::output::{failed, print, print_json, progress_bar, report_usage_error};
 
 /// The arguments of `hearsay planted`.
 #[derive(Clone, Debug, Args)]
@@ -50,6 +50,10 @@ pub(crate) fn run(args: &PlantedArgs) -> ExitCode {
             .copied()
             .collect(),
     };
+    if let Some(name) = args.bugs.iter().find(|name| cases.iter().all(|case| case.bug.name() != *name)) {
+        let help = format!("run `cargo run -p hearsay-schedules -- --plant {name}`");
+        return report_usage_error(&format!("no shipped campaign finds `{name}`\nhelp: {help}"));
+    }
     let jobs = args.jobs.map_or_else(crate::cli::cores, usize::from);
     if args.shrink {
         return shrink(args, &cases, jobs);

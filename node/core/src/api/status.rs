@@ -25,7 +25,8 @@ pub struct StatusReport {
     /// Its wall clock when it answered.
     pub wall: WallTime,
     /// Whether the node answers replica reads. It does so only after it has compared its data with
-    /// every other replica of its ranges.
+    /// every other replica of its ranges. With sloppy quorums, the cluster must also have replaced the
+    /// fallback copies of a lost disk.
     pub ready: bool,
     /// The peers with which the node has not yet compared its data. Empty if `ready` is true.
     pub catching_up_from: Vec<NodeId>,

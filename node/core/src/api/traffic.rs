@@ -68,7 +68,7 @@ message_kinds! {
     Dissemination = "dissemination",
     /// Cluster metadata.
     Metadata = "metadata",
-    /// The members of the ring.
+    /// The members of the ring, and their recovery from lost disks.
     Ring = "ring",
     /// Rateless reconciliation: coded symbols, and the requests for them.
     SyncSymbols = "sync_symbols",
@@ -108,8 +108,8 @@ impl PeerMessage {
             },
             PeerMessage::Dissemination(_) => MessageKind::Dissemination,
             PeerMessage::Metadata(_) => MessageKind::Metadata,
-            PeerMessage::Ring(_) => MessageKind::Ring,
-            PeerMessage::InView { message, .. } => message.kind(),
+            PeerMessage::Ring(_) | PeerMessage::Recovery(_) => MessageKind::Ring,
+            PeerMessage::InView { message, .. } | PeerMessage::Answer { message, .. } => message.kind(),
             PeerMessage::Retirement(_) => MessageKind::Exchange,
         }
     }

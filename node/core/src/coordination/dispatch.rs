@@ -23,7 +23,7 @@ use crate::api::peer::{OperationId, PeerMessage};
 use crate::common::coverage::CoverageProbe;
 use crate::common::key_range::KeyRange;
 use crate::common::types::{Key, NodeId};
-use crate::repair::handoff::{Transfer, choose_hint_holder};
+use crate::repair::handoff::{Transfer, choose_hint_holders};
 use crate::storage::causal::Update;
 use crate::storage::hints::content::{ContainerUpdate, HintContent};
 use crate::storage::joinable::{Register, Siblings};
@@ -95,6 +95,8 @@ impl Coordinator {
             | PeerMessage::Metadata(_)
             | PeerMessage::InView { .. }
             | PeerMessage::Retirement(_)
+            | PeerMessage::Answer { .. }
+            | PeerMessage::Recovery(_)
             | PeerMessage::Ring(_) => unreachable!("the replica routes these messages to other layers"),
         }
     }
@@ -192,6 +194,11 @@ impl Coordinator {
         by_policy!(cx, P => self.restart_operations::<P>(cx));
     }
 
+    /// Handles a new link, which may lead to a new process of `peer`.
+    pub(crate) fn on_linked(&mut self, cx: &mut Context<'_>, peer: NodeId) {
+        by_policy!(cx, P => self.forget_earlier_process::<P>(cx, peer));
+    }
+
     /// Resends the writes that `peer` ignored before it reached the current view.
     pub(crate) fn on_peer_in_view(&mut self, cx: &mut Context<'_>, peer: NodeId) {
         by_policy!(cx, P => self.resend_writes::<P>(cx, peer));
@@ -230,10 +237,16 @@ impl Coordinator {
         let updates = P::hint_updates(cx, &entries);
         assert!(updates.len() == entries.len(), "a cluster has one conflict policy");
         for ((key, content), (_, update)) in entries.into_iter().zip(updates) {
-            let Some(to) = choose_hint_holder(cx.node, cx.membership, owner, &key, attempt) else { continue };
-            let operation = self.next_operation();
-            cx.send(to, Lane::Bulk, P::message(operation, DataMessage::Write(Some(owner), key.clone(), update)));
-            cx.handoff.on_transfer_sent(operation, Transfer { owner, to, key, content });
+            for to in choose_hint_holders(cx.node, cx.membership, owner, &key, attempt) {
+                let operation = self.next_operation();
+                cx.send(
+                    to,
+                    Lane::Bulk,
+                    P::message(operation, DataMessage::Write(Some(owner), key.clone(), update.clone())),
+                );
+                cx.handoff
+                    .on_transfer_sent(operation, Transfer { owner, to, key: key.clone(), content: content.clone() });
+            }
         }
     }
 }

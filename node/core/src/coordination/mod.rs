@@ -10,6 +10,7 @@
 //! | `scan` | Quorum reads of key ranges |
 //! | `fallback` | The choice of fallback replicas for sloppy quorums |
 //! | `zone_quorum` | The levels that count replicas by zone |
+//! | `crash_vectors` | The detection of answers from lost disks |
 //! | `serving` | The replica's side of reads, writes and scans |
 //! | `policy` | The differences between `lww` and `dcc` |
 //!
@@ -27,6 +28,7 @@
 
 mod admission;
 mod context;
+mod crash_vectors;
 mod dispatch;
 mod fallback;
 mod policy;
@@ -47,10 +49,12 @@ use alloc::vec::Vec;
 
 use rand_chacha::ChaCha8Rng;
 
+use self::crash_vectors::{Answers, Mismatches};
 use self::policy::Policy;
 use self::read::digests::ReadState;
 use self::read::latency::Latencies;
 use self::scan::ScanState;
+use self::write::deferred::DeferredWrite;
 use self::write::forwarding::answer_forwarded;
 use self::write::proxy_actors::ProxyActors;
 use self::write::{Unacknowledged, WriteState};
@@ -90,6 +94,7 @@ struct Operation<P: Policy> {
     deadline: Time,
     /// The time of the next speculative retry. Only reads and scans have one.
     retry_at: Option<Time>,
+    answers: Answers,
     work: Work<P>,
 }
 
@@ -100,7 +105,15 @@ enum Work<P: Policy> {
     Write(WriteState<P>),
     /// A write that this node forwarded to the given replica.
     Forwarded(NodeId),
+    Deferred(DeferredWrite),
     Scan(ScanState<P>),
+}
+
+impl<P: Policy> Work<P> {
+    /// The recipient of a forwarded write may still execute it, and a deferred write has not begun.
+    fn is_repeatable(&self) -> bool {
+        !matches!(self, Work::Forwarded(_) | Work::Deferred(_))
+    }
 }
 
 /// The requests in flight under one conflict policy.
@@ -147,6 +160,7 @@ pub(crate) struct Coordinator {
     siblings: Requests<Siblings>,
     /// The identities under which this node writes when no replica is reachable.
     proxy_actors: ProxyActors,
+    mismatches: Mismatches,
     /// The observed read latencies, which determine when to retry speculatively.
     latencies: Latencies,
     /// The newest timestamp that this coordinator has assigned to a write.
@@ -166,6 +180,7 @@ impl Coordinator {
             registers: Requests::new("", incarnation),
             siblings: Requests::new("hearsay dcc", incarnation),
             proxy_actors: ProxyActors::default(),
+            mismatches: Mismatches::default(),
             latencies: Latencies::default(),
             last_stamp: WallTime(0),
             repaired: NodeMap::new(),
@@ -248,13 +263,14 @@ impl Coordinator {
         let retry_at = match work {
             Work::Read(_) => Some(cx.node.now.time.plus_ms(self.speculative_delay_ms(cx))),
             Work::Scan(_) => Some(cx.node.now.time.plus_ms(cx.node.config.repair_patience_ms)),
-            Work::Write(_) | Work::Forwarded(_) => None,
+            Work::Write(_) | Work::Forwarded(_) | Work::Deferred(_) => None,
         };
         if let Some(at) = retry_at {
             cx.node.timers.set(at, Timer::Retry(id));
         }
 
-        let operation = Operation { requester, key, deadline, retry_at, work };
+        let operation =
+            Operation { requester, key, deadline, retry_at, answers: self.mismatches.begin_request(), work };
         P::requests_mut(self).operations.insert(id, operation);
         id
     }
@@ -287,26 +303,31 @@ impl Coordinator {
     /// Restarts the requests in flight with the replicas of the new view and a new deadline. Scans
     /// fail instead.
     fn restart_operations<P: Policy>(&mut self, cx: &mut Context<'_>) {
-        // A forwarded write is not forwarded again, because its recipient may still execute it.
-        let is_coordinated_here = |operation: &Operation<P>| !matches!(operation.work, Work::Forwarded(_));
-        let operations = P::requests(self).operations.iter();
-        let ids: Vec<OperationId> =
-            operations.filter(|(_, operation)| is_coordinated_here(operation)).map(|(id, _)| *id).collect();
-
-        for id in ids {
-            let Some(Operation { requester, key, work, .. }) = self.remove_operation::<P>(cx, id) else { continue };
+        let operations = P::requests(self).operations.iter().filter(|(_, operation)| operation.work.is_repeatable());
+        for (id, requester) in Vec::from_iter(operations.map(|(id, operation)| (*id, operation.requester))) {
             cx.node.counters.ring_requests_again += 1;
             cx.node.counters.hit(CoverageProbe::RequestAgain);
-            match work {
+            match requester {
                 // The reads of a scan end with the scan.
-                _ if matches!(requester, Requester::Scan(_)) => {}
-                Work::Read(read) => self.read_for_client::<P>(cx, requester, key, read.options()),
-                Work::Write(write) => self.write_in_new_view(cx, requester, key, write),
-                Work::Scan(_) | Work::Forwarded(_) => {
-                    let message = "the members changed during the scan: scan again".into();
-                    let error = ClientError { kind: ClientErrorKind::Unavailable, message };
-                    self.answer(cx, requester, key, ClientResponse::Failed(error));
-                }
+                Requester::Scan(_) => drop(self.remove_operation::<P>(cx, id)),
+                _ => self.repeat_operation::<P>(cx, id, "the members changed"),
+            }
+        }
+    }
+
+    /// Restarts a request with a new ID and a new deadline, or fails a scan. An error message names the `cause`.
+    fn repeat_operation<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, cause: &str) {
+        if !P::requests(self).work(id).is_some_and(Work::is_repeatable) {
+            return;
+        }
+        let Some(Operation { requester, key, work, .. }) = self.remove_operation::<P>(cx, id) else { return };
+        match work {
+            Work::Read(read) => self.read_for_client::<P>(cx, requester, key, read.options()),
+            Work::Write(write) => self.repeat_write(cx, requester, key, write, cause),
+            _ => {
+                let message = format!("{cause} during the scan: scan again");
+                let error = ClientError { kind: ClientErrorKind::Unavailable, message };
+                self.answer(cx, requester, key, ClientResponse::Failed(error));
             }
         }
     }
@@ -338,11 +359,13 @@ impl Coordinator {
                 let message = format!("{to}, which carries the write out, did not answer (it may still take effect)");
                 (CoverageProbe::WriteTimedOut, message)
             }
+            Work::Deferred(_) => (CoverageProbe::WriteUnavailable, "no other replica answered".into()),
             Work::Read(read) if read.repair.is_some() => (CoverageProbe::RepairTimedOut, read.timeout_message()),
             Work::Read(read) => (CoverageProbe::ReadTimedOut, read.timeout_message()),
             Work::Scan(scan) => (CoverageProbe::ReadTimedOut, scan.timeout_message()),
         };
-        let is_failure = planted!(cx.node.planted, TimeoutReportedAsFailed) && matches!(work, Work::Write(_));
+        let is_failure = matches!(work, Work::Deferred(_))
+            || (planted!(cx.node.planted, TimeoutReportedAsFailed) && matches!(work, Work::Write(_)));
         let kind = if is_failure { ClientErrorKind::Unavailable } else { ClientErrorKind::Timeout };
 
         cx.node.counters.hit(probe);
@@ -361,7 +384,9 @@ impl Coordinator {
             None => self.on_late_acknowledgement::<P>(cx, from, id),
             Some(Work::Write(_)) => self.on_write_acknowledged::<P>(cx, from, id),
             Some(Work::Read(_)) => self.on_repair_acknowledged::<P>(cx, from, id),
-            Some(Work::Forwarded(_) | Work::Scan(_)) => cx.node.counters.note_unexpected(CoverageProbe::AckUnexpected),
+            Some(Work::Forwarded(_) | Work::Deferred(_) | Work::Scan(_)) => {
+                cx.node.counters.note_unexpected(CoverageProbe::AckUnexpected)
+            }
         }
     }
 }

@@ -9,6 +9,7 @@
 use alloc::vec::Vec;
 
 use super::context::Context;
+use super::crash_vectors::send_answer;
 use super::policy::{DataMessage, Policy, send_data};
 use crate::api::client::{ClientResponse, LocalEntry};
 use crate::api::peer::{OperationId, ReadAnswer, ScanAnswer};
@@ -63,7 +64,7 @@ pub(super) fn serve_write<P: Policy>(
     };
 
     if should_ack {
-        send_data::<P>(cx, from, id, DataMessage::WriteAck);
+        send_answer::<P>(cx, from, id, Some(&key), DataMessage::WriteAck);
     }
 }
 
@@ -104,7 +105,7 @@ pub(super) fn serve_read<P: Policy>(
         }
     };
 
-    send_data::<P>(cx, from, id, DataMessage::ReadReply(answer));
+    send_answer::<P>(cx, from, id, Some(key), DataMessage::ReadReply(answer));
 }
 
 /// Applies a batch of hints or scan repairs from a peer.
@@ -130,14 +131,14 @@ pub(super) fn serve_merge<P: Policy>(
     }
 
     if should_ack {
-        send_data::<P>(cx, from, id, DataMessage::MergeAck(rejected));
+        send_answer::<P>(cx, from, id, None, DataMessage::MergeAck(rejected));
     }
 }
 
 /// Merges the containers that an evicted node hands over under `dcc`. Only a settled store can
 /// recognize the values that no member has, so the sender repeats the batch until then.
 pub(super) fn serve_late_values(cx: &mut Context<'_>, from: NodeId, id: OperationId, updates: &[Update]) {
-    if cx.membership.topology().is_changing() || !cx.storage.causal().is_settled() {
+    if cx.membership.topology().is_moving() || !cx.storage.causal().is_settled() {
         return;
     }
 
@@ -161,12 +162,12 @@ pub(super) fn serve_scan<P: Policy>(cx: &mut Context<'_>, from: NodeId, id: Oper
         return cx.node.counters.note_invalid();
     }
     let answer = scan_page::<P>(cx, range, limit);
-    send_data::<P>(cx, from, id, DataMessage::ScanReply(range.from.clone(), answer));
+    send_answer::<P>(cx, from, id, None, DataMessage::ScanReply(range.from.clone(), answer));
 }
 
 /// Returns the first page of this node's entries in a range.
 pub(super) fn scan_page<P: Policy>(cx: &mut Context<'_>, range: &KeyRange, limit: u32) -> ScanAnswer<P::Record> {
-    if !cx.membership.is_ready() {
+    if !cx.membership.serves_all_ranges() {
         cx.node.counters.replica_reads_refused += 1;
         cx.node.counters.hit(CoverageProbe::ReadRefused);
         return ScanAnswer::CatchingUp;

@@ -222,6 +222,8 @@ impl PeerMessage {
             Current::Dissemination(message) => Self::Dissemination(DisseminationMessage::from_current(message)),
             Current::InView { view, message } => Self::InView { view, message: Self::from_current(*message).into() },
             Current::Retirement(report) => Self::Causal(version1::encode_retirement(&report)),
+            Current::Answer { message, .. } => Self::from_current(*message),
+            Current::Recovery(_) => Self::Heartbeat,
         }
     }
 

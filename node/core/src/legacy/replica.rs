@@ -58,8 +58,9 @@ impl Replica {
         seed: [u8; 32],
         now: Now,
     ) -> Result<(Replica, Output), ConfigError> {
-        let (replica, output) =
+        let (mut replica, output) =
             Replica::start(&cluster.current, joining, any_planted, identity, incarnation, recovered, seed, now)?;
+        replica.trust_own_epoch();
         Ok((replica, Output::from_current(output)))
     }
 

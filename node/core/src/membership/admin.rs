@@ -87,7 +87,9 @@ impl Membership {
             Some(_) if self.detector.liveness(node, cx.now.time) != Liveness::Dead => {
                 Some(format!("{node} is not marked down\nhelp: run `ring leave` on it, or stop it first"))
             }
-            Some(Phase::Normal | Phase::Leaving | Phase::Entering) => self.too_few_members_message(cx, node),
+            Some(Phase::Normal | Phase::Leaving | Phase::Entering) => {
+                self.too_few_members_message(cx, node).or_else(|| self.minority_message(cx))
+            }
             Some(Phase::Joining | Phase::Exiting) => None,
         };
         match refusal {
@@ -104,14 +106,32 @@ impl Membership {
             **other != node
                 && self.topology.zone_of(**other) == zone
                 && matches!(member.phase, Phase::Entering | Phase::Normal)
+                // Another node may be removing a member that is down. A leave waits for its successors instead.
+                && (node == self.identity || self.is_usable(**other, cx.now.time))
         };
         let remaining = self.topology.members().iter().filter(stays).count();
-        let replication = usize::from(*zones.factors().get(zone).unwrap_or(&cx.config.replication));
+        let replication = self.zone_replication(cx, node);
         let place = if zones.is_empty() { String::new() } else { format!(" in the zone {}", zones.name(zone)) };
         (remaining < replication).then(|| {
             format!(
                 "without {node} there are {remaining} nodes{place} for {replication} replicas of each key: \
-                 let another join first"
+                 let another join first, or start the members that are down"
+            )
+        })
+    }
+
+    /// Returns an error message if the other side of a partition could remove members too. The side with the
+    /// lowest ID wins a tie.
+    fn minority_message(&self, cx: &NodeContext) -> Option<String> {
+        let is_reached = |node: &NodeId| self.is_usable(*node, cx.now.time);
+        let members = self.topology.present().count();
+        let reached = self.topology.present().filter(is_reached).count();
+        let tiebreak = self.topology.present().take(1).filter(is_reached).count();
+        (2 * reached + tiebreak <= members).then(|| {
+            format!(
+                "{} reaches only {reached} of {members} members, so it may be cut off\n\
+                 help: ask a node that reaches most members, or replace the dead members with new nodes",
+                self.identity
             )
         })
     }

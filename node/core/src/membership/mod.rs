@@ -22,8 +22,10 @@
 //! is the connection state machine that drivers run. The ring itself is in [`crate::ring`].
 
 mod admin;
+mod departure;
 pub(crate) mod failure_detector;
 pub(crate) mod links;
+mod processes;
 pub(crate) mod view_change;
 
 use alloc::collections::BTreeSet;
@@ -31,11 +33,12 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use self::failure_detector::{FailureDetector, HeartbeatActions, Liveness, Traffic};
+use self::processes::PeerProcess;
 use self::view_change::{RingChange, view_fingerprint};
 use crate::api::io::{Event, Lane, Link, Send};
 use crate::api::peer::PeerMessage;
 use crate::api::status::PeerStatus;
-use crate::common::types::{Key, NodeId, Time};
+use crate::common::types::{Key, NodeId, NodeMap, Time};
 use crate::config::Detection;
 use crate::context::NodeContext;
 use crate::ring::topology::{Phase, Topology, View};
@@ -71,6 +74,9 @@ pub(crate) struct Membership {
     initial_fingerprint: [u8; 32],
     /// The configured later members that the current view lacks. This node contacts them in turn.
     seeds: Vec<NodeId>,
+    processes: NodeMap<PeerProcess>,
+    /// Whether this node leads a recovery of the fallback copies that were lost with a disk.
+    lacks_copies: bool,
 }
 
 impl Membership {
@@ -124,6 +130,8 @@ impl Membership {
             ring_fingerprint: view_fingerprint(&initial_fingerprint, topology.view()),
             initial_fingerprint,
             seeds: Vec::new(),
+            processes: NodeMap::new(),
+            lacks_copies: false,
             second_rounds: BTreeSet::new(),
             topology,
         }
@@ -264,9 +272,18 @@ impl Membership {
         matches!(self.own_phase(), Phase::Leaving | Phase::Exiting)
     }
 
+    pub(crate) fn set_lacks_copies(&mut self, lacks_copies: bool) {
+        self.lacks_copies = lacks_copies;
+    }
+
+    /// Returns whether this node has recovered from any lost disk, so that another disk may be lost.
+    pub(crate) fn is_ready(&self) -> bool {
+        self.serves_all_ranges() && !self.lacks_copies
+    }
+
     /// Returns whether this node can serve reads of all its ranges: it has caught up, has no
     /// unsynced range, and is past the first phase of joining.
-    pub(crate) fn is_ready(&self) -> bool {
+    pub(crate) fn serves_all_ranges(&self) -> bool {
         self.catching_up_from.is_empty()
             && self.change.all_ranges_synced()
             && self.topology.phase(self.identity) != Some(Phase::Joining)

@@ -182,7 +182,7 @@ impl Membership {
         self.tag_output_with_view(cx);
         let config = cx.config.clone();
         let zones = self.topology.zones().clone();
-        let topology = Topology::in_zones(members, &config.members, config.vnodes, config.replication, zones);
+        let topology = Topology::build(members, &config.members, config.vnodes, config.replication, zones, cx.planted);
         let former = core::mem::replace(&mut self.topology, topology);
         let identity = self.identity;
         let was_ready = self.is_ready();
@@ -236,6 +236,7 @@ impl Membership {
 
         self.report_addresses(cx);
         cx.output.events.push(Event::Ring(self.describe_change(&former)));
+        self.warn_if_staying(cx);
     }
 
     /// Gives the driver the addresses of members that are not in the configuration.
@@ -282,7 +283,12 @@ impl Membership {
     /// Returns the next phase of this node's join or leave, if the conditions for it are met.
     fn next_phase(&self, cx: &NodeContext, has_hints: bool) -> Option<Phase> {
         let change = &self.change;
-        let others = || self.topology.changing().filter(|(node, _)| *node != self.identity);
+        // A member that is being replaced never completes its own change.
+        let others = || {
+            self.topology
+                .changing()
+                .filter(|(node, _)| *node != self.identity && !self.topology.is_being_replaced(*node))
+        };
         let is_other_change_active = || others().any(|(_, phase)| matches!(phase, Phase::Entering | Phase::Exiting));
         let all_synced = || {
             let settled = |node: &NodeId| change.peers_in_view.get(node) == Some(&true);
@@ -296,7 +302,8 @@ impl Membership {
         };
         // Hints would be lost with this process, so a node that holds any stays in `Leaving`. That
         // phase does not block other nodes from joining or leaving.
-        let is_drained = !has_hints || planted!(cx.planted, LeavesWithKept);
+        let is_drained = (!has_hints && !self.lacks_copies) || planted!(cx.planted, LeavesWithKept);
+        let has_successors = || self.has_enough_successors(cx) || planted!(cx.planted, LeavesNotOrdered);
 
         match self.own_phase() {
             Phase::Joining
@@ -309,7 +316,9 @@ impl Membership {
                 Some(Phase::Entering)
             }
             Phase::Entering if change.all_ranges_synced() => Some(Phase::Normal),
-            Phase::Leaving if all_synced() && !is_other_change_active() && is_drained => Some(Phase::Exiting),
+            Phase::Leaving if all_synced() && !is_other_change_active() && is_drained && has_successors() => {
+                Some(Phase::Exiting)
+            }
             Phase::Exiting if all_synced() && is_drained => Some(Phase::Left),
             _ => None,
         }

@@ -6,9 +6,10 @@
 //! | [`merkle_exchange`] | Finds differing keys by comparing Merkle trees or rateless coded symbols |
 //! | [`vector_exchange`] | Schedules the version-vector exchanges under `dcc` |
 //! | [`retirement`] | Removes former actors from the clocks under `dcc` |
+//! | [`lost_copies`] | Replaces the copies of sloppy writes after a lost disk |
 //! | [`on_demand`] | Runs the repairs that clients request |
 //!
-//! [`Repair`] owns the state of the last four modules. Hinted handoff has its own type, because
+//! [`Repair`] owns the state of the last five modules. Hinted handoff has its own type, because
 //! the coordination layer borrows it.
 //!
 //! The cluster's conflict policy is either `lww` (last write wins) or `dcc` (dotted causal
@@ -16,6 +17,7 @@
 //! a peer. A *view* is one version of the member list.
 
 pub(crate) mod handoff;
+mod lost_copies;
 pub mod merkle_exchange;
 mod on_demand;
 mod retirement;
@@ -26,6 +28,7 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
 
+use self::lost_copies::LostCopies;
 use self::merkle_exchange::{AntiEntropy, RatelessCounters, SyncCounters};
 use self::on_demand::RepairRequest;
 use self::vector_exchange::VectorExchange;
@@ -58,6 +61,7 @@ pub(crate) struct Repair {
     vector: Option<Box<VectorExchange>>,
     /// The clients' repair requests that are in progress.
     requests: Vec<RepairRequest>,
+    lost_copies: Box<LostCopies>,
 }
 
 /// Calls a method of the Merkle exchange with the store of the cluster's conflict policy, and then
@@ -81,7 +85,7 @@ impl Repair {
             AntiEntropy::new(topology.held(), cx.identity, config.merkle_interval_ms, cx.incarnation, rng, cx.now.time)
                 .with_limits(config.merkle_fan_out, config.merkle_bytes_per_s);
         let vector = (config.conflict == Conflict::Dcc).then(|| Box::new(VectorExchange::new(cx.incarnation)));
-        Repair { merkle, vector, requests: Vec::new() }
+        Repair { merkle, vector, requests: Vec::new(), lost_copies: Box::default() }
     }
 
     /// Returns the time at which [`Repair::on_deadline`] is due.
@@ -208,6 +212,7 @@ impl Repair {
                     vector.start(cx, report.peer);
                     again.extend(vector.retirement.on_compared(cx, report.peer));
                 }
+                self.lost_copies.on_compared(report.peer);
                 self.note_repaired(cx, &report);
             }
         }

@@ -69,6 +69,9 @@ impl Repair {
         let alive = |node: &NodeId| cx.membership.liveness(*node, cx.node.now.time) == Liveness::Alive;
         let (waiting, left_out): (Vec<NodeId>, Vec<NodeId>) =
             cx.membership.ring().neighbours(cx.node.identity).into_iter().partition(alive);
+        if left_out.is_empty() {
+            self.recover_copies_once(cx);
+        }
         let deadline = cx.node.now.time.plus_ms(REPAIR_TIMEOUT_MS);
         cx.node.timers.set(deadline, Timer::Repair);
         let (peers, waiting) = (waiting.clone(), BTreeSet::from_iter(waiting));

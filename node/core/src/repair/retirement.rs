@@ -162,7 +162,7 @@ impl Retirement {
         let store = cx.storage.causal();
         let own = cx.node.identity;
         // A ring change moves hints between members, and values between replicas.
-        if store.is_epoch_confirmed() && store.is_settled() && !cx.membership.topology().is_changing() {
+        if store.is_epoch_confirmed() && store.is_settled() && !cx.membership.topology().is_moving() {
             let entered = self.lowest(cx, Step::Entered).min(store.entered_epoch());
             if entered > self.progress.get(own, Step::Drained).max(1) && !hints.has_dot_below(entered) {
                 self.progress.raise(own, Step::Drained, entered);

@@ -116,6 +116,20 @@ impl Repair {
         }
     }
 
+    /// Starts the exchanges that settle a store after a ring change, if only Merkle trees have a schedule.
+    pub(crate) fn settle_without_schedule(&mut self, cx: &mut Context<'_>) {
+        let has_only_trees = cx.node.config.exchange_interval_ms == 0 && cx.node.config.merkle_interval_ms > 0;
+        let Some(vector) = self.vector.as_mut().filter(|_| has_only_trees) else { return };
+        if cx.storage.causal().is_settled() || !cx.storage.causal().keepers().is_empty() {
+            return;
+        }
+        for peer in live_neighbors(cx) {
+            if !vector.exchanges.awaits_comparison(peer) {
+                vector.start(cx, peer);
+            }
+        }
+    }
+
     /// Records that `from` holds no hints for this node from an earlier view.
     pub(crate) fn on_no_hints(&mut self, cx: &mut Context<'_>, from: NodeId) {
         let Some(vector) = &mut self.vector else { return };

@@ -12,6 +12,7 @@ use super::cluster::Cluster;
 use super::routing::SWEEP_INTERVAL_MS;
 use super::{Joining, Replica};
 use crate::api::io::{Event, Output};
+use crate::api::peer::recovery::RecoveryStep;
 use crate::common::coverage::CoverageProbe;
 use crate::common::rng::sub_stream;
 use crate::common::types::{NodeId, Now};
@@ -142,6 +143,12 @@ impl Replica {
     /// Requests a Merkle comparison with every neighbor that this node must catch up from.
     fn start_catching_up(&mut self) {
         self.node.output.events.push(Event::CatchingUp);
+        let topology = self.membership.topology();
+        // A joining node has never been a fallback replica. If it has forgotten a later phase, a view change shows that.
+        if topology.phase(self.node.identity) != Some(Phase::Joining) {
+            let first = if topology.view() == View::INITIAL { RecoveryStep::Introduce } else { RecoveryStep::Forget };
+            self.with_repair(|repair, cx| repair.recover_copies(cx, first));
+        }
         if self.membership.is_ready() {
             // No other node shares a range.
             self.membership.record_caught_up(&mut self.node);

@@ -33,6 +33,7 @@ mod eviction;
 mod inspect;
 mod outdated_ring;
 mod placement;
+mod recovery;
 mod routing;
 mod status;
 #[cfg(test)]

@@ -139,12 +139,13 @@ impl Replica {
         }
         self.membership.on_heard(&mut self.node, from, &message);
 
-        let of_other_policy = match &message {
+        let of_other_policy = match message.bare() {
+            _ if matches!(message, PeerMessage::InView { .. }) => true,
             PeerMessage::Heartbeat
+            | PeerMessage::Recovery(_)
             | PeerMessage::Dissemination(_)
             | PeerMessage::Metadata(_)
             | PeerMessage::Ring(_) => false,
-            PeerMessage::InView { .. } => true,
             PeerMessage::Causal(_) | PeerMessage::Retirement(_) => !self.storage.is_dcc(),
             _ => self.storage.is_dcc(),
         };
@@ -165,7 +166,7 @@ impl Replica {
         self.route_message(from, message);
     }
 
-    fn route_message(&mut self, from: NodeId, message: PeerMessage) {
+    pub(super) fn route_message(&mut self, from: NodeId, message: PeerMessage) {
         match message {
             PeerMessage::Heartbeat => {
                 self.membership.on_heartbeat(&mut self.node, from);
@@ -188,7 +189,13 @@ impl Replica {
                     self.request_comparison(from);
                 }
             }
-            PeerMessage::Retirement(report) => self.with_repair(|repair, cx| repair.on_retirement(cx, from, &report)),
+            PeerMessage::Retirement(report) => {
+                self.with_repair(|repair, cx| repair.on_retirement(cx, from, &report));
+                let epoch = report.progress.iter().map(|(.., epoch)| *epoch).max().unwrap_or(0);
+                self.with_coordinator(|coordinator, cx| coordinator.on_peer_epoch(cx, epoch));
+            }
+            PeerMessage::Answer { vector, message } => self.on_answer(from, vector, *message),
+            PeerMessage::Recovery(message) => self.on_recovery_message(from, message),
             PeerMessage::Causal(message) => {
                 self.with_coordinator(|coordinator, cx| coordinator.on_dcc_message(cx, from, message))
             }
@@ -204,6 +211,7 @@ impl Replica {
         if !self.membership.topology().is_member(peer) {
             if state == Link::Up {
                 self.notify_if_departed(peer);
+                self.on_linked_process(peer);
             }
             return self.membership.on_non_member_link(peer, state);
         }
@@ -218,6 +226,7 @@ impl Replica {
             if self.storage.is_dcc() {
                 self.storage.causal_mut().on_linked(peer);
             }
+            self.on_linked_process(peer);
         }
     }
 
@@ -244,8 +253,8 @@ impl Replica {
                 self.send_heartbeats();
                 self.membership.on_ring_tick(&mut self.node);
                 self.with_repair(|repair, cx| repair.query_hint_holders(cx));
-                let Replica { node, membership, storage, repair, handoff, .. } = self;
-                repair.retire_actors(&mut crate::repair::Context { node, membership, storage }, handoff.queues());
+                self.with_handoff(|repair, cx, handoff| repair.retire_actors(cx, handoff.queues()));
+                self.with_handoff(Repair::continue_recovery);
                 self.advance_ring_change();
                 self.node.set_timer(self.node.config.heartbeats_ms().0, Timer::Heartbeat);
             }
@@ -257,6 +266,7 @@ impl Replica {
                 self.storage.drop_unowned(&mut node.output.durable, &mut node.counters);
                 node.set_timer(if is_behind { 1 } else { SWEEP_INTERVAL_MS }, Timer::Sweep);
                 self.with_repair(Repair::resume_repairs);
+                self.with_repair(Repair::settle_without_schedule);
             }
             Timer::HandOff(owner) => match self.handoff.on_timer(&mut self.node, &self.membership, owner) {
                 DeliveryAction::Wait => {}

@@ -134,8 +134,11 @@ impl Replica {
     pub fn brief_status(&self) -> StatusReport {
         let (node, incarnation, wall, ready) =
             (self.node.identity, self.node.incarnation, self.node.now.wall, self.membership.is_ready());
-        let (catching_up_from, peers) =
-            (self.membership.catching_up_from().iter().copied().collect(), self.membership.peer_statuses());
+        let mut catching_up_from = Vec::from_iter(self.membership.catching_up_from().iter().copied());
+        if catching_up_from.is_empty() {
+            catching_up_from.extend(self.repair.awaited_for_copies());
+        }
+        let peers = self.membership.peer_statuses();
         let (keys, state_digest, merkle_roots, counters, overlay) = Default::default();
         StatusReport {
             node,

@@ -28,8 +28,19 @@ impl Replica {
         let topology = self.membership.topology();
         self.storage.on_view_change(&change.former, topology, self.node.identity, &mut self.node.output.durable);
         self.repair.on_view_change(&self.node, topology);
+        // This node has forgotten a step of its own, or has just replaced or removed another node.
+        let has_lost_disk = match is_from_peer {
+            true => topology.is_member(identity) && topology.phase(identity) != change.former.phase(identity),
+            false => change.former.present().any(|node| node != identity && !topology.is_member(node)),
+        };
+        self.with_repair(|repair, cx| repair.restart_recoveries(cx, has_lost_disk));
         self.with_coordinator(Coordinator::on_view_change);
+        let has_departure = change.former.present().any(|node| !self.membership.topology().is_member(node));
         self.membership.finish_view_change(&mut self.node, change);
+        // A node that has left does not wait for unreachable peers, and no anti-entropy would inform them.
+        if has_departure && self.node.config.replication == 1 {
+            self.membership.send_members_to_all(&mut self.node);
+        }
         self.request_pending_comparisons();
         self.handoff.on_view_change(&mut self.node, &self.membership, &mut self.storage);
         self.with_coordinator(Coordinator::restart_requests);

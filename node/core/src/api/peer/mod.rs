@@ -16,6 +16,7 @@ pub(crate) mod metadata;
 pub(crate) mod protocol;
 pub(crate) mod proximity;
 pub(crate) mod rateless;
+pub(crate) mod recovery;
 pub(crate) mod retirement;
 pub(crate) mod version1;
 
@@ -28,6 +29,7 @@ use self::causal::CausalMessage;
 use self::dissemination::DisseminationMessage;
 use self::metadata::MetadataMessage;
 pub use self::rateless::{DifferingBucket, RangeGroup, RatelessReply, RatelessRequest};
+use self::recovery::{CrashVector, RecoveryMessage};
 use self::retirement::RetirementReport;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, Version};
@@ -158,6 +160,16 @@ pub enum PeerMessage {
     Ring(RingMessage),
     /// The progress of retiring former actors under `dcc`. Bulk lane. Since protocol version 2.
     Retirement(RetirementReport),
+    /// Tags a replica's answer to a coordinator with a crash vector. Since protocol version 2.
+    Answer {
+        /// The processes that the sender knew when it answered.
+        vector: CrashVector,
+        /// The answer, which has no tag itself.
+        #[serde(with = "inner")]
+        message: Box<PeerMessage>,
+    },
+    /// A message about lost data. Since protocol version 2.
+    Recovery(RecoveryMessage),
 }
 
 /// The messages by which nodes converge on one membership view.
@@ -203,13 +215,31 @@ impl PeerMessage {
                 | PeerMessage::Merge { .. }
                 | PeerMessage::Scan { .. }
                 | PeerMessage::Retirement(_)
+                | PeerMessage::Recovery(RecoveryMessage::Request(..))
         )
     }
 
-    /// Returns the message without its view tag.
+    /// Returns the operation that this message answers, if it is a replica's answer to a coordinator.
+    pub(crate) fn answered_operation(&self) -> Option<OperationId> {
+        match self {
+            PeerMessage::WriteAck { operation }
+            | PeerMessage::ReadReply { operation, .. }
+            | PeerMessage::MergeAck { operation, .. }
+            | PeerMessage::ScanReply { operation, .. }
+            | PeerMessage::Causal(
+                CausalMessage::WriteAck { operation }
+                | CausalMessage::ReadReply { operation, .. }
+                | CausalMessage::HandedOver { operation, .. }
+                | CausalMessage::ScanReply { operation, .. },
+            ) => Some(*operation),
+            _ => None,
+        }
+    }
+
+    /// Returns the message without its view or crash vector.
     pub fn bare(&self) -> &PeerMessage {
         match self {
-            PeerMessage::InView { message, .. } => message,
+            PeerMessage::InView { message, .. } | PeerMessage::Answer { message, .. } => message,
             message => message,
         }
     }
@@ -223,7 +253,9 @@ mod inner {
     use serde::{Deserializer, Serializer, de, ser};
 
     use super::PeerMessage;
-    use crate::ring::topology::View;
+
+    /// The positions of `InView` and `Answer` among the variants.
+    const TAGGED: [u32; 2] = [15, 18];
 
     pub(super) fn serialize<S: Serializer>(message: &PeerMessage, serializer: S) -> Result<S::Ok, S::Error> {
         let bytes = postcard::to_extend(message, Vec::new()).map_err(ser::Error::custom)?;
@@ -232,10 +264,8 @@ mod inner {
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Box<PeerMessage>, D::Error> {
         let bytes: Vec<u8> = serde_bytes::deserialize(deserializer)?;
-        let nested = PeerMessage::InView { view: View::INITIAL, message: Box::new(PeerMessage::Heartbeat) };
-        let tag = postcard::to_extend(&nested, Vec::new()).map_err(de::Error::custom)?[0];
-        if bytes.first() == Some(&tag) {
-            return Err(de::Error::custom("a view-tagged message is nested in another view-tagged message"));
+        if postcard::take_from_bytes(&bytes).is_ok_and(|(variant, _)| TAGGED.contains(&variant)) {
+            return Err(de::Error::custom("a tagged message is nested in another tagged message"));
         }
         crate::common::codec::decode_exact(&bytes).ok_or_else(|| de::Error::custom("not a message of this protocol"))
     }

@@ -13,6 +13,9 @@
 //!
 //! A [`RetirementReport`] is an unrequested `Vouch` of [`ActorId::FLOOR`]. Its only vector holds the
 //! progress, with the step as the `life` of an actor.
+//!
+//! An answer loses its crash vector. A recovery message that was queued before the version was known is dropped,
+//! and a heartbeat takes its place.
 
 use alloc::vec;
 
@@ -37,6 +40,8 @@ pub(super) fn downgrade(message: &PeerMessage) -> Option<PeerMessage> {
             Some(PeerMessage::Dissemination(DisseminationMessage::HyParView(encode_proximity(*message))))
         }
         PeerMessage::Retirement(report) => Some(PeerMessage::Causal(encode_retirement(report))),
+        PeerMessage::Answer { message, .. } => Some((**message).clone()),
+        PeerMessage::Recovery(_) => Some(PeerMessage::Heartbeat),
         _ => None,
     }
 }
@@ -48,9 +53,10 @@ pub(super) fn upgrade(message: PeerMessage) -> Result<PeerMessage, CodecError> {
             Ok(PeerMessage::Dissemination(decode_hyparview(message)))
         }
         PeerMessage::Causal(message) => Ok(decode_causal(message)),
-        PeerMessage::Dissemination(DisseminationMessage::Proximity(_)) | PeerMessage::Retirement(_) => {
-            Err(CodecError::Malformed)
-        }
+        PeerMessage::Dissemination(DisseminationMessage::Proximity(_))
+        | PeerMessage::Retirement(_)
+        | PeerMessage::Answer { .. }
+        | PeerMessage::Recovery(_) => Err(CodecError::Malformed),
         message => Ok(message),
     }
 }

@@ -74,13 +74,7 @@ impl Policy for Siblings {
             Err(error) => return Err(cx.node.counters.refuse(CoverageProbe::ContextRefused, format!("{error}"))),
         };
 
-        if write.reach.usable.is_empty() {
-            coordinator.write_by_proxy(cx, write, value, seen)
-        } else if cx.can_create_dots(&write.key) {
-            coordinator.write_locally(cx, write, value, seen)
-        } else {
-            coordinator.forward_write(cx, write, value, seen)
-        }
+        coordinator.route_causal_write(cx, write, value, seen)
     }
 
     fn written(_: &ContainerUpdate) -> ClientResponse {

@@ -44,7 +44,7 @@ impl Coordinator {
                 _ => self.retry_read::<P>(cx, id),
             },
             Work::Scan(_) => self.on_scan_retry::<P>(cx, id),
-            Work::Write(_) | Work::Forwarded(_) => {}
+            Work::Write(_) | Work::Forwarded(_) | Work::Deferred(_) => {}
         }
         if P::requests_mut(self).operations.contains_key(&id) {
             self.restart_retry_timer::<P>(cx, id);

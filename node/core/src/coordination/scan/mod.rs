@@ -186,7 +186,7 @@ impl Coordinator {
         let mut candidates = reachable_peers(cx);
         candidates.shuffle(&mut self.read_order);
         sort_nodes_by(&mut candidates, |node| (cx.is_remote(*node), cx.membership.liveness(*node, cx.node.now.time)));
-        if cx.membership.is_ready() {
+        if cx.membership.serves_all_ranges() {
             // Scanning this node needs no messages.
             candidates.insert(0, cx.node.identity);
         }

@@ -126,7 +126,7 @@ impl Coordinator {
         self.check_capacity(cx)?;
         let (level, primaries) = (Consistency::of(write.needed.all), Some(Consistency::of(write.needed.primaries)));
         check_reachable(cx, &write.reach, WriteLevels { level, primaries, durable: None }, write.needed)?;
-        self.write_locally(cx, write, value, seen)
+        self.route_causal_write(cx, write, value, seen)
     }
 
     /// Handles the result of a write that this node forwarded.

@@ -16,8 +16,10 @@
 //! count (see [`crate::ring::topology`]). If the view changes, the same update is sent to the
 //! replicas of the new view.
 //!
+//! A write is also repeated if a replica may have lost it (see [`super::crash_vectors`]).
 //! Writes are not retried otherwise. Hints, anti-entropy and read repair update silent replicas.
 
+pub(super) mod deferred;
 pub(super) mod forwarding;
 pub(super) mod proxy_actors;
 
@@ -266,20 +268,20 @@ impl Coordinator {
         Ok(())
     }
 
-    /// Sends the same update to the replicas of a new view. Earlier replicas may have applied it,
+    /// Sends the same update to the current replicas again. Earlier replicas may have applied it,
     /// so any failure is reported as a timeout.
-    pub(super) fn write_in_new_view<P: Policy>(
+    pub(super) fn repeat_write<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
         requester: Requester,
         key: Key,
         write: WriteState<P>,
+        cause: &str,
     ) {
         let restarted =
             AdmittedWrite { requester, key: key.clone(), needed: write.needed, reach: reachable_replicas(cx, &key) };
         if let Err(ClientError { message, .. }) = self.replicate::<P>(cx, restarted, write.update, false) {
-            let message =
-                format!("the members changed meanwhile (the write may still take effect), and then: {message}");
+            let message = format!("{cause} meanwhile (the write may still take effect), and then: {message}");
             let error = cx.node.counters.error(ClientErrorKind::Timeout, message);
             self.answer(cx, requester, key, ClientResponse::Failed(error));
         }

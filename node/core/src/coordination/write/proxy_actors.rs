@@ -63,7 +63,7 @@ impl ProxyActors {
     fn next(&mut self, cx: &Context<'_>, preference_list: &[NodeId]) -> Dot {
         let (identity, incarnation, store) = (cx.node.identity, cx.node.incarnation, cx.storage.causal());
         if let Some(last) =
-            self.last_dots.get(preference_list).filter(|last| last.actor.epoch() >= store.entered_epoch())
+            self.last_dots.get(preference_list).filter(|last| last.actor.epoch() >= store.newest_epoch())
         {
             return Dot { counter: last.counter + 1, ..*last };
         }

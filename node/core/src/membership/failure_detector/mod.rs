@@ -72,6 +72,8 @@ const DEAD_AFTER_LINK_DOWN_MS: u64 = 2_000;
 /// In a large cluster, the idle time after which a link to a non-neighbor is closed.
 const IDLE_LINK_TIMEOUT_MS: u64 = 10_000;
 
+/// Phi accrual ignores a long timeout, so this many intervals take its place in the detection of a pause.
+const PHI_TIMEOUT_INTERVALS: u64 = 6;
 /// With rotating probes, the number of quiet peers that a node probes in each interval.
 const PROBES_PER_INTERVAL: usize = 2;
 /// A node with at most this many neighbors probes all of its peers, because few other nodes monitor them.
@@ -319,7 +321,8 @@ impl FailureDetector {
     /// Returns whether to answer a heartbeat from `peer` immediately, in place of the next
     /// scheduled heartbeat. This happens only in large clusters and with rotating probes.
     pub(crate) fn answers_heartbeat(&mut self, peer: NodeId, now: Time) -> bool {
-        let half_ms = self.interval_ms / 2;
+        // With no delay at all, two nodes would answer each other forever.
+        let half_ms = (self.interval_ms / 2).max(1);
         let answers = self.forgets_idle_peers || self.rotates_probes;
         let Some(peer) = self.peers.get_mut(&peer).filter(|peer| answers && peer.linked) else {
             return false;
@@ -406,7 +409,9 @@ impl FailureDetector {
     ) -> HeartbeatActions {
         // The threshold lies between the interval and the timeout, so that a slow machine is not
         // taken for a pause and a short pause is still detected.
-        let own_pause = now.since_ms(self.last_tick) > self.interval_ms.midpoint(self.timeout_ms);
+        let intervals_max = if self.phi_threshold.is_some() { PHI_TIMEOUT_INTERVALS } else { u64::MAX };
+        let timeout_ms = self.timeout_ms.min(self.interval_ms.saturating_mul(intervals_max));
+        let own_pause = now.since_ms(self.last_tick) > self.interval_ms.midpoint(timeout_ms);
         if own_pause {
             counters.own_pauses += 1;
             counters.hit(CoverageProbe::OwnPause);

@@ -72,4 +72,4 @@ mod placement;
 mod transfer;
 
 pub(crate) use delivery::{DeliveryAction, HintedHandoff};
-pub(crate) use transfer::{Transfer, choose_hint_holder};
+pub(crate) use transfer::{Transfer, choose_hint_holders};

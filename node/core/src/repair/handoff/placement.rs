@@ -2,8 +2,7 @@
 //! when the ring changes.
 //! A *hint* is a write that this node stores for an unreachable replica, the hint's *owner*. The
 //! *holders* of a key are the nodes that store it, including its future and former replicas during
-//! a join or leave. `Topology::heirs` returns the holders that can still receive hints, and
-//! `Topology::will_take` tests whether a node is one of them.
+//! a join or leave. Only the holders that serve the key or will serve it receive hints.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -15,10 +14,19 @@ use crate::common::types::{Key, NodeId};
 use crate::context::NodeContext;
 use crate::membership::Membership;
 use crate::membership::failure_detector::Liveness;
-use crate::ring::topology::{Phase, View};
+use crate::planted;
+use crate::planted::Planted;
+use crate::ring::topology::{Phase, Topology, View};
 use crate::storage::Storage;
 use crate::storage::hints::content::HintContent;
 use crate::storage::hints::queue::{HintKind, HintOutcome};
+
+/// Returns `owner` if that node can still receive a hint for `key`, and otherwise all nodes that can.
+fn recipients(topology: &Topology, owner: Option<NodeId>, key: &Key, planted: Planted) -> Vec<NodeId> {
+    let mut nodes = topology.heirs(key);
+    nodes.retain(|node| topology.will_serve(*node, key) || planted!(planted, HintToFormerOwner));
+    owner.filter(|owner| nodes.contains(owner)).map_or(nodes, |owner| [owner].into())
+}
 
 impl HintedHandoff {
     /// Stores a hint for `owner` and schedules its delivery. If `owner` is being replaced or no
@@ -39,8 +47,7 @@ impl HintedHandoff {
             return HintOutcome::Full;
         }
 
-        let heirs =
-            if membership.topology().will_take(owner, key) { [owner].into() } else { membership.topology().heirs(key) };
+        let heirs = recipients(membership.topology(), Some(owner), key, cx.planted);
         // A leaving node is waiting for its hints to be delivered, so it skips the initial delay.
         let (identity, immediately) = (cx.identity, membership.is_leaving());
         let heirs = heirs.into_iter().filter(|recipient| *recipient != identity);
@@ -84,11 +91,9 @@ impl HintedHandoff {
         let to_one_holder = storage.is_dcc() && !topology.is_member(cx.identity);
         let heirs = |owner: NodeId, key: &Key| {
             if to_one_holder {
-                topology.heirs(key).into_iter().min().into_iter().collect()
-            } else if !to_all_holders && topology.will_take(owner, key) {
-                [owner].into()
+                recipients(topology, None, key, cx.planted).into_iter().min().into_iter().collect()
             } else {
-                topology.heirs(key)
+                recipients(topology, Some(owner).filter(|_| !to_all_holders), key, cx.planted)
             }
         };
 

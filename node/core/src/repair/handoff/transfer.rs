@@ -4,7 +4,7 @@
 //! them when the owner returns.
 //!
 //! Invariants:
-//! - A record is removed only when another member has acknowledged that exact content as durable. A
+//! - A record is removed only when its new holders have acknowledged that exact content as durable. A
 //!   member that did not respond may have it too, which is harmless.
 //! - After a transfer, a node does not report that it holds no hints ([`RingMessage::NothingKept`])
 //!   until the ring changes again. The new holder may already have reported that it has no hints
@@ -28,6 +28,7 @@ use crate::api::peer::OperationId;
 use crate::common::types::{Key, NodeId};
 use crate::context::NodeContext;
 use crate::membership::Membership;
+use crate::planted;
 use crate::ring::topology::Phase;
 use crate::storage::hints::content::HintContent;
 
@@ -58,8 +59,8 @@ impl HintedHandoff {
         self.transfers.insert(operation, transfer);
     }
 
-    /// Handles the acknowledgment of a write. If that write was a transfer, this removes the hint
-    /// and returns its owner.
+    /// Handles the acknowledgment of a write. If that write was a transfer, this returns the hint's
+    /// owner. The last acknowledgment removes the hint.
     pub(crate) fn on_transfer_ack(
         &mut self,
         cx: &mut NodeContext,
@@ -72,8 +73,9 @@ impl HintedHandoff {
         }
         let Transfer { owner, key, content, .. } = transfers.remove(&operation)?;
         let is_last = transfers.values().all(|transfer| transfer.owner != owner);
+        let is_stored = transfers.values().all(|transfer| transfer.owner != owner || transfer.key != key);
         self.has_transferred = true;
-        if self.queues.remove(owner, &key, &content, &mut cx.output.durable).is_some() {
+        if is_stored && self.queues.remove(owner, &key, &content, &mut cx.output.durable).is_some() {
             cx.counters.hints_rerouted += 1;
         }
         if is_last {
@@ -83,20 +85,27 @@ impl HintedHandoff {
     }
 }
 
-/// Chooses the member that takes over a hint from this node. Successive attempts try the nodes
+/// Chooses the members that take over a hint from this node. Successive attempts try the nodes
 /// after the key's replicas, where coordinators look for fallbacks, and then the replicas.
-pub(crate) fn choose_hint_holder(
+pub(crate) fn choose_hint_holders(
     cx: &NodeContext,
     membership: &Membership,
     owner: NodeId,
     key: &Key,
     attempt: usize,
-) -> Option<NodeId> {
+) -> Vec<NodeId> {
     let replicas = membership.ring().replicas(key).len();
     let mut candidates: Vec<NodeId> = membership.ring().walk(key).take((1 + WALK_PER_REPLICA) * replicas).collect();
     candidates.rotate_left(replicas);
     let stays = |node: &NodeId| matches!(membership.topology().phase(*node), Some(Phase::Entering | Phase::Normal));
     candidates
         .retain(|node| ![owner, cx.identity].contains(node) && stays(node) && membership.is_usable(*node, cx.now.time));
-    candidates.get(attempt % candidates.len().max(1)).copied()
+
+    // With a sloppy quorum, one of the holders may already have the only other copy of the write.
+    let needs_two = cx.config.sloppy && replicas > 1 && !planted!(cx.planted, TransferMergesCopies);
+    let count = if needs_two { 2 } else { 1 };
+    if candidates.len() < count {
+        return Vec::new();
+    }
+    (attempt..attempt + count).map(|index| candidates[index % candidates.len()]).collect()
 }

@@ -187,9 +187,9 @@ fn a_leaving_node_transfers_hints_for_dead_owners() {
         cluster.run_until("it has left", 60_000, |cluster| cluster.has_left(hint_holder));
         cluster.crash(hint_holder);
         // Under `dcc`, the write is first resent to the live replicas.
-        cluster.run_until("another one keeps it for the dead alone", 60_000, |cluster| cluster.pending() == 1);
+        cluster.run_until("two other nodes hold the hint", 60_000, |cluster| cluster.pending() == 2);
         cluster.run_ms(10_000);
-        assert_eq!(cluster.pending(), 1, "{conflict:?}");
+        assert_eq!(cluster.pending(), 2, "{conflict:?}");
         cluster.start(dead);
         cluster.run_until("all is handed over", 60_000, |cluster| cluster.pending() == 0);
         assert!(stores_key(&cluster, dead, &key("k")), "{conflict:?}");

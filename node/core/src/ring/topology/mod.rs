@@ -54,9 +54,9 @@
 //! - *Neither contains a new owner*: both are quorums of the former owners and share a node.
 //!
 //! Acknowledgments from pending nodes are therefore unnecessary, and a slow or dead joining node
-//! fails no write. The same rules make two concurrent changes safe, because a new owner compares
-//! its data with both natural and former owners. A node does not advance to Entering or Exiting
-//! while it sees another node in one of these two phases.
+//! fails no write. A node does not advance to Entering or Exiting while it sees another node in one of
+//! these two phases. Two nodes can still take that step before they hear of each other. An *interim* owner,
+//! which served a range after only one of the steps, then holds the range and counts as a former owner.
 //!
 //! No node compares its data with a removed or replaced node. A write therefore survives only if
 //! fewer nodes are lost at a time than acknowledged it (W). Replacing a live node loses the data
@@ -82,6 +82,8 @@ use crate::common::collect::{by_insertion, sorted_distinct};
 use crate::common::hash::first_bytes;
 use crate::common::types::{Key, NodeId};
 use crate::config::zones::ZoneReplication;
+use crate::planted;
+use crate::planted::Planted;
 
 /// The lifecycle phase of a member. Phases only advance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -246,7 +248,9 @@ pub struct Topology {
 struct Change {
     target: Ring,
     former: Ring,
-    /// The union of all three rings, split at all of their tokens. Each list has the natural owners
+    /// With several concurrent steps, the ring after each step alone.
+    interim: Vec<Ring>,
+    /// The union of all rings, split at all of their tokens. Each list has the natural owners
     /// first.
     held: Arc<Ring>,
 }
@@ -286,6 +290,17 @@ impl Topology {
         replication: u8,
         zones: Arc<ZoneReplication>,
     ) -> Topology {
+        Topology::build(members, founders, vnodes, replication, zones, Planted::NONE)
+    }
+
+    pub(crate) fn build(
+        members: MemberMap,
+        founders: &[NodeId],
+        vnodes: u16,
+        replication: u8,
+        zones: Arc<ZoneReplication>,
+        planted: Planted,
+    ) -> Topology {
         let last = members.keys().next_back().filter(|_| !zones.is_empty());
         let ids = last.into_iter().flat_map(|last| 0..=last.0);
         let node_zones: Arc<[usize]> = ids.map(|id| zones.zone_of(token_id(&members, NodeId(id)))).collect();
@@ -322,12 +337,24 @@ impl Topology {
             let (target, former) =
                 (target.unwrap_or_else(|| (*natural).clone()), former.unwrap_or_else(|| (*natural).clone()));
 
-            let rings = [&*natural, &target, &former];
+            let is_stepping = |phase| matches!(phase, Phase::Entering | Phase::Exiting);
+            let stepping = Vec::from_iter(members.iter().filter(|(_, member)| is_stepping(member.phase)));
+            let after_step = |stepped: NodeId| {
+                ring(&|node, phase| match phase {
+                    Phase::Entering => node == stepped,
+                    Phase::Exiting => node != stepped,
+                    _ => matches!(phase, Phase::Normal | Phase::Leaving),
+                })
+            };
+            let concurrent = stepping.iter().filter(|_| stepping.len() > 1 && !planted!(planted, InterimOwnerDrops));
+            let interim = Vec::from_iter(concurrent.filter_map(|(node, _)| after_step(**node)));
+
+            let rings = Vec::from_iter([&*natural, &target, &former].into_iter().chain(&interim));
             let ends = sorted_distinct(rings.iter().flat_map(|ring| ring.ends.iter().copied()));
             // Lists the holders of the range that ends at `end`, without duplicates.
             let list = |end: u64| {
                 let mut list: Vec<NodeId> = Vec::new();
-                for ring in rings {
+                for ring in &rings {
                     for &node in ring.replicas_at(Token(end)) {
                         if !list.contains(&node) {
                             list.push(node);
@@ -337,7 +364,7 @@ impl Topology {
                 list
             };
             let held = Ring::from_lists(ends.iter().map(|&end| (end, list(end))).collect(), natural.copies());
-            Arc::new(Change { target, former, held: Arc::new(held) })
+            Arc::new(Change { target, former, interim, held: Arc::new(held) })
         });
 
         let view = View::of(&members, founders);
@@ -412,6 +439,25 @@ impl Topology {
         self.present().filter(|other| *other != node && !self.replaced.contains(other)).collect()
     }
 
+    /// Returns whether `node` serves the key or will serve it. A former owner may already have handed over its
+    /// data, so a write that reaches only that node can be lost.
+    pub(crate) fn will_serve(&self, node: NodeId, key: &Key) -> bool {
+        let is_pending = self.change.as_ref().is_some_and(|change| change.target.is_replica(node, key));
+        (is_pending || self.natural.is_replica(node, key)) && !self.replaced.contains(&node)
+    }
+
+    /// Returns whether a change is moving ranges. A leave that waits for another node to join moves none.
+    pub(crate) fn is_moving(&self) -> bool {
+        let has_pending_owner = |range: TokenRange| !self.pending(Token(range.until)).is_empty();
+        self.is_changing()
+            && (self.changing().any(|(_, phase)| phase != Phase::Leaving)
+                || self.held().ranges().any(has_pending_owner))
+    }
+
+    pub(crate) fn is_being_replaced(&self, node: NodeId) -> bool {
+        self.replaced.contains(&node)
+    }
+
     /// Returns whether a join or leave is in progress.
     pub fn is_changing(&self) -> bool {
         self.change.is_some()
@@ -448,11 +494,12 @@ impl Topology {
     }
 
     /// Returns the peers with which `node` must synchronize a range of [`Topology::held`] that it
-    /// has gained: all other natural and former owners, except dead members that are being
+    /// has gained: all other natural, interim and former owners, except dead members that are being
     /// replaced.
     pub fn sources(&self, node: NodeId, range: TokenRange) -> BTreeSet<NodeId> {
         let at = Token(range.until);
-        let former = self.change.iter().flat_map(|change| change.former.replicas_at(at));
+        let rings = self.change.iter().flat_map(|change| change.interim.iter().chain([&change.former]));
+        let former = rings.flat_map(|ring| ring.replicas_at(at));
         let owners = self.natural.replicas_at(at).iter().chain(former).copied();
         owners.filter(|source| *source != node && !self.replaced.contains(source)).collect()
     }

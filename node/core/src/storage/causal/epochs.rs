@@ -5,9 +5,10 @@
 //! process therefore writes as a new actor. The ID of an actor contains an *epoch*, and one clock entry,
 //! the *floor*, covers all dots of all actors of lower epochs. `repair::retirement` raises the floor.
 //!
-//! Invariant: no actor creates a dot once any node's floor is above its epoch. A process that has heard
-//! the epochs of all members ensures that without a clock. Until then, its stored epoch may be outdated,
-//! so it dates its actors ahead of its wall clock. No floor passes the wall clock of any member.
+//! Invariant: no actor creates a dot once any node's floor is above its epoch. Every member has entered an
+//! epoch before it becomes a floor, so a process that has heard the epoch of an intact peer ensures that without
+//! a clock. Until then, its stored epoch may be outdated, so it dates its actors ahead of its wall clock. No floor
+//! passes the wall clock of any member.
 
 use alloc::vec::Vec;
 
@@ -40,6 +41,8 @@ pub(super) struct Epochs {
     entered: u64,
     /// Whether `entered` reflects the epochs of all members.
     is_confirmed: bool,
+    /// The highest epoch that a peer has reported to this process.
+    heard: Option<u64>,
     /// The number of writers that this process has created.
     writers: u64,
     /// Whether deletes have waited for missing dots during a whole round of exchanges.
@@ -58,6 +61,26 @@ impl CausalStore {
         self.epochs.entered
     }
 
+    /// Returns the highest epoch that this node or a peer is known to have entered.
+    pub(crate) fn newest_epoch(&self) -> u64 {
+        self.epochs.entered.max(self.epochs.heard.unwrap_or(0))
+    }
+
+    pub(crate) fn has_heard_epoch(&self) -> bool {
+        self.epochs.heard.is_some() || planted!(self.planted, EpochFromClock)
+    }
+
+    /// Stops creating dots below the epoch of a peer, even if the wall clock does not let this node enter it.
+    pub(crate) fn hear_epoch(&mut self, epoch: u64, wall: WallTime) {
+        if planted!(self.planted, EpochFromClock) {
+            return;
+        }
+        self.epochs.heard = self.epochs.heard.max(Some(epoch.min(EPOCH_MAX)));
+        if self.writer.epoch() < self.newest_epoch() {
+            self.replace_writer(self.epoch_for_new_actor(wall));
+        }
+    }
+
     pub(crate) fn is_epoch_confirmed(&self) -> bool {
         self.epochs.is_confirmed
     }
@@ -65,9 +88,9 @@ impl CausalStore {
     pub(crate) fn epoch_for_new_actor(&self, wall: WallTime) -> u64 {
         match epoch_at(wall) {
             // The previous epoch can be retired without waiting for the clock.
-            now if self.epochs.is_confirmed => now.saturating_sub(1).max(self.epochs.entered),
+            now if self.epochs.is_confirmed => now.saturating_sub(1).max(self.newest_epoch()),
             ..PLAUSIBLE_MIN => EPOCH_MAX,
-            now => now.max(self.epochs.entered).saturating_add(MARGIN),
+            now => now.max(self.newest_epoch()).saturating_add(MARGIN),
         }
     }
 

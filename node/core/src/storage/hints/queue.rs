@@ -229,6 +229,10 @@ impl HintQueues {
         self.queues.values().any(|queue| !queue.former.is_empty() && queue.earlier_view_holders.contains(&holder))
     }
 
+    pub(crate) fn has_fallback_copies(&self) -> bool {
+        self.queues.values().flat_map(|queue| queue.held.values()).any(|held| held.kind == HintKind::Fallback)
+    }
+
     /// Returns whether any record has a write or a delete by an actor below this epoch.
     pub(crate) fn has_dot_below(&self, epoch: u64) -> bool {
         let held = self.queues.values().flat_map(|queue| queue.held.values());

@@ -762,6 +762,7 @@ fn kind(message: &PeerMessage) -> &'static str {
         PeerMessage::Read { .. } => "read",
         PeerMessage::ReadReply { .. } => "read_reply",
         PeerMessage::Sync(_) => "sync",
+        PeerMessage::Recovery(_) => "recovery",
         PeerMessage::StandInWrite { .. } => "stand_in_write",
         PeerMessage::StandInRead { .. } => "stand_in_read",
         PeerMessage::Merge { .. } => "merge",
@@ -771,7 +772,7 @@ fn kind(message: &PeerMessage) -> &'static str {
         PeerMessage::Causal(_) | PeerMessage::Retirement(_) => "causal",
         PeerMessage::Dissemination(_) => "dissemination",
         PeerMessage::Metadata(_) => "metadata",
-        PeerMessage::InView { message, .. } => kind(message),
+        PeerMessage::InView { message, .. } | PeerMessage::Answer { message, .. } => kind(message),
         PeerMessage::Ring(_) => "ring",
     }
 }

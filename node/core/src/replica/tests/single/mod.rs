@@ -174,6 +174,8 @@ fn sends(output: &Output) -> Vec<String> {
         PeerMessage::Read { digest_only: true, .. } => "digest",
         PeerMessage::ReadReply { .. } => "reply",
         PeerMessage::Sync(_) => "sync",
+        PeerMessage::Recovery(_) => "recovery",
+        PeerMessage::Answer { .. } => "answer",
         PeerMessage::Causal(_) | PeerMessage::Retirement(_) => "causal",
         PeerMessage::StandInWrite { .. } => "fallback write",
         PeerMessage::StandInRead { .. } => "fallback read",

@@ -1,0 +1,70 @@
+//! Routes the messages and events that protect writes against a lost disk.
+
+use super::Replica;
+use crate::api::io::Lane;
+use crate::api::peer::PeerMessage;
+use crate::api::peer::protocol::PeerProtocol;
+use crate::api::peer::recovery::{CrashVector, RecoveryMessage};
+use crate::common::types::NodeId;
+use crate::repair::handoff::HintedHandoff;
+use crate::repair::{self, Repair};
+
+impl Replica {
+    /// Names the process at the other end of a new link. A driver calls this before it reports that the link is up.
+    /// Otherwise the peer is treated as a node of an earlier release.
+    #[doc(hidden)]
+    pub fn on_hello(&mut self, peer: NodeId, incarnation: u64, protocol: PeerProtocol) {
+        self.membership.on_hello(peer, incarnation, protocol);
+    }
+
+    /// Lets writes proceed without the epoch of a peer, because earlier releases cannot be asked for it.
+    pub(crate) fn trust_own_epoch(&mut self) {
+        if self.storage.is_dcc() {
+            self.with_coordinator(|coordinator, cx| coordinator.on_peer_epoch(cx, 0));
+        }
+    }
+
+    /// Handles the process at the other end of a link that came up.
+    pub(super) fn on_linked_process(&mut self, peer: NodeId) {
+        if self.membership.process(peer).is_none() {
+            self.on_hello(peer, 0, PeerProtocol::Version1);
+        }
+        if self.membership.lacks_recovery(peer) {
+            self.trust_own_epoch();
+        }
+        self.with_coordinator(|coordinator, cx| coordinator.on_linked(cx, peer));
+        self.with_handoff(|repair, cx, handoff| repair.request_step(cx, handoff, peer));
+    }
+
+    /// Handles a replica's answer that has a crash vector.
+    pub(super) fn on_answer(&mut self, from: NodeId, vector: CrashVector, message: PeerMessage) {
+        let Some(id) = message.answered_operation() else { return self.node.counters.note_invalid() };
+        if self.storage.is_dcc() {
+            self.storage.causal_mut().note_contact();
+        }
+        self.with_coordinator(|coordinator, cx| coordinator.on_crash_vector(cx, from, id, vector));
+        self.route_message(from, message);
+    }
+
+    pub(super) fn on_recovery_message(&mut self, from: NodeId, message: RecoveryMessage) {
+        match message {
+            RecoveryMessage::AskEpoch | RecoveryMessage::Epoch(_) if !self.storage.is_dcc() => {
+                self.node.counters.note_invalid();
+            }
+            RecoveryMessage::AskEpoch => {
+                let reply = RecoveryMessage::Epoch(self.storage.causal().newest_epoch());
+                self.membership.send(&mut self.node, from, Lane::Control, PeerMessage::Recovery(reply));
+            }
+            RecoveryMessage::Epoch(epoch) => {
+                self.with_coordinator(|coordinator, cx| coordinator.on_peer_epoch(cx, epoch))
+            }
+            _ => self.with_handoff(|repair, cx, handoff| repair.on_recovery_message(cx, handoff, from, message)),
+        }
+    }
+
+    /// Makes a call to the repair layer that reads the stored hints.
+    pub(super) fn with_handoff(&mut self, call: impl FnOnce(&mut Repair, &mut repair::Context<'_>, &HintedHandoff)) {
+        let Replica { node, membership, storage, repair, handoff, .. } = self;
+        call(repair, &mut repair::Context { node, membership, storage }, handoff);
+    }
+}
