@@ -265,7 +265,7 @@ pub(crate) struct Connection {
     pub(crate) ends: [End; 2],
     /// The two directions, indexed by the sending side.
     pub(crate) directions: [Direction; 2],
-    /// The start counts of the two processes, indexed by [`Side`]. A client has 0.
+    /// The incarnations of the two processes, indexed by [`Side`]. A client has 0.
     pub(crate) incarnations: [u64; 2],
     /// Whether the dialer is a node and its dial is still in progress.
     pub(crate) dialling: bool,

@@ -147,7 +147,7 @@ impl World {
     pub(crate) fn dial(&mut self, dialler: Party, acceptor: NodeId) -> ConnectionId {
         let now = self.now();
         let incarnation = match dialler {
-            Party::Node(node) => self.nodes[node_index(node)].starts,
+            Party::Node(node) => self.nodes[node_index(node)].incarnation,
             Party::Client(_) => 0,
         };
 
@@ -206,7 +206,7 @@ impl World {
         if !connection.is_open(Side::Acceptor) {
             let Party::Node(node) = connection.party(Side::Acceptor) else { unreachable!("only nodes are dialled") };
             *connection.end(Side::Acceptor) = End { open: true, up: false, heard: now };
-            connection.incarnations[Side::Acceptor as usize] = self.nodes[node_index(node)].starts;
+            connection.incarnations[Side::Acceptor as usize] = self.nodes[node_index(node)].incarnation;
             self.watch_idle(id, Side::Acceptor);
         }
         self.send_packet(id, Side::Acceptor, Packet::Accepted);
