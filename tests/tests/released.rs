@@ -2,7 +2,7 @@
 //!
 //! The `released` directory contains files from release `c1efd43`: a campaign with every fault
 //! kind, a run of that campaign, and the data directories of three nodes. The nodes were killed
-//! after the third had missed some writes.
+//! after the third had missed some writes. The run in `restores` is from release `71eee71`.
 
 use std::fs;
 use std::net::UdpSocket;
@@ -34,6 +34,13 @@ fn a_released_run_can_be_checked_and_replayed() {
     let run = released_directory().join("run").display().to_string();
     workdir.run(&["check", &run]).expect_code(0);
     workdir.run(&["run", "--sim", "--plan", &format!("{run}/plan.yaml")]).expect_code(0);
+}
+
+/// Current nodes exchange further messages after a restore, which would change the history.
+#[test]
+fn a_released_run_with_restores_can_be_traced() {
+    let run = released_directory().join("restores").display().to_string();
+    TestDirectory::new().run(&["trace", &run, "--around", "k1"]).expect_code(0);
 }
 
 /// Node processes that are killed when the test ends.

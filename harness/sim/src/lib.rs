@@ -64,7 +64,7 @@ pub use world::event_queue::benchmark_queue;
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::run::simulate::{simulate, simulate_with};
+    pub use crate::run::simulate::{simulate, simulate_version1, simulate_with};
 }
 
 // Simulations allocate constantly, so the tests use the same allocator as the `hearsay` binary.

@@ -9,7 +9,7 @@ use hearsay_engine::internal::judge::about;
 use hearsay_engine::internal::load::Load;
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed, write_atomically};
 use hearsay_plan::internal::Plan;
-use hearsay_sim::internal::{simulate, simulate_with};
+use hearsay_sim::internal::{simulate_version1, simulate_with};
 use hearsay_sim::{Settings, Simulated, Trace, Watch};
 
 use super::focus::{counterpart_by, find_focus};
@@ -52,8 +52,7 @@ pub fn chart_of(
         ))
     })?;
 
-    let simulated = simulate(plan, Settings::default());
-    recorded.verify_replay(&simulated)?;
+    let (simulated, simulate) = recorded.replay()?;
     let report = simulated.build_report(plan, String::new(), String::new());
     let case = match &simulated.case {
         Some(Ok(case)) => case,
@@ -82,7 +81,7 @@ pub fn chart_of(
     let timeout = u64::try_from(Load::from_plan(plan).timeout().as_nanos()).unwrap_or(u64::MAX);
     let focus = find_focus(&around, (at, window), case, &report, timeout).map_err(input_error)?;
     let watch = Watch { tape: Some(Trace::of(focus.keys.iter().cloned())), ..Watch::default() };
-    let traced = simulate_with(plan, Settings::default(), watch);
+    let traced = simulate(plan, Settings::default(), watch);
     if traced.run_hash() != simulated.run_hash() {
         return Err(ReplayError::Simulation(format!(
             "the simulator is not deterministic: the plan gave run hash {} and then {}\n\
@@ -98,6 +97,9 @@ pub fn chart_of(
     chart.title = lines;
     Ok(chart)
 }
+
+/// A function that simulates a plan with one version of the peer protocol.
+type Simulate = fn(&Plan, Settings, Watch) -> Simulated;
 
 /// The stored run or plan file to trace.
 struct TraceInput {
@@ -124,6 +126,15 @@ impl TraceInput {
             false => None,
         };
         Ok(TraceInput { plan, path: path.to_owned(), report, real })
+    }
+
+    /// Simulates the plan with the version of the peer protocol that repeats the stored run.
+    fn replay(&self) -> Result<(Simulated, Simulate), ReplayError> {
+        let attempt = |simulate: Simulate| {
+            let simulated = simulate(&self.plan, Settings::default(), Watch::default());
+            self.verify_replay(&simulated).map(|()| (simulated, simulate))
+        };
+        attempt(simulate_with).or_else(|error| attempt(simulate_version1).map_err(|_| error))
     }
 
     /// Verifies that `simulated` repeats the stored simulated run.

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use hearsay_checkers::{Case, FinalState, HistoryBuilder, ReportedVersions};
+use hearsay_core::internal::PeerProtocol;
 use hearsay_core::{Event as NodeEvent, Joining, NodeId};
 
 use crate::observe::inspector::SharedInspector;
@@ -115,15 +116,27 @@ pub fn simulate(plan: &Plan, settings: Settings) -> Simulated {
 
 /// Runs a plan like [`simulate`], with observers. The observers do not change the run.
 pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated {
-    run_plan(plan, settings, watch, None)
+    run_plan(plan, settings, watch, None, PeerProtocol::LATEST)
+}
+
+/// Runs a plan like [`simulate_with`], but each node treats its peers as nodes of an earlier release. The nodes
+/// then send no crash vectors or recovery messages, as in the stored runs of those releases.
+pub fn simulate_version1(plan: &Plan, settings: Settings, watch: Watch) -> Simulated {
+    run_plan(plan, settings, watch, None, PeerProtocol::Version1)
 }
 
 /// Runs a plan like [`simulate`], and shows its calls and replicas to `inspector`.
 pub fn simulate_inspected(plan: &Plan, settings: Settings, inspector: SharedInspector) -> Simulated {
-    run_plan(plan, settings, Watch::default(), Some(inspector))
+    run_plan(plan, settings, Watch::default(), Some(inspector), PeerProtocol::LATEST)
 }
 
-fn run_plan(plan: &Plan, settings: Settings, watch: Watch, inspector: Option<SharedInspector>) -> Simulated {
+fn run_plan(
+    plan: &Plan,
+    settings: Settings,
+    watch: Watch,
+    inspector: Option<SharedInspector>,
+    protocol: PeerProtocol,
+) -> Simulated {
     let mut world =
         match World::new(&plan.cluster, plan.seed, settings, watch).and_then(|world| world.in_zones(&plan.zones)) {
             Ok(world) => world.with(plan.planted_bug()).with_spares(plan.spares),
@@ -147,6 +160,7 @@ fn run_plan(plan: &Plan, settings: Settings, watch: Watch, inspector: Option<Sha
         };
 
     world.inspector = inspector;
+    world.protocol = protocol;
     world.joining = join_configurations(plan);
     for &node in &plan.cluster.members {
         let started = world.start(node);

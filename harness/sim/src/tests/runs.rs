@@ -39,7 +39,8 @@ fn quickstart_is_as_expected() {
 #[test]
 fn a_released_plan_keeps_its_events() {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released/run/plan.yaml");
-    let simulated = simulate(&Plan::load(&path).unwrap(), Settings::default());
+    let simulated =
+        crate::internal::simulate_version1(&Plan::load(&path).unwrap(), Settings::default(), crate::Watch::default());
     let simulation = simulated.ran.simulation.as_ref().unwrap();
     // The second term is the watch after the final reads, which the stored run lacks.
     assert_eq!(simulation.virtual_ns, 53_207_930_697 + 6_000_000_000);

@@ -286,7 +286,7 @@ impl World {
     /// Reports a new link to a replica.
     fn report_link(&mut self, own: NodeId, peer: NodeId, incarnation: u64) {
         if let Some(replica) = &mut self.nodes[node_index(own)].replica {
-            replica.on_hello(peer, incarnation, hearsay_core::internal::PeerProtocol::LATEST);
+            replica.on_hello(peer, incarnation, self.protocol);
         }
         self.input(own, Input::Link { peer, state: Link::Up }, 0);
     }

@@ -24,7 +24,7 @@ pub(crate) mod wire;
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use hearsay_core::internal::{Cluster, ClusterConfig, Input, Output, Planted, Send};
+use hearsay_core::internal::{Cluster, ClusterConfig, Input, Output, PeerProtocol, Planted, Send};
 use hearsay_core::{
     ClientRequest, ClientResponse, ConfigError, CoverageCounts, Joining, NodeId, Replica, RequestId, planted,
 };
@@ -69,6 +69,8 @@ pub(crate) struct World {
     link_idle_timeout_ms: u64,
     link_keep_alive_ms: u64,
     pub(crate) planted: Planted,
+    /// The version that every link announces to its nodes.
+    pub(crate) protocol: PeerProtocol,
     /// The join configuration of each node that is not an initial member.
     pub(crate) joining: BTreeMap<NodeId, Joining>,
     pub(crate) queue: EventQueue<Event>,
@@ -147,6 +149,7 @@ impl World {
             link_keep_alive_ms: hearsay_core::links::limits::keep_alive_ms(config),
             cluster,
             planted: Planted::default(),
+            protocol: PeerProtocol::LATEST,
             joining: BTreeMap::new(),
             queue: EventQueue::new(),
             nodes: members.iter().map(node).map(CacheAligned::new).collect(),
