@@ -54,7 +54,7 @@ struct Arguments {
 }
 
 fn parse_bug(name: &str) -> Result<Planted, &'static str> {
-    Planted::named(name).ok_or("node/core/src/planted.rs lists the names of the bugs")
+    Planted::named(name).ok_or("build with `--features planted-bugs`, and use a name from node/core/src/planted.rs")
 }
 
 fn main() -> ExitCode {
