@@ -8,6 +8,7 @@ campaigns on both sides of each condition of `hearsay promises`, which check eve
 The profile `restores` adds `restore` faults to those campaigns.
 The profile `zones` spreads those campaigns over zones, with local levels, faults on zones and failover.
 The profile `waits` combines zones, churn, slow links and short wipes, so that faults must wait for the cluster.
+The profile `timings` draws every timeout, limit, latency and fault length on a logarithmic scale.
 The profile `anomalies` is the exception: its campaigns expect more than the node guarantees, so that
 tests/tests/oracle can count the violations that the checkers find.
 """
@@ -19,6 +20,8 @@ import random
 from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any
+
+import timings
 
 Section = dict[str, object]
 
@@ -489,6 +492,7 @@ PROFILES: dict[str, Callable[[int, int], Section]] = {
     "restores": restore_campaign,
     "zones": zone_campaign,
     "waits": wait_campaign,
+    "timings": timings.campaign,
     "anomalies": anomaly_campaign,
 }
 
