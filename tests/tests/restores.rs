@@ -213,3 +213,11 @@ fn a_wipe_waits_while_a_late_repair_leaves_a_write_on_one_replica() {
         .expect_code(0)
         .expect_output("waited for the cluster");
 }
+
+#[test]
+fn a_wipe_waits_for_a_late_repair_of_sets() {
+    require!(python);
+    let campaign = Path::new(env!("CARGO_MANIFEST_DIR")).join("evidence/missed-set-repair.yaml");
+    let place = TestDirectory::new();
+    place.run(&["run", campaign.to_str().unwrap(), "--seed", "1"]).expect_code(0);
+}

@@ -2,6 +2,9 @@
 //!
 //! A plan that leaves a subject its `repair_interval` before such a fault assumes that a repair has succeeded.
 //! One round of repairs can fail, however, and the fault would then destroy a write of a correct system.
+//!
+//! Only registers have a local read. An ordinary read could cause the repair that the run tests, so the other
+//! workloads wait for all of `converge_within`.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -13,6 +16,7 @@ use hearsay_support::internal::SortedSet;
 use super::Nemesis;
 use crate::Environment;
 use crate::gossip::{Item, PolledKeys, Reply, Topic};
+use crate::run::NS_PER_MS;
 
 /// The number of keys in one poll of a node.
 const KEYS_PER_POLL: usize = 32;
@@ -27,8 +31,13 @@ impl Nemesis<'_> {
     pub(super) async fn await_second_copies(&mut self, index: usize, gap_ms: u64) {
         let interval_ms = self.plan.subject.as_ref().and_then(|subject| subject.repair_interval_ms());
         let assumes_repair = interval_ms.is_some_and(|ms| gap_ms >= ms) && self.injected.is_empty();
-        let can_poll = Topic::from_plan(self.plan) == Some(Topic::Replicas);
-        if !assumes_repair || !can_poll || self.triggers.has(index) || !self.destroys_data(self.fault(index)) {
+        if !assumes_repair || self.triggers.has(index) || !self.destroys_data(self.fault(index)) {
+            return;
+        }
+        if Topic::from_plan(self.plan) != Some(Topic::Replicas) {
+            let remaining_ms = self.plan.phases.converge_within_ms.saturating_sub(gap_ms);
+            let limit = self.limit().min(remaining_ms * NS_PER_MS);
+            self.wait_until(self.begin_wait(u64::MAX), limit, |_| false).await;
             return;
         }
 
