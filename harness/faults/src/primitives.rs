@@ -325,6 +325,12 @@ pub trait Primitives {
     /// Returns whether these nodes have unsynced data that a power cut would lose.
     fn has_unsynced(&self, nodes: &[NodeId]) -> bool;
 
+    /// Returns whether the current disk mode is delaying a sync of one of these nodes.
+    #[doc(hidden)]
+    fn has_waiting_syncs(&self, _nodes: &[NodeId]) -> bool {
+        false
+    }
+
     /// Cuts the nodes' power. Unsynced data is lost, or partly kept according to the seed `torn`.
     /// Returns `true` if all nodes were running and their disks were in use.
     async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> HarnessResult<bool>;

@@ -505,6 +505,10 @@ impl Primitives for Machine {
         disk.map_or(FailureMode::Permanent, |disk| disk.options().failure_mode)
     }
 
+    fn has_waiting_syncs(&self, nodes: &[NodeId]) -> bool {
+        self.emulated_disks(nodes).is_some_and(|disks| disks.iter().any(|disk| disk.has_waiting_syncs()))
+    }
+
     fn has_unsynced(&self, nodes: &[NodeId]) -> bool {
         self.emulated_disks(nodes).is_some_and(|disks| disks.iter().any(|disk| disk.has_unsynced()))
     }

@@ -104,10 +104,16 @@ impl Kind for SlowDisk {
 
     /// Heals the fault, and records in `evidence` whether it took effect and was undone.
     async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
+        let has_waiting_syncs = context.primitives.has_waiting_syncs(&self.nodes);
         let during = context.primitives.set_disks(&self.nodes, DiskMode::Well).await?;
         record_syncs(evidence, during.unwrap_or_default(), "during the fault");
         evidence.bit =
             Some(during.is_some_and(|syncs| syncs.done > 0 && syncs.shortest_ns >= self.sync_ms * 1_000_000));
+        // No sync completes during a fault that is shorter than its delay.
+        if has_waiting_syncs && during.is_some_and(|syncs| syncs.done == 0) {
+            evidence.bit = Some(true);
+            evidence.say("A sync was still waiting at the end of the fault.");
+        }
         evidence.healed = Some(true);
         Ok(())
     }
@@ -115,6 +121,9 @@ impl Kind for SlowDisk {
     /// Describes the evidence that the fault took effect, for the report.
     fn bit_words(&self, made: &Evidence, healed: Option<&Evidence>) -> String {
         let Some(healed) = healed else { return "syncs are slow".to_owned() };
+        if healed.bit == Some(true) && healed.get("syncs") == Some(0) {
+            return "syncs waited until the end of the fault".to_owned();
+        }
         let time = |evidence: &Evidence| match evidence.get("sync_mean_us") {
             Some(us @ ..1000) => format!("{us} us"),
             Some(us) => milliseconds(us),

@@ -184,6 +184,10 @@ impl Disk {
         self.shared.lock().syncs = Syncs { refused: 1, ..Syncs::default() };
     }
 
+    pub(crate) fn has_waiting_syncs(&self) -> bool {
+        self.shared.lock().has_waiting_syncs()
+    }
+
     /// Returns whether there are unsynced changes or waiting syncs.
     pub fn has_unsynced(&self) -> bool {
         let state = self.shared.lock();

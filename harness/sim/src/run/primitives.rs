@@ -329,6 +329,13 @@ impl Primitives for Simulation<'_> {
         })))
     }
 
+    fn has_waiting_syncs(&self, nodes: &[NodeId]) -> bool {
+        self.world(|world| {
+            let mut targets = nodes.iter().map(|&node| &world.nodes[node_index(node)]);
+            targets.any(|target| target.disk.has_unsynced() && target.sync_began >= target.disk_mode_since)
+        })
+    }
+
     fn has_unsynced(&self, nodes: &[NodeId]) -> bool {
         self.world(|world| nodes.iter().any(|&node| world.nodes[node_index(node)].disk.has_unsynced()))
     }

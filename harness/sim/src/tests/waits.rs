@@ -72,3 +72,29 @@ fn the_time_to_recover_does_not_pass_during_another_fault() {
     let run = report(&plan(text, 1));
     assert_eq!(run.outcome, Outcome::AsExpected, "{run:#?}");
 }
+
+#[test]
+fn links_that_prevent_a_repair_are_healed_before_the_next_wipe() {
+    let text = "cluster: {nodes: 3}\nworkload: {register: {keys: 5, clients: 4, rate: 30}}\n\
+        phases: {warmup: 1s, faults: 20s, healed: 3s}\n\
+        faults: {between: 1s, kinds: [wipe: {for: 500ms, at_least: 2}, links: {latency: 1s, for: 18s}]}";
+    let run = report(&plan(text, 1));
+    assert_eq!(run.outcome, Outcome::AsExpected, "{run:#?}");
+    assert!(run.faults.iter().all(|fault| fault.bit && fault.healed), "{:#?}", run.faults);
+}
+
+#[test]
+fn faults_keep_their_length_after_a_slow_injection() {
+    let text = "cluster: {nodes: 4}\nworkload: {register: {rate: 100}}\nphases: {warmup: 1s, faults: 8s, healed: 3s}\n\
+        faults: {between: 200ms, spares: 1, kinds: [replace-and-return: {for: 100ms}, pause: {for: 100ms}]}";
+    let run = report(&plan(text, 1));
+    assert!(run.faults.iter().all(|fault| fault.to.unwrap() >= fault.from.unwrap() + SECOND / 20), "{:#?}", run.faults);
+}
+
+#[test]
+fn a_slow_disk_takes_effect_although_no_sync_completes() {
+    let text = "cluster: {nodes: 3}\nworkload: {register: {rate: 100}}\nphases: {warmup: 1s, faults: 5s, healed: 3s}\n\
+        faults: {between: 1s, kinds: [slow-disk: {nodes: all, sync: 1s, for: 800ms}]}";
+    let run = report(&plan(text, 1));
+    assert_eq!(run.outcome, Outcome::AsExpected, "{run:#?}");
+}

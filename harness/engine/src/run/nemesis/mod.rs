@@ -250,10 +250,11 @@ impl<'a> Nemesis<'a> {
             self.take_step(FaultStep::Heal, index, &[]).await?;
             took = took.saturating_sub(self.faults[index].duration_ms * NS_PER_MS);
         }
+        let has_used_up_fault = step == FaultStep::Inject && took > self.faults[index].duration_ms * NS_PER_MS;
         if self.waits_for_events {
             self.trigger_delay += took;
-        } else if !environment.primitives().nodes_tell() && took > TOLERANCE_MAX {
-            // A subject may take seconds to stop or to remove a member. Its fault would otherwise be healed
+        } else if (has_used_up_fault || !environment.primitives().nodes_tell()) && took > TOLERANCE_MAX {
+            // A system may take seconds to stop or to remove a member. Its fault would otherwise be healed
             // right after the injection.
             self.extend_to(self.waits.extension + took);
         }

@@ -211,7 +211,16 @@ impl Nemesis<'_> {
                     self.take_step(FaultStep::Heal, other, &[]).await?;
                 }
             }
-            self.wait_until(wait, self.limit(), is_repaired).await;
+            // A background fault usually only slows the repair, so it is healed last.
+            if !self.wait_until(wait, self.limit(), is_repaired).await
+                && !self.waits.has_expired
+                && !self.injected.is_empty()
+            {
+                for other in Vec::from_iter(self.injected.keys().copied()) {
+                    self.take_step(FaultStep::Heal, other, &[]).await?;
+                }
+                self.wait_until(wait, self.limit(), is_repaired).await;
+            }
         }
 
         let restored = self.repair_restored(wait, upcoming).await;
