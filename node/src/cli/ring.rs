@@ -111,7 +111,7 @@ pub(super) fn describe_blocked_handover(status: &StatusReport) -> String {
         return String::new();
     }
     format!(
-        "{} is waiting for {} (marked down) to take over ranges\nhelp: restart or remove the nodes that are down\n",
+        "{} is waiting for {} (marked down) to take over ranges\nhelp: restart, replace or remove the nodes that are down\n",
         status.node,
         down.join(" ")
     )
@@ -183,7 +183,7 @@ mod tests {
         status.counters.insert("ring_awaits_n3".to_owned(), 1);
         assert_eq!(
             describe_blocked_handover(&status),
-            "n1 is waiting for n3 (marked down) to take over ranges\nhelp: restart or remove the nodes that are down\n"
+            "n1 is waiting for n3 (marked down) to take over ranges\nhelp: restart, replace or remove the nodes that are down\n"
         );
     }
 }

@@ -83,9 +83,9 @@ pub enum StoreError {
     /// The store is corrupted, has lost synced data, or has the format of another release.
     #[error(
         "the store {0} is damaged or was written by another release ({1})\n\
-         help: start the release that wrote it, or move the data directory away so that the node starts empty and \
-         catches up from the other replicas; if no other replica has the data, replace the entire directory \
-         with a backup"
+         help: after a downgrade, start the newer release; otherwise move the data directory away so that the node \
+         starts empty and catches up from the other replicas; if no other replica has the data, replace the entire \
+         directory with a backup, or see \"Recover from a damaged store\" in docs/guides/run-a-cluster.md"
     )]
     Damaged(PathBuf, String),
     /// Any other failure, with the action that failed.
