@@ -122,8 +122,11 @@ fn the_command_expresses_each_condition() {
         ("--backup-age 1h --replication 4", "monotonic-reads", "promised"),
         ("--backup-age 11d", "convergence", "not-promised"),
         ("--backup-age 11d --conflict dcc", "convergence", "promised"),
-        ("--backup-age 1h --conflict dcc --ring-changes", "convergence", "not-promised"),
-        ("--backup-age 1h --conflict dcc --ring-changes --no-deletes", "convergence", "promised"),
+        ("--backup-age 1h --conflict dcc --ring-changes", "convergence", "promised"),
+        ("--conflict dcc --returning-nodes --read-repair none", "convergence", "not-promised"),
+        ("--conflict dcc --lost-disks", "set-full", "promised"),
+        ("--conflict dcc --lost-disks --read one", "set-full", "not-promised"),
+        ("--conflict dcc --lost-disks --read-repair async", "set-full", "not-promised"),
         ("--sloppy --read one --read-primaries two --write-primaries two", "scans", "not-promised"),
     ] {
         let output = Command::new(program()).args(["promises", "--json"]).args(arguments.split(' ')).output().unwrap();

@@ -323,6 +323,26 @@ bugs! {
     HintToFormerOwner = "hint-to-former-owner",
     /// a joining node drops a range that it has served when another node enters the same range
     InterimOwnerDrops = "interim-owner-drops",
+    /// a node removes a member without the consent of the other members
+    RemovalsNotOrdered = "removals-not-ordered",
+    /// an evicted node gives a new dot to a write that a member may already have
+    SharedValueRenamed = "shared-value-renamed",
+    /// under dcc, a new or emptied replica is ready before it knows the deletes of its ranges
+    DeletesNotLearned = "deletes-not-learned",
+    /// a replacement waits for the unfinished ring change of its dead predecessor
+    DeadMemberBlocksRing = "dead-member-blocks-ring",
+    /// under dcc without scheduled exchanges, a store does not settle after a ring change
+    SettlesOnlyOnSchedule = "settles-only-on-schedule",
+    /// an evicted node cannot hand over its values while a leave waits for another node to join
+    WaitingLeaveBlocksHandover = "waiting-leave-blocks-handover",
+    /// with one replica of each key, a member that missed a departure never learns of it
+    DepartureNotSpread = "departure-not-spread",
+    /// under dcc, a restored node applies a quorum write before a peer has confirmed its ring
+    WritesInOutdatedRing = "writes-in-outdated-ring",
+    /// under dcc, a write that waited for an epoch is stored as a hint although it is refused
+    RefusedWriteStored = "refused-write-stored",
+    /// a node exits when only one member knows that it has left
+    DepartureOnOneDisk = "departure-on-one-disk",
 }
 
 #[cfg(all(test, feature = "planted-bugs"))]

@@ -4,6 +4,8 @@
 //! `hearsay promises` follows from the models here. For example, a register is linearizable if it is regular
 //! and its quorum reads are monotonic.
 
+use std::collections::BTreeMap;
+
 use hearsay_core::causal::Container;
 use hearsay_core::{ClientResponse, Conflict, NodeId, Replica, Time, WallTime};
 use hearsay_plan::promises::Standing;
@@ -49,6 +51,10 @@ pub(crate) enum Anomaly {
     OnOneDisk(usize, NodeId),
     #[error("has the replaced value of write {0}")]
     Resurrected(usize),
+    #[error("would regain the replaced value of write {0} from a backup of {1}")]
+    InBackup(usize, NodeId),
+    #[error("lacks the value of write {0}, which a read has returned")]
+    Vanished(usize),
     #[error("is older in request {0} than in an earlier read")]
     Older(u64),
 }
@@ -61,8 +67,11 @@ pub(crate) fn guaranteed(scenario: &Scenario) -> Vec<&'static str> {
 
 /// Returns the merged contents of a key in the stores and hints of these replicas.
 pub(crate) fn stored_state<'a>(replicas: impl Iterator<Item = &'a Replica>, key: usize) -> State {
+    merge_stores(Container::default(), replicas, key)
+}
+
+fn merge_stores<'a>(mut container: Container, replicas: impl Iterator<Item = &'a Replica>, key: usize) -> State {
     let name = key_name(key);
-    let mut container = Container::default();
     let mut newest = None;
     for replica in replicas {
         container.join(&replica.stored_container(&name));
@@ -79,6 +88,22 @@ pub(crate) fn stored_state<'a>(replicas: impl Iterator<Item = &'a Replica>, key:
 pub(crate) fn replicas_of(world: &World, key: usize) -> impl Iterator<Item = &Replica> {
     let name = key_name(key);
     world.running().filter(move |(node, replica)| replica.owners(&name).contains(node)).map(|(_, replica)| replica)
+}
+
+/// The containers that each node has stored for each key under `dcc`.
+#[derive(Default)]
+pub(crate) struct PastStates(BTreeMap<(NodeId, usize), Vec<Container>>);
+
+impl PastStates {
+    pub(crate) fn record(&mut self, world: &World, key: usize) {
+        for (node, replica) in world.running() {
+            let container = replica.stored_container(&key_name(key));
+            let states = self.0.entry((node, key)).or_default();
+            if !container.values().is_empty() && states.last().is_none_or(|last| last.values() != container.values()) {
+                states.push(container);
+            }
+        }
+    }
 }
 
 /// The checks of one key.
@@ -123,19 +148,44 @@ impl KeyCheck<'_> {
         self.check_failed_writes(&state)?;
         let anomaly = self.anomaly(&state, self.world.time, self.world.time, &|_| true);
         self.require("acknowledged-writes", || anomaly)?;
+        self.require("set-full", || self.vanished_value(&state))?;
         self.require("set", || anomaly.filter(|anomaly| matches!(anomaly, Anomaly::Missing(_))))
     }
 
     /// Checks that every acknowledged write would survive the loss of any disk. All nodes must be running.
     pub(crate) fn check_copies(&self) -> Result<(), Failure> {
         let find_loss = |lost: NodeId| {
-            let others = self.world.running().filter(|(node, _)| *node != lost).map(|(_, replica)| replica);
+            let others = self.world.members().filter(|(node, _)| *node != lost).map(|(_, replica)| replica);
             match self.anomaly(&stored_state(others, self.key), self.world.time, self.world.time, &|_| true)? {
                 Anomaly::Missing(write) => Some(Anomaly::OnOneDisk(write, lost)),
                 _ => None,
             }
         };
         self.require("acknowledged-writes", || self.world.running().find_map(|(node, _)| find_loss(node)))
+    }
+
+    /// Checks that no replaced value would return if a replica were restored to any of its earlier states.
+    pub(crate) fn check_backups(&self, past: &PastStates) -> Result<(), Failure> {
+        let replicas = self.world.members().filter(|(node, it)| it.owners(&key_name(self.key)).contains(node));
+        let replicas = Vec::from_iter(replicas);
+        let find_return = |restored: NodeId, backup: &Container| {
+            let others = self.world.members().filter(|(node, _)| *node != restored).map(|(_, replica)| replica);
+            let state = merge_stores(backup.clone(), others, self.key);
+            match self.anomaly(&state, self.world.time, self.world.time, &|_| true)? {
+                Anomaly::Resurrected(write) => Some(Anomaly::InBackup(write, restored)),
+                _ => None,
+            }
+        };
+        let find_at = |node: NodeId| past.0.get(&(node, self.key))?.iter().find_map(|it| find_return(node, it));
+        self.require("acknowledged-writes", || replicas.iter().find_map(|(node, _)| find_at(*node)))
+    }
+
+    /// Finds a value that a read returned, that no write replaced, and that the final state lacks.
+    fn vanished_value(&self, state: &State) -> Option<Anomaly> {
+        let is_replaced = |value: &usize| self.history.writes.iter().any(|write| write.replaces.contains(value));
+        let reads = self.history.observations(self.world, self.key).into_iter().filter(|read| !read.is_scan);
+        let mut values = reads.flat_map(|read| read.state.values);
+        values.find(|value| !state.values.contains(value) && !is_replaced(value)).map(Anomaly::Vanished)
     }
 
     fn require(&self, model: &'static str, find: impl FnOnce() -> Option<Anomaly>) -> Result<(), Failure> {

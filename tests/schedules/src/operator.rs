@@ -24,12 +24,23 @@ enum Loss {
     Evicted(NodeId),
 }
 
+/// A request to remove a node, whose result is unknown.
+#[derive(Clone, Copy)]
+struct Removal {
+    node: NodeId,
+    via: NodeId,
+    request: RequestId,
+    /// The process of `via` that received the request.
+    incarnation: u64,
+}
+
 /// The backups, and the state of the latest loss.
 pub(crate) struct Operator {
     /// The settings and the faults so far, from which the guarantees follow.
     pub(crate) scenario: Scenario,
     backups: BTreeMap<NodeId, Disk>,
     loss: Option<Loss>,
+    removal: Option<Removal>,
     /// The evicted nodes whose machines no longer exist.
     destroyed: Vec<NodeId>,
     /// The latest evicted node.
@@ -38,7 +49,7 @@ pub(crate) struct Operator {
 
 impl Operator {
     pub(crate) fn new(scenario: Scenario) -> Operator {
-        Operator { scenario, backups: BTreeMap::new(), loss: None, destroyed: Vec::new(), evicted: None }
+        Operator { scenario, backups: BTreeMap::new(), loss: None, removal: None, destroyed: Vec::new(), evicted: None }
     }
 
     pub(crate) fn start(&mut self, world: &mut World, node: NodeId) {
@@ -92,18 +103,30 @@ impl Operator {
     }
 
     pub(crate) fn remove(&mut self, world: &mut World, node: NodeId, via: NodeId) {
-        if self.may_evict(world, node) && world.replica(via).is_some() && world.machine(via).is_synced() {
-            world.request(via, ClientRequest::Remove { node });
-            if world.replica(via).is_some_and(|replica| replica.topology().phase(node) == Some(Phase::Left)) {
-                self.evict(world, node);
-            }
+        if self.may_evict(world, node)
+            && let Some(request) = world.request(via, ClientRequest::Remove { node })
+        {
+            self.removal = Some(Removal { node, via, request, incarnation: world.machine(via).incarnation });
+        }
+    }
+
+    /// Notices the result of a request to remove a node.
+    fn observe_removal(&mut self, world: &mut World) {
+        let Some(Removal { node, via, request, incarnation }) = self.removal else { return };
+        let has_restarted = world.machine(via).incarnation != incarnation;
+        let response = world.response(request);
+        if matches!(response, Some((_, ClientResponse::Ring(_)))) || world.has_left(node) {
+            self.removal = None;
+            self.evict(world, node);
+        } else if response.is_some() || has_restarted || world.machine(via).has_exited {
+            self.removal = None;
         }
     }
 
     /// Completes an eviction. A replacement waits for the end of its predecessor, and a crash can undo a removal.
     pub(crate) fn finish_eviction(&mut self, world: &mut World) {
         let Some(Loss::Evicted(node)) = self.loss else { return };
-        if world.running().any(|(_, replica)| replica.topology().phase(node) == Some(Phase::Left)) {
+        if world.has_left(node) {
             return;
         }
         if world.nodes().any(|new| world.machine(new).joining.as_ref().is_some_and(|it| it.replaces == Some(node))) {
@@ -117,6 +140,7 @@ impl Operator {
 
     /// Repairs a restored node, and notices the end of a recovery.
     pub(crate) fn observe(&mut self, world: &mut World) {
+        self.observe_removal(world);
         let has_recovered = match &mut self.loss {
             None => false,
             Some(Loss::Wiped(node)) => is_ready(world, *node) || world.machine(*node).has_exited,
@@ -132,7 +156,7 @@ impl Operator {
     }
 
     pub(crate) fn is_recovering(&self) -> bool {
-        self.loss.is_some()
+        self.loss.is_some() || self.removal.is_some()
     }
 
     /// Returns whether every node is running, except those that are gone for good.
@@ -148,7 +172,7 @@ impl Operator {
 
     fn may_lose(&self, world: &mut World, node: NodeId) -> bool {
         let is_gone = self.destroyed.contains(&node) || self.evicted == Some(node);
-        self.loss.is_none() && !is_gone && world.exists(node) && !world.machine(node).has_exited
+        !self.is_recovering() && !is_gone && world.exists(node) && !world.machine(node).has_exited
     }
 
     /// Two evicted nodes must not reach each other.
@@ -159,9 +183,10 @@ impl Operator {
 
     /// A node that is down never returns. A running node continues until it learns of its eviction.
     fn evict(&mut self, world: &mut World, node: NodeId) {
-        match world.replica(node) {
-            None => self.destroyed.push(node),
-            Some(_) => self.scenario.returning_nodes = true,
+        if world.replica(node).is_some() || world.machine(node).has_exited {
+            self.scenario.returning_nodes = true;
+        } else {
+            self.destroyed.push(node);
         }
         self.evicted = Some(node);
         self.scenario.ring_changes = true;
@@ -180,7 +205,7 @@ fn is_ready(world: &mut World, node: NodeId) -> bool {
 }
 
 /// Returns whether all members are running in the same view, and no ring change is in progress.
-fn is_ring_stable(world: &mut World) -> bool {
+pub(crate) fn is_ring_stable(world: &mut World) -> bool {
     let Some(topology) = world.running().next().map(|(_, replica)| replica.topology().clone()) else { return false };
     let mut nodes = world.nodes().filter(|node| topology.phase(*node) != Some(Phase::Left));
     !topology.is_changing()

@@ -8,9 +8,9 @@ use hearsay_core::ring::topology::Phase;
 use hearsay_core::{NodeId, Replica, Time};
 use hearsay_plan::promises::internal::Scenario;
 
-use crate::check::{Failure, KeyCheck, guaranteed, replicas_of, stored_state};
+use crate::check::{Failure, KeyCheck, PastStates, guaranteed, replicas_of, stored_state};
 use crate::history::{Change, History};
-use crate::operator::Operator;
+use crate::operator::{Operator, is_ring_stable};
 use crate::random::Random;
 use crate::scheduler::Hold;
 use crate::script::{self, Action};
@@ -51,6 +51,7 @@ impl Case {
             world: World::new(self.setup.cluster.clone(), self.planted, self.seed, is_traced),
             operator: Operator::new(self.setup.scenario.clone()),
             history: History::default(),
+            past: PastStates::default(),
         };
         catch_unwind(AssertUnwindSafe(|| run.execute(&self.script))).unwrap_or(Err(Failure::Panic))
     }
@@ -82,6 +83,7 @@ struct Run<'a> {
     world: World,
     operator: Operator,
     history: History,
+    past: PastStates,
 }
 
 impl Run<'_> {
@@ -107,7 +109,7 @@ impl Run<'_> {
     }
 
     fn apply(&mut self, action: Action) {
-        let Run { setup, world, operator, history } = self;
+        let Run { setup, world, operator, history, .. } = self;
         match action {
             Action::Steps(steps) => world.run(steps),
             Action::Wait { ms, ticks } => world.wait(ms, ticks),
@@ -157,15 +159,21 @@ impl Run<'_> {
         history.keys().map(move |key| KeyCheck { world, history, conflict, guaranteed, key })
     }
 
-    /// Checks the loss of each disk at a moment when the operator may lose one. A script would rarely choose
+    /// Checks the loss and the restore of each disk at a moment when the operator may lose one. A script would rarely choose
     /// the right disk at the right moment.
     fn check_copies(&mut self) -> Result<(), Failure> {
+        self.history.keys().for_each(|key| self.past.record(&self.world, key));
         if self.operator.is_recovering() || !self.operator.are_all_running(&mut self.world) {
             return Ok(());
         }
         let mut scenario = self.scenario();
         scenario.configuration.lost_disks = true;
-        self.key_checks(&guaranteed(&scenario)).try_for_each(|check| check.check_copies())
+        self.key_checks(&guaranteed(&scenario)).try_for_each(|check| check.check_copies())?;
+        if !is_ring_stable(&mut self.world) {
+            return Ok(());
+        }
+        scenario.backup_age_ms = 1;
+        self.key_checks(&guaranteed(&scenario)).try_for_each(|check| check.check_backups(&self.past))
     }
 
     /// Runs the cluster until it has looked recovered for `quiet_ticks`.

@@ -289,7 +289,11 @@ impl Generator<'_> {
     }
 
     fn back_up_or_restore(&mut self) {
-        if self.random.one_in(3) { self.at_node(Action::BackUp) } else { self.stop(Action::Restore) }
+        if self.random.one_in(3) {
+            self.actions.extend((1..=self.nodes).map(|node| Action::BackUp(NodeId(node))))
+        } else {
+            self.stop(Action::Restore)
+        }
     }
 
     fn add_node(&mut self, action: impl FnOnce(NodeId) -> Action) {

@@ -8,6 +8,7 @@ use std::fmt::Arguments;
 
 use hearsay_core::internal::{Cluster, Input, Output, PeerMessage, PeerProtocol, Planted, Send};
 use hearsay_core::links::limits::lane_index;
+use hearsay_core::ring::topology::Phase;
 use hearsay_core::{
     ClientRequest, ClientResponse, Joining, Link, NodeId, Now, RecoveredState, Replica, RequestId, Time, WallTime,
     WriteBatch,
@@ -122,6 +123,16 @@ impl World {
 
     pub(crate) fn running(&self) -> impl Iterator<Item = (NodeId, &Replica)> {
         self.nodes().filter_map(|node| Some((node, self.replica(node)?)))
+    }
+
+    /// Returns whether a running node knows that `node` has left or was evicted.
+    pub(crate) fn has_left(&self, node: NodeId) -> bool {
+        self.running().any(|(_, replica)| replica.topology().phase(node) == Some(Phase::Left))
+    }
+
+    /// Returns the running nodes that have not left.
+    pub(crate) fn members(&self) -> impl Iterator<Item = (NodeId, &Replica)> {
+        self.running().filter(|(node, _)| !self.has_left(*node))
     }
 
     /// Adds and starts a node, unless no ID is left.

@@ -68,7 +68,7 @@ enum Requirement {
     Delivery,
     /// Durability and delivery.
     Convergence,
-    /// Delivery, and no read is answered by a former member alone.
+    /// Delivery, and no value that a read has returned is lost.
     ConvergentReads,
 }
 
@@ -151,7 +151,7 @@ impl Scenario {
             Requirement::Durability => self.overwrites_are_permanent().and_then(|()| self.durability()),
             Requirement::Delivery => self.convergence(),
             Requirement::Convergence => self.overwrites_are_permanent().and_then(|()| self.convergence()),
-            Requirement::ConvergentReads => self.reads_reach_a_member().and_then(|()| self.convergence()),
+            Requirement::ConvergentReads => self.reads_are_durable().and_then(|()| self.convergence()),
         }
     }
 }

@@ -147,6 +147,11 @@ impl Scenario {
         self.node_count(self.configuration.read, self.configuration.read_primaries) == 1
     }
 
+    /// Returns whether a read may return a value that only one node has.
+    fn reads_sole_copies(&self) -> bool {
+        self.reads_one_node() || self.configuration.read_repair != ReadRepair::Blocking
+    }
+
     /// Returns whether a write at this level may be acknowledged while it exists only as a hint.
     fn may_be_hint(&self, level: Level) -> bool {
         level == Level::Any && self.configuration.hints != Hints::None
@@ -258,7 +263,7 @@ impl Scenario {
     }
 
     /// Checks that no read is answered by a former member alone.
-    pub(super) fn reads_reach_a_member(&self) -> Result<(), String> {
+    fn reads_reach_a_member(&self) -> Result<(), String> {
         if self.returning_nodes && self.reads_one_node() {
             return Err("a replaced node answers reads from its old data until it learns that it has left".to_owned());
         }
@@ -268,8 +273,17 @@ impl Scenario {
     /// Checks that an overwritten sibling never returns. A former member hands over its own values as
     /// new siblings, even if a client has read them there and replaced them through a member.
     pub(super) fn overwrites_are_permanent(&self) -> Result<(), String> {
-        if self.configuration.conflict == Conflict::Dcc && self.reads_reach_a_member().is_err() {
+        if self.configuration.conflict == Conflict::Dcc && self.returning_nodes && self.reads_sole_copies() {
             return Err("a value that a client read from a replaced node and overwrote returns as a sibling".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Checks that a value which a read has returned is never lost, even if its write was not acknowledged.
+    pub(super) fn reads_are_durable(&self) -> Result<(), String> {
+        self.reads_reach_a_member()?;
+        if self.configuration.lost_disks && self.reads_sole_copies() {
+            return Err("a read may return an unacknowledged value that is on one disk, which may be lost".to_owned());
         }
         Ok(())
     }
@@ -286,9 +300,6 @@ impl Scenario {
     fn deletes_are_permanent(&self) -> Result<(), String> {
         if self.deletes && self.exceeds_grace() {
             return Err(format!("deleted keys can return when {}", self.expiry_cause()));
-        }
-        if self.deletes && self.restores() && self.ring_changes && self.configuration.conflict == Conflict::Dcc {
-            return Err("deleted values can return from a backup that is older than a change of the ring".to_owned());
         }
         Ok(())
     }

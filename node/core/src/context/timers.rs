@@ -28,6 +28,8 @@ pub(crate) enum Timer {
     Exchange,
     /// Report to the cluster that a peer is still marked down.
     Suspicion(NodeId),
+    /// Refuse the removal of a member if too few members have consented.
+    Removal,
 }
 
 /// The pending timers. Timers with equal times fire in the order of [`Timer`].

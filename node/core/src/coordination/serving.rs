@@ -138,7 +138,9 @@ pub(super) fn serve_merge<P: Policy>(
 /// Merges the containers that an evicted node hands over under `dcc`. Only a settled store can
 /// recognize the values that no member has, so the sender repeats the batch until then.
 pub(super) fn serve_late_values(cx: &mut Context<'_>, from: NodeId, id: OperationId, updates: &[Update]) {
-    if cx.membership.topology().is_moving() || !cx.storage.causal().is_settled() {
+    let topology = cx.membership.topology();
+    let is_blocked = planted!(cx.node.planted, WaitingLeaveBlocksHandover) && topology.is_changing();
+    if topology.is_moving() || is_blocked || !cx.storage.causal().is_settled() {
         return;
     }
 

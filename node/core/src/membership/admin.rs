@@ -64,7 +64,8 @@ impl Membership {
     pub(crate) fn plan_leave(&self, cx: &mut NodeContext) -> Result<MemberMap, ClientError> {
         let refusal = match self.own_phase() {
             Phase::Joining | Phase::Entering => Some(format!("{} is joining: wait until it is normal", self.identity)),
-            Phase::Normal => self.too_few_members_message(cx, self.identity),
+            // A leave waits for the members that are down.
+            Phase::Normal => self.too_few_members_message(cx, self.identity, &|_| true),
             // The node is already leaving or has left.
             Phase::Leaving | Phase::Exiting | Phase::Left => None,
         };
@@ -77,20 +78,23 @@ impl Membership {
 
     /// Returns the member map in which the dead `node` has left, or the reason why it cannot be
     /// removed.
-    pub(crate) fn plan_removal(&self, cx: &mut NodeContext, node: NodeId) -> Result<MemberMap, ClientError> {
+    pub(super) fn plan_removal(&self, cx: &mut NodeContext, node: NodeId) -> Result<MemberMap, ClientError> {
         let refusal = match self.topology.phase(node) {
             None => Some(format!("{node} is not a member\nhelp: run `ring` to list the members")),
             Some(Phase::Left) => None,
+            Some(_) if self.own_phase() == Phase::Left => {
+                Some(format!("{} has left the cluster\nhelp: ask another node", self.identity))
+            }
             Some(_) if node == self.identity => {
                 Some(format!("{node} cannot remove itself\nhelp: use `ring leave` instead"))
             }
             Some(_) if self.detector.liveness(node, cx.now.time) != Liveness::Dead => {
                 Some(format!("{node} is not marked down\nhelp: run `ring leave` on it, or stop it first"))
             }
-            Some(Phase::Normal | Phase::Leaving | Phase::Entering) => {
-                self.too_few_members_message(cx, node).or_else(|| self.minority_message(cx))
+            Some(_) if self.needs_majority(node) => {
+                self.shortfall_message(cx, node, &|member| self.is_usable(member, cx.now.time))
             }
-            Some(Phase::Joining | Phase::Exiting) => None,
+            Some(_) => None,
         };
         match refusal {
             Some(message) => Err(cx.counters.error(ClientErrorKind::Refused, message)),
@@ -98,32 +102,54 @@ impl Membership {
         }
     }
 
-    /// Returns an error message if fewer members than the replication factor would remain without
+    /// Returns whether the removal of `node` would take a serving member from the ring.
+    pub(super) fn needs_majority(&self, node: NodeId) -> bool {
+        matches!(self.topology.phase(node), Some(Phase::Entering | Phase::Normal | Phase::Leaving))
+    }
+
+    /// Returns an error message if the reached members are too few to remove `node`.
+    pub(super) fn shortfall_message(
+        &self,
+        cx: &NodeContext,
+        node: NodeId,
+        is_reached: &dyn Fn(NodeId) -> bool,
+    ) -> Option<String> {
+        self.too_few_members_message(cx, node, is_reached).or_else(|| self.minority_message(is_reached))
+    }
+
+    /// Returns an error message if fewer reached members than the replication factor would remain without
     /// `node`.
-    fn too_few_members_message(&self, cx: &NodeContext, node: NodeId) -> Option<String> {
+    fn too_few_members_message(
+        &self,
+        cx: &NodeContext,
+        node: NodeId,
+        is_reached: &dyn Fn(NodeId) -> bool,
+    ) -> Option<String> {
         let (zones, zone) = (self.topology.zones(), self.topology.zone_of(node));
         let stays = |(other, member): &(&NodeId, &RingMember)| {
             **other != node
                 && self.topology.zone_of(**other) == zone
                 && matches!(member.phase, Phase::Entering | Phase::Normal)
-                // Another node may be removing a member that is down. A leave waits for its successors instead.
-                && (node == self.identity || self.is_usable(**other, cx.now.time))
+                && is_reached(**other)
         };
         let remaining = self.topology.members().iter().filter(stays).count();
         let replication = self.zone_replication(cx, node);
         let place = if zones.is_empty() { String::new() } else { format!(" in the zone {}", zones.name(zone)) };
         (remaining < replication).then(|| {
-            format!(
-                "without {node} there are {remaining} nodes{place} for {replication} replicas of each key: \
-                 let another join first, or start the members that are down"
-            )
+            // An ordinary join would wait for the dead node.
+            let help = if node == self.identity {
+                "let another join first".into()
+            } else {
+                format!("start the members that are down, or start a new node with `join.replaces: {node}`")
+            };
+            format!("without {node} there are {remaining} nodes{place} for {replication} replicas of each key: {help}")
         })
     }
 
     /// Returns an error message if the other side of a partition could remove members too. The side with the
     /// lowest ID wins a tie.
-    fn minority_message(&self, cx: &NodeContext) -> Option<String> {
-        let is_reached = |node: &NodeId| self.is_usable(*node, cx.now.time);
+    fn minority_message(&self, is_reached: &dyn Fn(NodeId) -> bool) -> Option<String> {
+        let is_reached = |node: &NodeId| is_reached(*node);
         let members = self.topology.present().count();
         let reached = self.topology.present().filter(is_reached).count();
         let tiebreak = self.topology.present().take(1).filter(is_reached).count();

@@ -34,7 +34,8 @@ impl Membership {
 
     /// Returns whether this leaving node may give up its ranges.
     pub(super) fn has_enough_successors(&self, cx: &NodeContext) -> bool {
-        let confirmed = self.successors().filter(|node| self.change.peers_in_view.contains_key(node));
+        let staying = self.successors().filter(|node| self.removals.candidate() != Some(*node));
+        let confirmed = staying.filter(|node| self.change.peers_in_view.contains_key(node));
         confirmed.count() >= self.zone_replication(cx, self.identity)
     }
 

@@ -26,6 +26,7 @@ mod departure;
 pub(crate) mod failure_detector;
 pub(crate) mod links;
 mod processes;
+mod removal;
 pub(crate) mod view_change;
 
 use alloc::collections::BTreeSet;
@@ -34,6 +35,7 @@ use alloc::vec::Vec;
 
 use self::failure_detector::{FailureDetector, HeartbeatActions, Liveness, Traffic};
 use self::processes::PeerProcess;
+use self::removal::Removals;
 use self::view_change::{RingChange, view_fingerprint};
 use crate::api::io::{Event, Lane, Link, Send};
 use crate::api::peer::PeerMessage;
@@ -77,6 +79,7 @@ pub(crate) struct Membership {
     processes: NodeMap<PeerProcess>,
     /// Whether this node leads a recovery of the fallback copies that were lost with a disk.
     lacks_copies: bool,
+    removals: Removals,
 }
 
 impl Membership {
@@ -132,6 +135,7 @@ impl Membership {
             seeds: Vec::new(),
             processes: NodeMap::new(),
             lacks_copies: false,
+            removals: Removals::default(),
             second_rounds: BTreeSet::new(),
             topology,
         }
@@ -211,24 +215,29 @@ impl Membership {
         peers
     }
 
+    /// Returns the peers from which this node must catch up or synchronize a range before it serves reads.
+    pub(crate) fn sources(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.change.unsynced_ranges.values().flatten().chain(&self.catching_up_from).copied()
+    }
+
     /// Records that a comparison with `peer` has finished, and returns the peers to compare with again.
     /// `was_requested` means that the comparison began after the latest request for it.
     ///
     /// Under `dcc`, a delete leaves no record, so a peer reveals it only to a node that has the deleted
-    /// value. A node that `has_causal_values` may have fetched such a value from one source after it had
+    /// value. A node that `may_lack_deletes` may have fetched such a value from one source after it had
     /// compared itself with the others. It therefore compares itself with all sources a second time.
     pub(crate) fn on_compared(
         &mut self,
         peer: NodeId,
         was_requested: bool,
-        has_causal_values: bool,
+        may_lack_deletes: bool,
     ) -> BTreeSet<NodeId> {
         let (mut again, identity, topology) = (BTreeSet::new(), self.identity, &self.topology);
         if !was_requested && !self.second_rounds.is_empty() {
             return again;
         }
         let mut second_round = |range: Option<RangeId>| {
-            if !has_causal_values || !self.second_rounds.insert(range) {
+            if !may_lack_deletes || !self.second_rounds.insert(range) {
                 return BTreeSet::new();
             }
             let sources: BTreeSet<NodeId> = match range.and_then(|range| topology.held().range(range)) {

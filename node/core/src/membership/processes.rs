@@ -30,6 +30,11 @@ impl Membership {
         self.processes.get(&peer).copied()
     }
 
+    /// Returns whether any peer is known to run a release without recovery messages.
+    pub(crate) fn has_earlier_release(&self) -> bool {
+        self.processes.values().any(|process| !process.supports_recovery)
+    }
+
     /// Returns whether `peer` is known to run a release without recovery messages.
     pub(crate) fn lacks_recovery(&self, peer: NodeId) -> bool {
         self.process(peer).is_some_and(|process| !process.supports_recovery)

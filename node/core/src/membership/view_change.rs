@@ -154,12 +154,16 @@ impl Membership {
     }
 
     /// Returns whether this node has left and every live peer knows it, so that its process can
-    /// exit.
-    pub(crate) fn has_left(&self) -> bool {
+    /// exit. Two peers must know it, or one lost disk could make the cluster wait for this node forever.
+    pub(crate) fn has_left(&self, cx: &NodeContext) -> bool {
+        if self.topology.phase(self.identity) != Some(Phase::Left) {
+            return false;
+        }
+        let peers = self.detector.statuses();
+        let needs_two = peers.len() > 1 && cx.config.replication > 1 && !planted!(cx.planted, DepartureOnOneDisk);
+        let witnesses = self.change.peers_in_view.keys().filter(|peer| self.topology.is_member(**peer)).count();
         let knows = |peer: NodeId| self.change.peers_in_view.contains_key(&peer);
-        self.topology.phase(self.identity) == Some(Phase::Left)
-            && !self.change.peers_in_view.is_empty()
-            && self.detector.statuses().iter().all(|peer| !peer.alive || knows(peer.peer))
+        witnesses > usize::from(needs_two) && peers.iter().all(|peer| !peer.alive || knows(peer.peer))
     }
 
     /// Tags the output's untagged ownership-dependent messages with the current view.
@@ -199,6 +203,7 @@ impl Membership {
         }
         self.change.unsynced_ranges = unsynced_ranges;
         self.second_rounds.clear();
+        self.removals.on_view_change(|node| self.topology.is_member(node));
         self.change.begin_view(&self.topology, identity);
 
         self.ring = self.topology.natural().clone();
@@ -284,11 +289,8 @@ impl Membership {
     fn next_phase(&self, cx: &NodeContext, has_hints: bool) -> Option<Phase> {
         let change = &self.change;
         // A member that is being replaced never completes its own change.
-        let others = || {
-            self.topology
-                .changing()
-                .filter(|(node, _)| *node != self.identity && !self.topology.is_being_replaced(*node))
-        };
+        let is_dead = |node| self.topology.is_being_replaced(node) && !planted!(cx.planted, DeadMemberBlocksRing);
+        let others = || self.topology.changing().filter(|(node, _)| *node != self.identity && !is_dead(*node));
         let is_other_change_active = || others().any(|(_, phase)| matches!(phase, Phase::Entering | Phase::Exiting));
         let all_synced = || {
             let settled = |node: &NodeId| change.peers_in_view.get(node) == Some(&true);

@@ -5,17 +5,19 @@
 //! | [`handoff`] | Hinted handoff: delivers the writes that a replica missed while it was down |
 //! | [`merkle_exchange`] | Finds differing keys by comparing Merkle trees or rateless coded symbols |
 //! | [`vector_exchange`] | Schedules the version-vector exchanges under `dcc` |
+//! | [`deletes`] | Gives a new or emptied replica the deletes of its ranges under `dcc` |
 //! | [`retirement`] | Removes former actors from the clocks under `dcc` |
 //! | [`lost_copies`] | Replaces the copies of sloppy writes after a lost disk |
 //! | [`on_demand`] | Runs the repairs that clients request |
 //!
-//! [`Repair`] owns the state of the last five modules. Hinted handoff has its own type, because
+//! [`Repair`] owns the state of the last six modules. Hinted handoff has its own type, because
 //! the coordination layer borrows it.
 //!
 //! The cluster's conflict policy is either `lww` (last write wins) or `dcc` (dotted causal
 //! containers, which retain concurrent values). A *session* is one complete Merkle comparison with
 //! a peer. A *view* is one version of the member list.
 
+mod deletes;
 pub(crate) mod handoff;
 mod lost_copies;
 pub mod merkle_exchange;
@@ -28,6 +30,7 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
 
+use self::deletes::may_lack_deletes;
 use self::lost_copies::LostCopies;
 use self::merkle_exchange::{AntiEntropy, RatelessCounters, SyncCounters};
 use self::on_demand::RepairRequest;
@@ -204,8 +207,9 @@ impl Repair {
         let was_ready = cx.membership.is_ready();
         let mut again = Vec::new();
         for report in self.merkle.take_finished() {
-            let has_causal_values = cx.storage.is_dcc() && !cx.storage.causal().table_ref().is_empty();
-            again.extend(cx.membership.on_compared(report.peer, report.requested, has_causal_values));
+            if !self.awaits_deletes(cx, report.peer) {
+                again.extend(cx.membership.on_compared(report.peer, report.requested, may_lack_deletes(cx)));
+            }
             if report.requested {
                 if let Some(vector) = &mut self.vector {
                     vector.exchanges.on_compared(report.peer);

@@ -21,6 +21,7 @@ use crate::common::coverage::CoverageProbe;
 use crate::common::types::NodeId;
 use crate::context::timers::Timer;
 use crate::membership::failure_detector::Liveness;
+use crate::planted;
 use crate::storage::causal::{ExchangeMessage, ExchangeOutcome, Exchanges};
 
 /// The version-vector exchanges of a node under `dcc`.
@@ -83,7 +84,11 @@ impl Repair {
     /// Handles an exchange message. Returns whether a Merkle session with the sender is needed,
     /// because the dot log cannot repair the difference.
     pub(crate) fn on_exchange_message(&mut self, cx: &mut Context<'_>, from: NodeId, message: ExchangeMessage) -> bool {
+        let is_source = self.awaits_deletes(cx, from);
         let exchanges = &mut self.vector.as_mut().expect("only called under the policy dcc").exchanges;
+        if is_source {
+            exchanges.add_source(from);
+        }
         let (store, durable) = (cx.storage.causal_mut(), &mut cx.node.output.durable);
         let Some(reaction) = exchanges.on_message(cx.node.now.time, from, message, store, durable) else {
             cx.node.counters.messages_invalid += 1;
@@ -96,6 +101,9 @@ impl Repair {
         let needs_comparison = reaction.outcome == Some(ExchangeOutcome::Compare);
         if needs_comparison {
             cx.node.counters.hit(CoverageProbe::ExchangeCompares);
+        }
+        if is_source && !self.awaits_deletes(cx, from) {
+            self.on_deletes_learned(cx, from);
         }
         self.answer_repairs(cx);
         needs_comparison
@@ -119,7 +127,11 @@ impl Repair {
     /// Starts the exchanges that settle a store after a ring change, if only Merkle trees have a schedule.
     pub(crate) fn settle_without_schedule(&mut self, cx: &mut Context<'_>) {
         let has_only_trees = cx.node.config.exchange_interval_ms == 0 && cx.node.config.merkle_interval_ms > 0;
-        let Some(vector) = self.vector.as_mut().filter(|_| has_only_trees) else { return };
+        let Some(vector) =
+            self.vector.as_mut().filter(|_| has_only_trees && !planted!(cx.node.planted, SettlesOnlyOnSchedule))
+        else {
+            return;
+        };
         if cx.storage.causal().is_settled() || !cx.storage.causal().keepers().is_empty() {
             return;
         }

@@ -111,7 +111,7 @@ impl Replica {
     /// Returns whether this node has left and all live members know it, so that its process can
     /// exit.
     pub fn has_left(&self) -> bool {
-        self.membership.has_left() && !self.is_handing_over()
+        self.membership.has_left(&self.node) && !self.is_handing_over()
     }
 
     /// Names members that joined after the initial ones. The node contacts them until it has

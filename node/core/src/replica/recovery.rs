@@ -58,6 +58,12 @@ impl Replica {
             RecoveryMessage::Epoch(epoch) => {
                 self.with_coordinator(|coordinator, cx| coordinator.on_peer_epoch(cx, epoch))
             }
+            RecoveryMessage::Removal(number, step) => {
+                self.membership.on_removal_step(&mut self.node, from, number, step);
+                if self.finish_removals() {
+                    self.membership.send_removal_messages(&mut self.node);
+                }
+            }
             _ => self.with_handoff(|repair, cx, handoff| repair.on_recovery_message(cx, handoff, from, message)),
         }
     }

@@ -99,10 +99,10 @@ impl Replica {
                 let planned = self.membership.plan_leave(&mut self.node);
                 self.apply_requested_change(planned)
             }
-            ClientRequest::Remove { node } => {
-                let planned = self.membership.plan_removal(&mut self.node, node);
-                self.apply_requested_change(planned)
-            }
+            ClientRequest::Remove { node } => match self.membership.begin_removal(&mut self.node, request_id, node) {
+                Ok(()) => return self.continue_removals(),
+                Err(error) => ClientResponse::Failed(error),
+            },
             ClientRequest::Status => ClientResponse::Status(self.status()),
             ClientRequest::Locate { key } => ClientResponse::Replicas(self.membership.ring().replicas(&key).to_vec()),
             ClientRequest::LocalScan { limit: 0, .. } => {
@@ -155,7 +155,9 @@ impl Replica {
 
         if message.is_about_owners() && view != self.membership.topology().view() {
             let served = planted!(self.node.planted, OtherViewServed) && !matches!(message, PeerMessage::Sync(_));
-            if !served {
+            let is_epoch_served =
+                planted!(self.node.planted, WritesInOutdatedRing) && matches!(message, PeerMessage::Recovery(_));
+            if !served && !is_epoch_served {
                 return self.membership.on_other_view(&mut self.node, from);
             }
         }
@@ -188,6 +190,7 @@ impl Replica {
                 if self.with_repair(|repair, cx| repair.on_exchange_message(cx, from, message)) {
                     self.request_comparison(from);
                 }
+                self.advance_ring_change();
             }
             PeerMessage::Retirement(report) => {
                 self.with_repair(|repair, cx| repair.on_retirement(cx, from, &report));
@@ -246,12 +249,13 @@ impl Replica {
             Timer::Heartbeat => {
                 if let Some(plane) = self.gossip.metadata_plane() {
                     self.membership.adopt_successors(|node| plane.is_marked_down(node));
-                } else if self.node.config.replication == 1 {
+                } else if self.node.config.replication == 1 && !planted!(self.node.planted, DepartureNotSpread) {
                     // No nodes share a range, so ring changes need other links to reach every member.
                     self.membership.adopt_successors(|_| false);
                 }
                 self.send_heartbeats();
                 self.membership.on_ring_tick(&mut self.node);
+                self.continue_removals();
                 self.with_repair(|repair, cx| repair.query_hint_holders(cx));
                 self.with_handoff(|repair, cx, handoff| repair.retire_actors(cx, handoff.queues()));
                 self.with_handoff(Repair::continue_recovery);
@@ -266,6 +270,7 @@ impl Replica {
                 self.storage.drop_unowned(&mut node.output.durable, &mut node.counters);
                 node.set_timer(if is_behind { 1 } else { SWEEP_INTERVAL_MS }, Timer::Sweep);
                 self.with_repair(Repair::resume_repairs);
+                self.with_repair(Repair::fetch_deletes);
                 self.with_repair(Repair::settle_without_schedule);
             }
             Timer::HandOff(owner) => match self.handoff.on_timer(&mut self.node, &self.membership, owner) {
@@ -285,6 +290,7 @@ impl Replica {
             Timer::Retry(id) => self.with_coordinator(|coordinator, cx| coordinator.on_retry_timer(cx, id)),
             Timer::RequestTimeout(id) => self.with_coordinator(|coordinator, cx| coordinator.on_timeout_timer(cx, id)),
             Timer::Suspicion(peer) => self.with_gossip(|gossip, cx| gossip.on_suspicion(cx, peer)),
+            Timer::Removal => self.continue_removals(),
             Timer::Repair => self.with_repair(Repair::answer_repairs),
             Timer::Exchange => self.with_repair(Repair::on_exchange_timer),
         }

@@ -13,6 +13,8 @@ use crate::api::status::RingReport;
 use crate::common::types::NodeId;
 use crate::coordination::Coordinator;
 use crate::membership::view_change::MergedMembers;
+use crate::planted;
+use crate::repair::Repair;
 use crate::ring::topology::MemberMap;
 
 impl Replica {
@@ -38,9 +40,10 @@ impl Replica {
         let has_departure = change.former.present().any(|node| !self.membership.topology().is_member(node));
         self.membership.finish_view_change(&mut self.node, change);
         // A node that has left does not wait for unreachable peers, and no anti-entropy would inform them.
-        if has_departure && self.node.config.replication == 1 {
+        if has_departure && self.node.config.replication == 1 && !planted!(self.node.planted, DepartureNotSpread) {
             self.membership.send_members_to_all(&mut self.node);
         }
+        self.with_repair(Repair::forget_learned_deletes);
         self.request_pending_comparisons();
         self.handoff.on_view_change(&mut self.node, &self.membership, &mut self.storage);
         self.with_coordinator(Coordinator::restart_requests);
@@ -60,6 +63,23 @@ impl Replica {
             Ok(_) => {}
         }
         ClientResponse::Ring(self.ring_report())
+    }
+
+    /// Answers the requests to remove a member that are decided. Returns whether there were any.
+    pub(super) fn finish_removals(&mut self) -> bool {
+        let mut has_answered = false;
+        while let Some((request_id, planned)) = self.membership.take_decided_removal(&mut self.node) {
+            let response = self.apply_requested_change(planned);
+            self.node.reply(request_id, response);
+            has_answered = true;
+        }
+        has_answered
+    }
+
+    /// Answers the decided removals, and sends or repeats the messages of the others.
+    pub(super) fn continue_removals(&mut self) {
+        self.finish_removals();
+        self.membership.send_removal_messages(&mut self.node);
     }
 
     pub(super) fn ring_report(&self) -> RingReport {
@@ -138,7 +158,9 @@ impl Replica {
         }
         // The peer ignored the messages that it received before it reached this view.
         self.with_coordinator(|coordinator, cx| coordinator.on_peer_in_view(cx, peer));
+        self.with_coordinator(|coordinator, cx| coordinator.repeat_epoch_request(cx, peer));
         self.with_repair(|repair, cx| repair.on_peer_in_view(cx, peer));
+        self.membership.request_consent(&mut self.node, peer);
         if self.membership.pending_comparisons().contains(&peer) {
             self.request_comparison(peer);
         }

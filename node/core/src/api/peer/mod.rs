@@ -215,7 +215,9 @@ impl PeerMessage {
                 | PeerMessage::Merge { .. }
                 | PeerMessage::Scan { .. }
                 | PeerMessage::Retirement(_)
-                | PeerMessage::Recovery(RecoveryMessage::Request(..))
+                | PeerMessage::Recovery(
+                    RecoveryMessage::AskEpoch | RecoveryMessage::Request(..) | RecoveryMessage::Removal(..)
+                )
         )
     }
 

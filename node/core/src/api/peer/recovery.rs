@@ -1,4 +1,4 @@
-//! The messages that keep writes safe while a node recovers from a lost disk.
+//! The messages that keep writes safe while the cluster recovers from a lost disk or a dead member.
 
 use alloc::vec::Vec;
 
@@ -25,7 +25,7 @@ pub struct CrashVector {
     pub peers: Vec<(NodeId, ProcessId)>,
 }
 
-/// A request or a reply of a node that may have lost data. Control lane.
+/// A request or a reply after the possible loss of data. Control lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecoveryMessage {
     /// Asks for [`RecoveryMessage::Epoch`].
@@ -38,6 +38,19 @@ pub enum RecoveryMessage {
     Done(u64, RecoveryStep),
     /// Answers [`RecoveryStep::Introduce`] if the sender had caught up before it met the receiver's process.
     Established(u64),
+    /// A step in the removal of a dead member. The number identifies the proposer's request.
+    Removal(u64, RemovalStep),
+}
+
+/// The messages with which most members agree on a removal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RemovalStep {
+    /// Asks for consent to the removal of this node.
+    Propose(NodeId),
+    /// Promises that the sender consents to the removal of no other node.
+    Consent,
+    /// Ends the consent to a request that has failed.
+    Withdraw,
 }
 
 /// The steps that replace the lost copies of writes with a sloppy quorum, in their order.

@@ -4,19 +4,22 @@
 //! has retired. The other replicas would treat a dot of such an epoch as overwritten. A write that needs a second
 //! node therefore first asks its recipients for their epoch. A write at the level `one` cannot wait for a peer,
 //! and relies on the wall clock (see `storage::causal::epochs`).
+//!
+//! Only a peer in the same view answers, so such a write also gets no dot in the outdated ring of a backup.
 
 use alloc::vec::Vec;
 
 use super::forwarding::Seen;
-use super::reachable_replicas;
+use super::{check_reachable_again, reachable_replicas};
 use crate::api::client::ClientResponse;
 use crate::api::io::Lane;
 use crate::api::peer::PeerMessage;
 use crate::api::peer::recovery::RecoveryMessage;
-use crate::common::types::Value;
+use crate::common::types::{NodeId, Value};
 use crate::coordination::admission::{AdmittedWrite, RequiredAcks};
 use crate::coordination::context::Context;
 use crate::coordination::{Coordinator, Operation, StartResult, Work};
+use crate::planted;
 use crate::storage::joinable::Siblings;
 
 /// A write that has no dot yet.
@@ -58,6 +61,13 @@ impl Coordinator {
         self.start_operation::<Siblings>(cx, requester, key, Work::Deferred(DeferredWrite { needed, value, seen }));
     }
 
+    /// Asks a peer that has just reached the current view for its epoch, if a write is waiting.
+    pub(crate) fn repeat_epoch_request(&mut self, cx: &mut Context<'_>, peer: NodeId) {
+        if self.siblings.operations.values().any(|operation| matches!(operation.work, Work::Deferred(_))) {
+            cx.send(peer, Lane::Control, PeerMessage::Recovery(RecoveryMessage::AskEpoch));
+        }
+    }
+
     /// Records the epoch of a peer, and starts the writes that have waited for it.
     pub(crate) fn on_peer_epoch(&mut self, cx: &mut Context<'_>, epoch: u64) {
         cx.storage.causal_mut().hear_epoch(epoch, cx.node.now.wall);
@@ -68,7 +78,10 @@ impl Coordinator {
             let Some(Operation { requester, key, work: Work::Deferred(deferred), .. }) = operation else { continue };
             let reach = reachable_replicas(cx, &key);
             let write = AdmittedWrite { requester, key: key.clone(), needed: deferred.needed, reach };
-            if let Err(error) = self.route_causal_write(cx, write, deferred.value, deferred.seen) {
+            let checked =
+                if planted!(cx.node.planted, RefusedWriteStored) { Ok(()) } else { check_reachable_again(cx, &write) };
+            if let Err(error) = checked.and_then(|()| self.route_causal_write(cx, write, deferred.value, deferred.seen))
+            {
                 self.answer(cx, requester, key, ClientResponse::Failed(error));
             }
         }

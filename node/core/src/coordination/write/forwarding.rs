@@ -17,9 +17,9 @@
 use alloc::format;
 use alloc::vec::Vec;
 
-use super::{check_reachable, reachable_replicas};
+use super::{check_reachable_again, reachable_replicas};
 use crate::api::client::ClientResponse;
-use crate::api::consistency::{Consistency, WriteLevels, ZoneLevel};
+use crate::api::consistency::ZoneLevel;
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::io::Lane;
 use crate::api::peer::OperationId;
@@ -54,6 +54,9 @@ impl Coordinator {
             return Err(cx.node.counters.refuse(CoverageProbe::SiblingsRefused, format!("{error}")));
         }
         let update = cx.storage.causal_mut().write(&write.key, value, &seen, &mut cx.node.output.durable);
+        if write.needed.all > 1 {
+            cx.storage.causal_mut().await_acknowledgment();
+        }
         cx.node.counters.writes_applied += 1;
         self.replicate::<Siblings>(cx, write, ContainerUpdate::from(update), true)
     }
@@ -124,8 +127,7 @@ impl Coordinator {
             return Err(no_dot_creator_error(cx));
         }
         self.check_capacity(cx)?;
-        let (level, primaries) = (Consistency::of(write.needed.all), Some(Consistency::of(write.needed.primaries)));
-        check_reachable(cx, &write.reach, WriteLevels { level, primaries, durable: None }, write.needed)?;
+        check_reachable_again(cx, &write)?;
         self.route_causal_write(cx, write, value, seen)
     }
 

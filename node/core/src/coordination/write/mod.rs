@@ -432,8 +432,15 @@ fn classify_replicas(cx: &Context<'_>, key: &Key, replicas: &[NodeId]) -> Reacha
     ReachableReplicas { usable, dead, fallbacks: choose_fallbacks(cx, key, replicas) }
 }
 
+/// Repeats [`check_reachable`] for a write that was admitted earlier or by another node.
+fn check_reachable_again(cx: &mut Context<'_>, write: &AdmittedWrite) -> StartResult {
+    let level = Consistency::of(write.needed.all);
+    let primaries = Some(Consistency::of(write.needed.primaries));
+    check_reachable(cx, &write.reach, WriteLevels { level, primaries, durable: None }, write.needed)
+}
+
 /// Returns an error unless enough nodes are reachable for a write.
-pub(super) fn check_reachable(
+fn check_reachable(
     cx: &mut Context<'_>,
     reach: &ReachableReplicas,
     options: WriteLevels,

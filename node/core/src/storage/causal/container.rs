@@ -102,10 +102,9 @@ impl Container {
         self.vector.join(&other.vector);
     }
 
-    /// Moves the values that the actor of `last` wrote after that dot to the actor `alias`.
-    pub(super) fn rename_dots_after(mut self, last: Dot, alias: ActorId) -> Container {
-        for (dot, _) in self.values.iter_mut().filter(|(dot, _)| dot.actor == last.actor && dot.counter > last.counter)
-        {
+    /// Moves the values whose dots are selected to the actor `alias`.
+    pub(super) fn rename_dots(mut self, is_selected: impl Fn(Dot) -> bool, alias: ActorId) -> Container {
+        for (dot, _) in self.values.iter_mut().filter(|(dot, _)| is_selected(*dot)) {
             dot.actor = alias;
             self.vector.raise(alias, dot.counter);
         }

@@ -165,6 +165,8 @@ pub struct Exchanges {
     /// The peers whose deletes this process has learned. A delete may have left no
     /// trace but a clock entry, which a full comparison does not transfer without vouched clocks.
     learned_from: BTreeSet<NodeId>,
+    /// The peers whose deletes are needed even before the store is settled.
+    sources: BTreeSet<NodeId>,
     /// The peers whose pending or unconfirmed comparison follows a request to vouch.
     vouched: BTreeSet<NodeId>,
     question_next: u64,
@@ -182,6 +184,7 @@ impl Exchanges {
             unconfirmed,
             verified,
             learned_from,
+            sources: BTreeSet::new(),
             vouched,
             question_next: first_number(&[], incarnation),
         }
@@ -193,6 +196,7 @@ impl Exchanges {
         self.to_compare.clear();
         self.unconfirmed.clear();
         self.vouched.clear();
+        self.sources.clear();
     }
 
     /// Starts an exchange with `peer` and returns its request, or `None` if one is already running.
@@ -219,6 +223,16 @@ impl Exchanges {
     /// Returns whether this process knows the deletes that `peer` knew at their first exchange.
     pub(crate) fn has_learned_from(&self, peer: NodeId) -> bool {
         self.learned_from.contains(&peer)
+    }
+
+    /// Records that this node cannot serve a range until it knows the deletes of `peer`.
+    pub(crate) fn add_source(&mut self, peer: NodeId) {
+        self.sources.insert(peer);
+    }
+
+    /// Makes the next exchange fetch the deletes of `peer` again, because this node has gained one of its ranges.
+    pub(crate) fn learn_again(&mut self, peer: NodeId) {
+        self.learned_from.remove(&peer);
     }
 
     /// Returns the time at which [`Exchanges::expire`] is due.
@@ -376,8 +390,9 @@ impl Exchanges {
 
     /// Ends an exchange with `outcome`, unless `peer` must still be asked to vouch for its clocks.
     fn end_exchange(&mut self, now: Time, peer: NodeId, outcome: ExchangeOutcome, store: &CausalStore) -> Reaction {
-        // A ring change has comparisons of its own, so the first request waits for its end.
-        let is_first = !self.has_learned_from(peer) && store.is_settled() && !store.omits_comparisons();
+        // A ring change has comparisons of its own, so the first request to other peers waits for its end.
+        let is_due = store.is_settled() || self.sources.contains(&peer);
+        let is_first = !self.has_learned_from(peer) && is_due && !store.omits_comparisons();
         if !is_first && !self.to_ask_for_vouch.contains(&peer) {
             return Reaction { send: None, outcome: Some(outcome) };
         }
@@ -413,7 +428,7 @@ impl Exchanges {
 
 impl CausalStore {
     /// Returns whether a planted bug omits a full comparison, for which a later one must not make up.
-    fn omits_comparisons(&self) -> bool {
+    pub(crate) fn omits_comparisons(&self) -> bool {
         planted!(self.planted, LogGoneUnnoticed)
             || planted!(self.planted, KeptNewsNotCompared)
             || planted!(self.planted, KeptNotAwaited)

@@ -7,10 +7,11 @@
 //! client's context loses the late dots that it mentions.
 //!
 //! A context can still carry late dots to a store that has not settled. The evicted node therefore moves
-//! the values that it wrote while it was isolated to an actor that no member has heard of.
+//! the values that it acknowledged alone to an actor that no member has heard of. Its other values keep their
+//! dots, because a member may have stored them without an answer reaching this node.
 //!
 //! Limitations:
-//! - A value that was written in isolation and overwritten through a member returns as a sibling.
+//! - A late value that a client has read and overwritten through a member returns as a sibling.
 //! - A value from before the isolation or the last restart is not recovered if the members have heard of a
 //!   later dot of its actor, or have retired that actor.
 //! - A value is written twice if its acknowledgment is lost, and its recipient then loses the key or its disk.
@@ -21,6 +22,7 @@ use alloc::vec::Vec;
 use super::{ActorId, CausalStore, Container, Dot, NodeClock, VersionVector, codec};
 use crate::common::collect::sorted_distinct;
 use crate::common::types::{Key, NodeId, Value};
+use crate::planted;
 use crate::storage::batch::WriteBatch;
 use crate::storage::disk_format;
 
@@ -28,6 +30,19 @@ impl CausalStore {
     /// Records that the members may have heard of every dot that this store has created so far.
     pub(crate) fn note_contact(&mut self) {
         self.counter_at_contact = self.clock.base(self.writer);
+        self.unacknowledged.clear();
+    }
+
+    /// Records that the latest write succeeds only if a peer acknowledges it.
+    pub(crate) fn await_acknowledgment(&mut self) {
+        if !planted!(self.planted, SharedValueRenamed) {
+            self.unacknowledged.push(self.clock.base(self.writer));
+        }
+    }
+
+    /// Returns whether this process created `dot` for a write that may have succeeded.
+    fn may_have_succeeded(&self, dot: Dot) -> bool {
+        dot.actor == self.writer && self.unacknowledged.binary_search(&dot.counter).is_err()
     }
 
     /// Returns the filled containers that an evicted node hands over. The dot log names the deleted keys.
@@ -35,9 +50,9 @@ impl CausalStore {
         let logged = self.log.iter_after(None).map(|(_, key)| key);
         let keys = sorted_distinct(self.table.scan(None).map(|(key, _)| key).chain(self.bare.keys()).chain(logged));
 
-        let last_shared = Dot { actor: self.writer, counter: self.counter_at_contact };
+        let is_isolated = |dot: Dot| dot.counter > self.counter_at_contact && self.may_have_succeeded(dot);
         let alias = ActorId::in_epoch(self.writer.node, u64::MAX, !self.writer.life);
-        keys.into_iter().map(move |key| (key, self.get(key).rename_dots_after(last_shared, alias)))
+        keys.into_iter().map(move |key| (key, self.get(key).rename_dots(is_isolated, alias)))
     }
 
     /// Returns the keys with a change by the current actor that some replica may lack.

@@ -146,6 +146,8 @@ pub struct CausalStore {
     pub(super) prune_after: Option<Dot>,
     /// The actor's counter when the process started or last heard from a peer in its view.
     pub(super) counter_at_contact: u64,
+    /// The later counters whose writes need the acknowledgment of a peer, in ascending order.
+    pub(super) unacknowledged: Vec<u64>,
     /// The dots of evicted nodes whose values this store has written again.
     pub(super) late_dots: NodeClock,
     /// Whether this process has had a link to any member.
@@ -192,6 +194,7 @@ impl CausalStore {
             prune_after: None,
             counters: CausalCounters::default(),
             counter_at_contact: 0,
+            unacknowledged: Vec::new(),
             late_dots: NodeClock::default(),
             was_linked: true,
             changed: None,
