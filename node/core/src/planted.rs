@@ -325,7 +325,7 @@ bugs! {
     InterimOwnerDrops = "interim-owner-drops",
     /// a node removes a member without the consent of the other members
     RemovalsNotOrdered = "removals-not-ordered",
-    /// an evicted node gives a new dot to a write that a member may already have
+    /// a replaced node gives a new dot to a write that a member may already have
     SharedValueRenamed = "shared-value-renamed",
     /// under dcc, a new or emptied replica is ready before it knows the deletes of its ranges
     DeletesNotLearned = "deletes-not-learned",

@@ -198,6 +198,18 @@ fn a_value_that_an_evicted_node_sent_to_a_member_stays_overwritten() {
 }
 
 #[test]
+fn a_join_that_skips_a_replaced_node_does_not_duplicate_its_values() {
+    let reads = (0..12).map(|key| Read { node: N1, key });
+    let join = vec![IDLE, Replace(N3), PAUSE, Cut { label: 0, sides: [NodeSet::of(N3), NodeSet::of(N5)] }];
+    let deaf = Action::Hold { label: 1, hold: Hold::Node(N3) };
+    let skip = vec![deaf, Join, IDLE, IDLE, Release { label: 1 }, PAUSE, PAUSE];
+    let overwrites = (0..12).map(|key| Write { node: N1, key, replaces: true });
+    let script = vec![writes(N3), vec![IDLE], reads.collect(), join, skip, overwrites.collect()];
+    let config = ClusterConfig { conflict: Conflict::Dcc, ..config(3, 3) };
+    check("shared-value-renamed", config, Level::Quorum, 10, |_| script.clone());
+}
+
+#[test]
 fn a_backup_from_before_a_ring_change_brings_no_deleted_value_back() {
     let reads = (0..12).map(|key| Read { node: N1, key }).chain([IDLE, BackUp(N1)]);
     let deletes = (0..12).map(|key| Delete { node: N1, key });

@@ -86,7 +86,7 @@ fn links_that_prevent_a_repair_are_healed_before_the_next_wipe() {
 #[test]
 fn faults_keep_their_length_after_a_slow_injection() {
     let text = "cluster: {nodes: 4}\nworkload: {register: {rate: 100}}\nphases: {warmup: 1s, faults: 8s, healed: 3s}\n\
-        faults: {between: 200ms, spares: 1, kinds: [replace-and-return: {for: 100ms}, pause: {for: 100ms}]}";
+        faults: {between: 200ms, spares: 1, kinds: [replace-and-return: {for: 100ms}, pause: {nodes: one, for: 100ms}]}";
     let run = report(&plan(text, 1));
     assert!(run.faults.iter().all(|fault| fault.to.unwrap() >= fault.from.unwrap() + SECOND / 20), "{:#?}", run.faults);
 }

@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 
 use super::Replica;
 use crate::common::types::Key;
+use crate::planted;
 use crate::ring::topology::{Phase, Topology};
 
 impl Replica {
@@ -23,7 +24,10 @@ impl Replica {
             |key: &Key| former.natural().is_replica(identity, key) && !topology.held().is_replica(identity, key);
 
         if let Some(store) = self.causal_store() {
-            let keys: Vec<Key> = store.keys_written_here().into_iter().filter(|key| has_moved(key)).cloned().collect();
+            // A join also skips a node that is being replaced, but fetches its writes from the other replicas.
+            let was_skipped = topology.is_being_replaced(identity) && !planted!(self.node.planted, SharedValueRenamed);
+            let keys: Vec<Key> =
+                store.keys_written_here(was_skipped).into_iter().filter(|key| has_moved(key)).cloned().collect();
             if !keys.is_empty() {
                 self.with_coordinator(|coordinator, cx| coordinator.rewrite_by_proxy(cx, keys));
             }

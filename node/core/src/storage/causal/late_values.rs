@@ -40,9 +40,11 @@ impl CausalStore {
         }
     }
 
-    /// Returns whether this process created `dot` for a write that may have succeeded.
-    fn may_have_succeeded(&self, dot: Dot) -> bool {
-        dot.actor == self.writer && self.unacknowledged.binary_search(&dot.counter).is_err()
+    /// Returns whether this process has acknowledged the write of `dot` alone, and has heard from no peer since.
+    fn is_isolated(&self, dot: Dot) -> bool {
+        dot.actor == self.writer
+            && dot.counter > self.counter_at_contact
+            && self.unacknowledged.binary_search(&dot.counter).is_err()
     }
 
     /// Returns the filled containers that an evicted node hands over. The dot log names the deleted keys.
@@ -50,16 +52,17 @@ impl CausalStore {
         let logged = self.log.iter_after(None).map(|(_, key)| key);
         let keys = sorted_distinct(self.table.scan(None).map(|(key, _)| key).chain(self.bare.keys()).chain(logged));
 
-        let is_isolated = |dot: Dot| dot.counter > self.counter_at_contact && self.may_have_succeeded(dot);
+        let is_isolated = |dot: Dot| self.is_isolated(dot);
         let alias = ActorId::in_epoch(self.writer.node, u64::MAX, !self.writer.life);
         keys.into_iter().map(move |key| (key, self.get(key).rename_dots(is_isolated, alias)))
     }
 
-    /// Returns the keys with a change by the current actor that some replica may lack.
-    pub(crate) fn keys_written_here(&self) -> Vec<&Key> {
-        let logged = self.log.iter_after(None).filter(|(dot, _)| dot.actor == self.writer).map(|(_, key)| key);
-        let stored =
-            self.table.scan(None).filter(|(_, container)| container.dots().any(|dot| dot.actor == self.writer));
+    /// Returns the keys with a change by the current actor that some replica may lack. With `only_isolated`, it
+    /// omits the changes that a peer may have.
+    pub(crate) fn keys_written_here(&self, only_isolated: bool) -> Vec<&Key> {
+        let is_own = |dot: Dot| if only_isolated { self.is_isolated(dot) } else { dot.actor == self.writer };
+        let logged = self.log.iter_after(None).filter(|(dot, _)| is_own(*dot)).map(|(_, key)| key);
+        let stored = self.table.scan(None).filter(|(_, container)| container.dots().any(is_own));
         sorted_distinct(logged.chain(stored.map(|(key, _)| key)))
     }
 
