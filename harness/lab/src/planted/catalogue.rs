@@ -335,7 +335,7 @@ pub const CASES: &[Case] = &[
         seen_in: "Riak",
         source: Some("https://github.com/basho/riak_kv/issues/679"),
         campaign: "sets",
-        checker: "convergence",
+        checker: "set",
         within: 2,
     },
     // A container without values is removed while its version vector is still needed.
