@@ -343,6 +343,8 @@ bugs! {
     RefusedWriteStored = "refused-write-stored",
     /// a node exits when only one member knows that it has left
     DepartureOnOneDisk = "departure-on-one-disk",
+    /// a repair omits the neighbors of which its node learns in the meantime
+    RepairKeepsOldRing = "repair-keeps-old-ring",
 }
 
 #[cfg(all(test, feature = "planted-bugs"))]

@@ -242,6 +242,14 @@ fn a_departure_survives_the_loss_of_a_disk() {
     check("departure-on-one-disk", config(3, 2), Level::All, 160, script);
 }
 
+#[test]
+fn the_repair_of_a_restored_node_includes_the_members_that_joined_after_its_backup() {
+    let restore = vec![Restore(N1), hold(ALL, NodeSet::of(N1), Lane::Data), Start(N1), IDLE, IDLE];
+    let script = vec![vec![Join, PAUSE], writes(N1), vec![IDLE], restore, vec![Release { label: 1 }, IDLE, PAUSE]];
+    let config = ClusterConfig { merkle_interval_ms: 60_000, ..config(3, 2) };
+    check("repair-keeps-old-ring", config, Level::All, 10, |_| script.clone());
+}
+
 /// Starts a cluster, and then cuts the links between two sets of nodes.
 fn divided(config: ClusterConfig, planted: Planted, seed: u64, sides: [NodeSet; 2]) -> World {
     let mut world = World::new(Cluster::new(config.clone()).unwrap(), planted, seed, false);

@@ -16,6 +16,7 @@ use crate::api::status::RepairReport;
 use crate::common::types::{NodeId, Time};
 use crate::context::timers::Timer;
 use crate::membership::failure_detector::Liveness;
+use crate::planted;
 
 /// The maximum number of concurrent repair requests per node.
 const REPAIRS_MAX: usize = 8;
@@ -42,6 +43,12 @@ impl RepairRequest {
     /// Returns the neighbors whose sessions have not finished.
     pub(super) fn waiting_for(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.waiting.union(&self.unlearned).copied()
+    }
+
+    fn includes(&self, peer: NodeId) -> bool {
+        self.waiting.contains(&peer)
+            || self.left_out.contains(&peer)
+            || self.done.iter().any(|report| report.peer == peer)
     }
 
     /// Builds the response. Its `left_out` field lists the skipped and unfinished neighbors.
@@ -82,6 +89,28 @@ impl Repair {
         }
         self.requests.push(RepairRequest { request_id, deadline, waiting, unlearned, left_out, done: Vec::new() });
         Some(peers)
+    }
+
+    /// Moves the repair requests to the neighbors of a new view. A restored node begins its repair in the ring of
+    /// its backup.
+    pub(crate) fn update_repairs(&mut self, cx: &mut Context<'_>) {
+        if self.requests.is_empty() || planted!(cx.node.planted, RepairKeepsOldRing) {
+            return;
+        }
+        let neighbors = cx.membership.ring().neighbours(cx.node.identity);
+        for repair in &mut self.requests {
+            repair.waiting.retain(|peer| neighbors.contains(peer));
+            repair.unlearned.retain(|peer| neighbors.contains(peer));
+            for peer in Vec::from_iter(neighbors.iter().copied().filter(|peer| !repair.includes(*peer))) {
+                if cx.membership.is_usable(peer, cx.node.now.time) {
+                    repair.waiting.insert(peer);
+                    repair.unlearned.extend(cx.storage.is_dcc().then_some(peer));
+                } else {
+                    repair.left_out.push(peer);
+                }
+            }
+        }
+        self.answer_repairs(cx);
     }
 
     /// Records a finished session in the repair requests that were waiting for it.

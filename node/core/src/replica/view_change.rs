@@ -44,6 +44,7 @@ impl Replica {
             self.membership.send_members_to_all(&mut self.node);
         }
         self.with_repair(Repair::forget_learned_deletes);
+        self.with_repair(Repair::update_repairs);
         self.request_pending_comparisons();
         self.handoff.on_view_change(&mut self.node, &self.membership, &mut self.storage);
         self.with_coordinator(Coordinator::restart_requests);
