@@ -345,6 +345,8 @@ bugs! {
     DepartureOnOneDisk = "departure-on-one-disk",
     /// a repair omits the neighbors of which its node learns in the meantime
     RepairKeepsOldRing = "repair-keeps-old-ring",
+    /// under dcc, a node that has lost its disk lets a joining node confirm its ring and its epoch
+    EpochFromNewcomer = "epoch-from-newcomer",
 }
 
 #[cfg(all(test, feature = "planted-bugs"))]

@@ -172,7 +172,10 @@ impl Operator {
 
     fn may_lose(&self, world: &mut World, node: NodeId) -> bool {
         let is_gone = self.destroyed.contains(&node) || self.evicted == Some(node);
-        !self.is_recovering() && !is_gone && world.exists(node) && !world.machine(node).has_exited
+        let is_unaware = self
+            .evicted
+            .is_some_and(|earlier| !self.destroyed.contains(&earlier) && !knows_own_eviction(world, earlier));
+        !self.is_recovering() && !is_unaware && !is_gone && world.exists(node) && !world.machine(node).has_exited
     }
 
     /// Two evicted nodes must not reach each other.
@@ -198,6 +201,11 @@ impl Operator {
         self.scenario.configuration.lost_disks = true;
         self.loss = Some(loss);
     }
+}
+
+fn knows_own_eviction(world: &mut World, node: NodeId) -> bool {
+    let knows = world.replica(node).is_some_and(|replica| !replica.topology().is_member(node));
+    world.machine(node).has_exited || (knows && world.machine(node).is_synced())
 }
 
 fn is_ready(world: &mut World, node: NodeId) -> bool {

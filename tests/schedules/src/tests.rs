@@ -250,6 +250,16 @@ fn the_repair_of_a_restored_node_includes_the_members_that_joined_after_its_back
     check("repair-keeps-old-ring", config, Level::All, 10, |_| script.clone());
 }
 
+#[test]
+fn a_joining_node_does_not_confirm_an_outdated_ring() {
+    let join = [Join, Wait { ms: 120, ticks: 12 }];
+    let reads = join.into_iter().chain((0..12).map(|key| Read { node: N1, key }));
+    let overwrites = [PAUSE].into_iter().chain((0..12).map(|key| Write { node: N1, key, replaces: true }));
+    let script = vec![vec![Join, PAUSE, Wipe(N2), Start(N2)], writes(N2), reads.collect(), overwrites.collect()];
+    let config = ClusterConfig { conflict: Conflict::Dcc, vnodes: 2, heartbeat_interval_ms: 4, ..config(3, 3) };
+    check("epoch-from-newcomer", config, Level::Quorum, 200, |_| script.clone());
+}
+
 /// Starts a cluster, and then cuts the links between two sets of nodes.
 fn divided(config: ClusterConfig, planted: Planted, seed: u64, sides: [NodeSet; 2]) -> World {
     let mut world = World::new(Cluster::new(config.clone()).unwrap(), planted, seed, false);

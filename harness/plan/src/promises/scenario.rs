@@ -86,6 +86,7 @@ impl Scenario {
             (!self.ring_changes, "no node joins or leaves the ring (--ring-changes)"),
             (!self.returning_nodes, "no replaced node restarts with its old disk (--returning-nodes)"),
             (self.returning_nodes, "replaced nodes that restart cannot reach each other"),
+            (self.returning_nodes, "no disk is lost or restored while a replaced node serves requests"),
             (!self.restores(), "no node restarts from a backup (--backup-age)"),
             (
                 self.restores(),

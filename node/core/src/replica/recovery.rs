@@ -6,8 +6,10 @@ use crate::api::peer::PeerMessage;
 use crate::api::peer::protocol::PeerProtocol;
 use crate::api::peer::recovery::{CrashVector, RecoveryMessage};
 use crate::common::types::NodeId;
+use crate::planted;
 use crate::repair::handoff::HintedHandoff;
 use crate::repair::{self, Repair};
+use crate::ring::topology::Phase;
 
 impl Replica {
     /// Names the process at the other end of a new link. A driver calls this before it reports that the link is up.
@@ -21,6 +23,15 @@ impl Replica {
     pub(crate) fn trust_own_epoch(&mut self) {
         if self.storage.is_dcc() {
             self.with_coordinator(|coordinator, cx| coordinator.on_peer_epoch(cx, 0));
+        }
+    }
+
+    /// Handles the epoch of a peer. A joining peer may know no more about the cluster than this node.
+    pub(super) fn on_peer_epoch(&mut self, peer: NodeId, epoch: u64) {
+        if self.membership.topology().phase(peer) != Some(Phase::Joining)
+            || planted!(self.node.planted, EpochFromNewcomer)
+        {
+            self.with_coordinator(|coordinator, cx| coordinator.on_peer_epoch(cx, epoch));
         }
     }
 
@@ -55,9 +66,7 @@ impl Replica {
                 let reply = RecoveryMessage::Epoch(self.storage.causal().newest_epoch());
                 self.membership.send(&mut self.node, from, Lane::Control, PeerMessage::Recovery(reply));
             }
-            RecoveryMessage::Epoch(epoch) => {
-                self.with_coordinator(|coordinator, cx| coordinator.on_peer_epoch(cx, epoch))
-            }
+            RecoveryMessage::Epoch(epoch) => self.on_peer_epoch(from, epoch),
             RecoveryMessage::Removal(number, step) => {
                 self.membership.on_removal_step(&mut self.node, from, number, step);
                 if self.finish_removals() {

@@ -195,7 +195,7 @@ impl Replica {
             PeerMessage::Retirement(report) => {
                 self.with_repair(|repair, cx| repair.on_retirement(cx, from, &report));
                 let epoch = report.progress.iter().map(|(.., epoch)| *epoch).max().unwrap_or(0);
-                self.with_coordinator(|coordinator, cx| coordinator.on_peer_epoch(cx, epoch));
+                self.on_peer_epoch(from, epoch);
             }
             PeerMessage::Answer { vector, message } => self.on_answer(from, vector, *message),
             PeerMessage::Recovery(message) => self.on_recovery_message(from, message),

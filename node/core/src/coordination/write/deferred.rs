@@ -5,7 +5,7 @@
 //! node therefore first asks its recipients for their epoch. A write at the level `one` cannot wait for a peer,
 //! and relies on the wall clock (see `storage::causal::epochs`).
 //!
-//! Only a peer in the same view answers, so such a write also gets no dot in the outdated ring of a backup.
+//! Only a serving peer in the same view counts, so such a write also gets no dot in the outdated ring of a backup.
 
 use alloc::vec::Vec;
 
