@@ -347,6 +347,8 @@ bugs! {
     RepairKeepsOldRing = "repair-keeps-old-ring",
     /// under dcc, a node that has lost its disk lets a joining node confirm its ring and its epoch
     EpochFromNewcomer = "epoch-from-newcomer",
+    /// after a lost disk, a node is ready without the ranges that it is still handing over
+    FormerRangesNotRefilled = "former-ranges-not-refilled",
 }
 
 #[cfg(all(test, feature = "planted-bugs"))]

@@ -260,6 +260,15 @@ fn a_joining_node_does_not_confirm_an_outdated_ring() {
     check("epoch-from-newcomer", config, Level::Quorum, 200, |_| script.clone());
 }
 
+#[test]
+fn an_emptied_node_refills_the_ranges_that_it_is_handing_over() {
+    let no_transfer = hold(ALL, NodeSet::of(N1), Lane::Bulk);
+    let leaves = |seed| vec![IDLE, Leave(N1), Leave(N3), Steps(seed), no_transfer, IDLE, Wipe(N3), Start(N3), PAUSE];
+    let script = |seed| vec![vec![Join, PAUSE], writes(N2), leaves(seed)];
+    let config = ClusterConfig { merkle_interval_ms: 60_000, ..config(2, 2) };
+    check("former-ranges-not-refilled", config, Level::All, 100, script);
+}
+
 /// Starts a cluster, and then cuts the links between two sets of nodes.
 fn divided(config: ClusterConfig, planted: Planted, seed: u64, sides: [NodeSet; 2]) -> World {
     let mut world = World::new(Cluster::new(config.clone()).unwrap(), planted, seed, false);

@@ -129,7 +129,7 @@ impl Membership {
             } else {
                 neighbors.into_iter().collect()
             },
-            change: RingChange::at_boot(&topology, identity, !is_initial_view && !caught_up),
+            change: RingChange::at_boot(cx, &topology, !is_initial_view && !caught_up),
             ring_fingerprint: view_fingerprint(&initial_fingerprint, topology.view()),
             initial_fingerprint,
             seeds: Vec::new(),

@@ -77,15 +77,30 @@ pub(super) struct RingChange {
 impl RingChange {
     /// Creates the state at boot. If `needs_sync` is set, all ranges that the node serves start out
     /// unsynced.
-    pub(super) fn at_boot(topology: &Topology, identity: NodeId, needs_sync: bool) -> RingChange {
+    pub(super) fn at_boot(cx: &NodeContext, topology: &Topology, needs_sync: bool) -> RingChange {
+        let identity = cx.identity;
         let mut change = RingChange::default();
         if needs_sync {
             for range in topology.natural_ranges(identity) {
                 change.unsynced_ranges.insert(range.id(), topology.sources(identity, range));
             }
+            change.sync_former_ranges(cx, topology);
         }
         change.begin_view(topology, identity);
         change
+    }
+
+    /// Makes a node that is not ready also synchronize the ranges that it is handing over. It may have lost
+    /// its disk, and their new owners may not have a second copy yet.
+    fn sync_former_ranges(&mut self, cx: &NodeContext, topology: &Topology) {
+        for range in topology.held().owned_token_ranges(cx.identity) {
+            let token = Token(range.until);
+            let is_former = topology.has_served(cx.identity, token)
+                && !topology.natural().replicas_at(token).contains(&cx.identity);
+            if is_former && !planted!(cx.planted, FormerRangesNotRefilled) {
+                self.unsynced_ranges.insert(range.id(), topology.sources(cx.identity, range));
+            }
+        }
     }
 
     /// Resets the per-view state, and determines the comparisons that the new view requires.
@@ -202,6 +217,10 @@ impl Membership {
             }
         }
         self.change.unsynced_ranges = unsynced_ranges;
+        // A node that joined later starts in the phase `Joining` again after a lost disk.
+        if !was_ready || former.phase(identity) == Some(Phase::Joining) {
+            self.change.sync_former_ranges(cx, &self.topology);
+        }
         self.second_rounds.clear();
         self.removals.on_view_change(|node| self.topology.is_member(node));
         self.change.begin_view(&self.topology, identity);
