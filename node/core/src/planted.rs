@@ -349,6 +349,8 @@ bugs! {
     EpochFromNewcomer = "epoch-from-newcomer",
     /// after a lost disk, a node is ready without the ranges that it is still handing over
     FormerRangesNotRefilled = "former-ranges-not-refilled",
+    /// the full dot log of a restored node repeats a mark, so a peer skips a necessary comparison
+    RestoreRepeatsMarks = "restore-repeats-marks",
 }
 
 #[cfg(all(test, feature = "planted-bugs"))]

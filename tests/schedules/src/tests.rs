@@ -269,6 +269,22 @@ fn an_emptied_node_refills_the_ranges_that_it_is_handing_over() {
     check("former-ranges-not-refilled", config, Level::All, 100, script);
 }
 
+#[test]
+fn a_restored_dot_log_repeats_no_mark_that_a_peer_remembers() {
+    let adds = |keys: std::ops::Range<usize>| Vec::from_iter(keys.map(|key| Write { node: N2, key, replaces: false }));
+    let apart = vec![isolate(&[N3]), IDLE];
+    let heal = vec![IDLE, Release { label: 0 }, PAUSE, PAUSE];
+    let restore = vec![Restore(N2), Start(N2), IDLE];
+    let script = |seed: u64| {
+        let backup = vec![PAUSE, BackUp(N2)];
+        let overwrites = [Read { node: N2, key: 0 }, IDLE, Write { node: N2, key: 0, replaces: true }, IDLE].repeat(8);
+        let later = adds(1..6 + seed as usize % 4);
+        vec![backup, apart.clone(), overwrites, heal.clone(), apart.clone(), restore.clone(), later, heal.clone()]
+    };
+    let config = ClusterConfig { conflict: Conflict::Dcc, dot_log_max: 1, merkle_interval_ms: 0, ..config(3, 3) };
+    check("restore-repeats-marks", config, Level::Quorum, 100, script);
+}
+
 /// Starts a cluster, and then cuts the links between two sets of nodes.
 fn divided(config: ClusterConfig, planted: Planted, seed: u64, sides: [NodeSet; 2]) -> World {
     let mut world = World::new(Cluster::new(config.clone()).unwrap(), planted, seed, false);

@@ -107,7 +107,7 @@ impl Membership {
                 return None;
             } else if !has_consent {
                 let message = format!(
-                    "{node} was not removed, because too few members agreed in time; they may be removing another node\n\
+                    "{node} was not removed, because too few members agreed in time; another removal may be running\n\
                      help: check `hearsay ring` and try again; if a node died while it was removing a member, \
                      start it or replace it"
                 );

@@ -42,6 +42,9 @@ impl Replica {
         }
         if self.membership.lacks_recovery(peer) {
             self.trust_own_epoch();
+            if self.storage.is_dcc() {
+                self.storage.causal_mut().use_consecutive_marks();
+            }
         }
         self.with_coordinator(|coordinator, cx| coordinator.on_linked(cx, peer));
         self.with_handoff(|repair, cx, handoff| repair.request_step(cx, handoff, peer));

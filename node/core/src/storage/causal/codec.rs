@@ -8,7 +8,7 @@
 //! | store key | store value |
 //! |---|---|
 //! | `m` `life` | the `life` that identifies this store, 8 bytes big endian |
-//! | `m` `log_mark` | drops of the dot log so far, 8 bytes big endian |
+//! | `m` `log_mark` | the mark of the dot log, 8 bytes big endian |
 //! | `m` `spoken_for` | the tokens for which the clock is valid, postcard; absent if all are |
 //! | `m` `range_clocks` | postcard; absent until some are adopted |
 //! | `c` actor | the actor's clock entry, postcard; its logged dots also belong to the clock |

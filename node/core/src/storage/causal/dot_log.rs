@@ -17,17 +17,27 @@ pub struct DotLog {
     entries: BTreeMap<Dot, Key>,
     /// Per actor, the highest dot that was dropped.
     dropped: VersionVector,
-    /// The number of dropped dots. A node that did a full comparison after the last drop needs none
+    /// Grows with every dropped dot. A node that did a full comparison after the last drop needs none
     /// of them.
     mark: u64,
     /// The value of `mark` when this process started. The dots dropped before then are unknown.
     mark_recovered: u64,
+    /// The number of marks that the first drop of this process skips.
+    gap: u64,
 }
 
 impl DotLog {
     /// Returns an empty log that continues the drop count of an earlier process.
     pub fn after_mark(mark: u64) -> DotLog {
         DotLog { mark, mark_recovered: mark, ..DotLog::default() }
+    }
+
+    /// Makes the first drop skip `gap` marks. A random gap keeps a restored log from repeating a mark that a peer
+    /// remembers, which would make that peer claim dropped dots without their values.
+    pub(super) fn set_gap(&mut self, gap: u32) {
+        if self.mark == self.mark_recovered {
+            self.gap = gap.into();
+        }
     }
 
     /// Returns the number of dots in the log.
@@ -40,7 +50,7 @@ impl DotLog {
         self.entries.is_empty()
     }
 
-    /// Returns the log's mark: the number of dots dropped so far.
+    /// Returns the log's mark, which grows with every dropped dot.
     pub fn mark(&self) -> u64 {
         self.mark
     }
@@ -59,7 +69,7 @@ impl DotLog {
     pub fn drop_first(&mut self) -> Option<Dot> {
         let (dot, _) = self.entries.pop_first()?;
         self.dropped.raise(dot.actor, dot.counter);
-        self.mark += 1;
+        self.mark = self.mark.max(self.mark_recovered + self.gap) + 1;
         Some(dot)
     }
 
@@ -74,7 +84,8 @@ impl DotLog {
     /// at its last full comparison.
     pub fn can_serve(&self, clock: &NodeClock, compared: Option<u64>) -> bool {
         compared.is_some_and(|mark| {
-            let of_this_process = mark >= self.mark_recovered;
+            let of_this_process =
+                mark == self.mark_recovered || (self.mark_recovered + self.gap..=self.mark).contains(&mark);
             let covers = |(actor, counter)| clock.base(actor) >= counter;
             mark == self.mark || (of_this_process && self.dropped.iter().all(covers))
         })

@@ -50,10 +50,18 @@ pub(super) struct Epochs {
 }
 
 impl CausalStore {
-    /// Gives a starting process its own actor. `stored` is the epoch on the disk.
+    /// Gives a starting process its own actor and log marks. `stored` is the epoch on the disk.
     pub(crate) fn start_writing(&mut self, stored: u64, wall: WallTime) {
         self.epochs.entered = stored.max(1);
         self.replace_writer(self.epoch_for_new_actor(wall));
+        if !planted!(self.planted, RestoreRepeatsMarks) {
+            self.log.set_gap(u32::from_be_bytes(hash_of(&[&self.incarnation.to_be_bytes()])));
+        }
+    }
+
+    /// Numbers the marks of the dot log as earlier releases do, so that their simulated runs replay.
+    pub(crate) fn use_consecutive_marks(&mut self) {
+        self.log.set_gap(0);
     }
 
     /// Returns the lowest epoch in which this node may create dots.

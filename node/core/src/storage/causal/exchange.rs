@@ -2,7 +2,7 @@
 //! A *dot* identifies a write by its creator, the *actor*, and a counter. A node's *clock* lists
 //! the
 //! dots that it has seen: per actor, all counters up to a *base* and a bitmap above it. The *dot
-//! log* maps recent dots to keys, and its *mark* counts the entries dropped because it was full. A
+//! log* maps recent dots to keys, and its *mark* grows with each entry dropped because it was full. A
 //! *container* holds the values of a key and the dots seen for it. *Stripping* removes the dots
 //! that
 //! a clock covers, and *filling* restores them. To *claim* dots is to raise a base over them.
