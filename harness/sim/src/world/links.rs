@@ -12,7 +12,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-use hearsay_core::internal::Input;
+use hearsay_core::internal::{Input, PeerProtocol};
 use hearsay_core::links::limits::{CLIENT_KEEP_ALIVE_MS, HANDSHAKE_TIMEOUT_MS, HELLO_TIMEOUT_MS};
 use hearsay_core::links::{Offer, Verdict, Wanted};
 use hearsay_core::{Lane, Link, NodeId, Time};
@@ -287,6 +287,9 @@ impl World {
     fn report_link(&mut self, own: NodeId, peer: NodeId, incarnation: u64) {
         if let Some(replica) = &mut self.nodes[node_index(own)].replica {
             replica.on_hello(peer, incarnation, self.protocol);
+            if self.protocol == PeerProtocol::Version1 {
+                replica.use_consecutive_marks();
+            }
         }
         self.input(own, Input::Link { peer, state: Link::Up }, 0);
     }

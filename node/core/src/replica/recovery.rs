@@ -19,6 +19,15 @@ impl Replica {
         self.membership.on_hello(peer, incarnation, protocol);
     }
 
+    /// Numbers the marks of the dot log as earlier releases do, so that their simulated runs replay. This is
+    /// unsafe after a restore, so a real node never calls it.
+    #[doc(hidden)]
+    pub fn use_consecutive_marks(&mut self) {
+        if self.storage.is_dcc() {
+            self.storage.causal_mut().use_consecutive_marks();
+        }
+    }
+
     /// Lets writes proceed without the epoch of a peer, because earlier releases cannot be asked for it.
     pub(crate) fn trust_own_epoch(&mut self) {
         if self.storage.is_dcc() {
@@ -42,9 +51,6 @@ impl Replica {
         }
         if self.membership.lacks_recovery(peer) {
             self.trust_own_epoch();
-            if self.storage.is_dcc() {
-                self.storage.causal_mut().use_consecutive_marks();
-            }
         }
         self.with_coordinator(|coordinator, cx| coordinator.on_linked(cx, peer));
         self.with_handoff(|repair, cx, handoff| repair.request_step(cx, handoff, peer));
