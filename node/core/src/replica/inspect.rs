@@ -1,5 +1,4 @@
-//! Read-only access to a replica's memory, for the oracle that tests the checkers. Like the planted
-//! bugs, it exists only in test builds.
+//! Read-only access to a replica's memory, for the oracle that tests the checkers and for the schedule search.
 
 use super::Replica;
 use crate::common::types::{Key, NodeId, Version, WallTime};

@@ -29,7 +29,6 @@
 mod boot;
 pub(crate) mod cluster;
 mod eviction;
-#[cfg(feature = "planted-bugs")]
 mod inspect;
 mod outdated_ring;
 mod placement;
