@@ -192,7 +192,9 @@ impl DiskFilesystem {
     /// can read those bytes, the write has already taken effect, and a fault must not undo it. Both
     /// events then follow the write.
     fn write_intercepted(&self, ino: Ino, offset: u64, data: &[u8], is_buffered: bool) -> Result<usize> {
-        let write = |volume: &mut Volume| volume.write(ino, offset, data);
+        let write = |volume: &mut Volume| {
+            if is_buffered { volume.write_buffered(ino, offset, data) } else { volume.write(ino, offset, data) }
+        };
         let is_watched = is_buffered && self.shared.interceptor.get().is_some();
         if !is_watched || !self.with_volume(|volume| Ok(volume.is_exposed(ino, offset)))? {
             return self.change(Operation::Write, Operand::Inode(ino), write);
@@ -479,7 +481,10 @@ impl Filesystem for DiskFilesystem {
         _: Option<LockOwner>,
         reply: ReplyData,
     ) {
-        reply_data(reply, self.with_volume(|volume| volume.read(ino.0, offset, size as usize)));
+        let read = |volume: &mut Volume| {
+            volume.read(ino.0, offset, size as usize).inspect(|_| volume.note_cached(ino.0, offset, size.into()))
+        };
+        reply_data(reply, self.with_volume(read));
     }
 
     fn write(

@@ -35,14 +35,52 @@ impl Volume {
         Ok(self.file(ino)?.read(offset, length))
     }
 
+    /// Records that the kernel has asked for some bytes, which it may now cache.
+    pub(in crate::disk) fn note_cached(&mut self, ino: Ino, offset: u64, length: u64) {
+        self.state(ino).cached_pages.insert(pages_touched(&(offset..offset.saturating_add(length))));
+    }
+
+    /// Executes a write whose bytes the kernel has already copied into its page cache. The bytes that another
+    /// thread can read there must not be refused, so they may exceed the capacity by up to the disk's size.
+    pub(in crate::disk) fn write_buffered(&mut self, ino: Ino, offset: u64, bytes: &[u8]) -> Result<usize> {
+        let range = byte_range(offset, bytes.len() as u64)?;
+        let full_pages = range.start.div_ceil(PAGE_BYTES)..range.end / PAGE_BYTES;
+        if !full_pages.is_empty() {
+            self.state(ino).cached_pages.insert(full_pages);
+        }
+        if !self.is_exposed(ino, offset) {
+            return self.write(ino, offset, bytes);
+        }
+
+        // The kernel hides a partly written page that it has not cached, and the bytes after the end of the file.
+        let cached = &self.state(ino).cached_pages;
+        let hidden = pages_touched(&range).find(|page| cached.missing(*page..page + 1) > 0);
+        let end = hidden.map_or(range.end, |page| page * PAGE_BYTES).min(self.file(ino)?.length());
+        let visible = end.saturating_sub(offset) as usize;
+        if visible == 0 {
+            return self.write(ino, offset, bytes);
+        }
+
+        let space = self.space();
+        let reserve = (2 * space.total).saturating_sub(self.allocated_pages).max(space.free);
+        let fits = self.file(ino)?.allocated().missing(pages_touched(&range)) <= space.free;
+        self.was_full |= !fits;
+        let accepted = if fits && !self.is_forbidden(ino, &range)? { bytes } else { &bytes[..visible] };
+        self.store(ino, offset, accepted, reserve)
+    }
+
+    /// Returns whether a `full-disk` fault forbids a write to these bytes.
+    fn is_forbidden(&self, ino: Ino, range: &Range<u64>) -> Result<bool> {
+        Ok(self.is_forced_full && self.file(ino)?.reserved().missing(pages_touched(range)) > 0)
+    }
+
     /// Writes as many bytes as fit on the disk, and returns their number.
     ///
     /// During a `full-disk` fault, only writes to reserved space succeed. Overwrites fail too, as
     /// on a copy-on-write file system, because a node that reuses its log would otherwise never
     /// notice the fault.
     pub(in crate::disk) fn write(&mut self, ino: Ino, offset: u64, bytes: &[u8]) -> Result<usize> {
-        let pages = pages_touched(&byte_range(offset, bytes.len() as u64)?);
-        if self.is_forced_full && self.file(ino)?.reserved().missing(pages) > 0 {
+        if self.is_forbidden(ino, &byte_range(offset, bytes.len() as u64)?)? {
             return Err(self.no_space());
         }
         self.write_mapped(ino, offset, bytes)
@@ -51,8 +89,14 @@ impl Volume {
     /// Stores pages that a process changed through a memory mapping. A `full-disk` fault does not
     /// apply, because the process has already made the change and cannot be told that it failed.
     pub(in crate::disk) fn write_mapped(&mut self, ino: Ino, offset: u64, bytes: &[u8]) -> Result<usize> {
+        self.store(ino, offset, bytes, self.space().free)
+    }
+
+    /// Writes as many bytes as fit in `free` new pages, and returns their number.
+    fn store(&mut self, ino: Ino, offset: u64, bytes: &[u8], free: u64) -> Result<usize> {
         let mut range = byte_range(offset, bytes.len() as u64)?;
-        let (file, free, wanted) = (self.file(ino)?, self.space().free, pages_touched(&range));
+        let file = self.file(ino)?;
+        let wanted = pages_touched(&range);
         if let Some(page) = wanted.clone().find(|page| file.allocated().missing(wanted.start..page + 1) > free) {
             range.end = page * PAGE_BYTES;
             if range.is_empty() {

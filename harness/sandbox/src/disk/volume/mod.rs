@@ -35,6 +35,7 @@ pub(super) use names::RenameMode;
 pub(super) use sync::SyncScope;
 
 use super::DiskOptions;
+use super::extents::Extents;
 use super::journal::{Journal, Position, Record};
 use super::pages::{PAGE_BYTES, Page};
 use super::tree::{Change, Ino, Inode, Kind, ROOT, Tree};
@@ -88,6 +89,8 @@ struct InodeState {
     flush_on_close: bool,
     /// The pages whose writeback failed. They are clean, but differ from the durable pages.
     dropped_pages: BTreeSet<u64>,
+    /// The pages that the kernel may have in its cache, because a process has read them or written them in full.
+    cached_pages: Extents,
     /// The number of failed writebacks.
     write_errors: u64,
     /// The value of `write_errors` that was last reported through any handle.

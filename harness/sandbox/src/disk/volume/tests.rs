@@ -347,3 +347,23 @@ fn a_temporary_file_survives_only_if_it_is_linked() {
         assert_eq!(volume.space().total - volume.space().free, 1);
     }
 }
+
+#[test]
+fn a_full_disk_refuses_only_the_bytes_that_no_reader_can_see() {
+    for is_forced in [true, false] {
+        let mut volume = Volume::new(DiskOptions { size: 4 * PAGE_BYTES, ..DiskOptions::default() }, (0, 0));
+        let ino = volume.new_file("sparse", b"");
+        volume.set_length(ino, 100 * PAGE_BYTES).unwrap();
+        volume.new_file("filler", &vec![1; if is_forced { 0 } else { 4 * PAGE }]);
+        volume.force_full(is_forced);
+
+        let handle = volume.open_with(ino, nix::libc::O_RDWR);
+        assert_eq!(volume.write_buffered(ino, 0, b"data"), Err(Errno::ENOSPC));
+        volume.note_cached(ino, 0, PAGE_BYTES);
+        assert_eq!(volume.write_buffered(ino, PAGE_BYTES - 2, b"data"), Ok(2));
+        assert_eq!(volume.write_buffered(ino, 5 * PAGE_BYTES, &[1; PAGE]), Ok(PAGE));
+        assert_eq!(volume.write_buffered(ino, 100 * PAGE_BYTES, &[1; PAGE]), Err(Errno::ENOSPC));
+        volume.close(handle);
+        assert_eq!(volume.write_buffered(ino, 6 * PAGE_BYTES, &[1; PAGE]), Err(Errno::ENOSPC));
+    }
+}
