@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hearsay_core::internal::{PeerProtocol, Planted};
 use hearsay_core::links::limits::{idle_timeout_ms, keep_alive_ms};
-use hearsay_core::{ConfigError, NodeId, Replica};
+use hearsay_core::{ConfigError, Replica};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
 
@@ -156,7 +156,7 @@ pub(crate) async fn run_with(
 
     let counters = Arc::new(Counters::default());
     let (inbox, arrivals) = mpsc::channel(INBOX_MAX);
-    let members: BTreeMap<NodeId, SocketAddr> = config.members.iter().map(|(id, address)| (id.0, *address)).collect();
+    let members = BTreeMap::from_iter(config.members.iter().map(|(id, address)| (id.0, address.clone())));
     let config_digest = cluster_state.zones().extend_digest(config_digest(&config.settings));
     let context = Arc::new(Context {
         hello: Hello { cluster: cluster.to_owned(), node, incarnation, config_digest },

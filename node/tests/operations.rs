@@ -4,11 +4,11 @@ use std::fs;
 use std::path::Path;
 
 use hearsay_core::causal::CausalContext;
-use hearsay_core::{ClientRequest, ClientResponse, Key, Level, NodeId};
+use hearsay_core::{ClientRequest, ClientResponse, Key, Level, NodeId, StatusReport};
 use hearsay_node::certificates::Authority;
 use hearsay_node::client::ClientConnection;
 
-use crate::support::{Cluster, TIMEOUT, get, put};
+use crate::support::{Cluster, TIMEOUT, get, is_healthy, put};
 
 async fn write(connection: &ClientConnection, key: &str, level: Level) {
     let response = connection.request(&put(key, "v", level), TIMEOUT).await.unwrap();
@@ -106,6 +106,22 @@ async fn a_member_refuses_another_join_section() {
     let joined = cluster.add("");
     cluster.serve().await;
     cluster.kill(joined);
-    expect_refusal(&mut cluster, joined, (":7102", ":7109"), "the other members know n2 at");
     expect_refusal(&mut cluster, joined, ("join: {", "join: { replaces: n1,"), "already has another place");
+}
+
+#[tokio::test]
+async fn members_that_joined_later_find_each_other_at_new_addresses() {
+    let mut cluster = Cluster::new(2, "{ replication: 2 }");
+    let joined = [cluster.add(""), cluster.add("")];
+    let (endpoint, connections) = cluster.serve().await;
+    let is_linked = |report: &StatusReport| report.peers.len() == 3 && is_healthy(report);
+    cluster.until(&connections[2], "linked to all peers", is_linked).await;
+
+    joined.into_iter().for_each(|id| cluster.kill(id));
+    for id in joined {
+        edit(&cluster, id, &format!(":710{id}"), &format!(":700{id}"));
+        cluster.start(id);
+    }
+    let moved = cluster.connect_at(&endpoint, 3, (cluster.address(3).ip(), 7003).into()).await;
+    cluster.until(&moved, "linked to all peers again", is_linked).await;
 }

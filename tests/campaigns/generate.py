@@ -262,6 +262,9 @@ def faults(rng: random.Random, workload_name: str) -> Section:
     kinds |= {name: {} for name in ["join", "retire", "replace", "replace-and-return", "wipe"]}
     kinds["partition"] = {"shapes": rng.sample(SHAPES, 2)}
     kinds["links"] = {"between": rng.choice(["nodes", "all", "one-node", "random-pairs"]), "latency": "20ms", "loss": "3%"}
+    swap = rng.random() < 0.3
+    kinds["address-change"] = {"nodes": 2 if swap else rng.choice(SIZES), "swap": swap, "dns_delay": ["0s", "3s"]}
+    kinds["dns"] = {"nodes": rng.choice(SIZES), "restart": rng.random() < 0.5}
     kinds["clock"] = {"nodes": rng.choice(SIZES), "offset": ["-2s", "2s"]}
     # The other workloads write nothing to disk.
     if workload_name in DATA_WORKLOADS:

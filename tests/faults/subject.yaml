@@ -3,7 +3,7 @@ campaign: subject-faults
 subject: redis-subject.yaml
 workload:
   register: {keys: 5, clients: 4, rate: 30, mix: {read: 50, write: 50}, client_timeout: 4s}
-phases: {warmup: 2s, faults: 26s, healed: 3s}
+phases: {warmup: 2s, faults: 38s, healed: 3s}
 faults:
   between: 1s
   kinds:
@@ -13,4 +13,9 @@ faults:
     - power-cut: {nodes: one, for: 1s, weight: 0}
     - lost-replies: {replies: 100%, weight: 0}
     - connection-reset: {weight: 0}
+    - connection-drop: {weight: 0}
+    - address-change: {nodes: one, for: 1s, weight: 0}
+    - dns: {nodes: one, for: 1s, weight: 0}
+    - partition: {shapes: clients, target: n1, ports: 6379, reject: true, for: 1s, weight: 0}
+    - links: {between: clients, mtu: 1000, for: 1s}
 expect: {linearizable: holds}

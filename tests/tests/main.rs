@@ -36,6 +36,7 @@ mod manual;
 mod matrix;
 mod merged_logs;
 mod model_program;
+mod network_faults;
 mod nightly;
 mod node_hosts;
 mod oracle;

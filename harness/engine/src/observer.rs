@@ -32,6 +32,8 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const FINAL_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 /// The number of rounds after the deadline, as long as a node does not answer.
 const LATE_ROUNDS_MAX: u32 = 2;
+/// The nanoseconds that a failure detector is assumed to need at most.
+const DETECTION_TIME: u64 = 30_000 * NS_PER_MS;
 /// During the workload, a poll that would take longer than this is replaced by a short one.
 const POLL_MAX: u64 = 2_500 * NS_PER_MS;
 /// The duration of a short poll, which has to fit in a fault.
@@ -107,7 +109,8 @@ impl<'a> Observer<'a> {
     }
 
     fn record_faults(&self) -> HarnessResult<()> {
-        let (active, ids) = (self.probe.injector.active(), self.probe.injector.in_force());
+        let active = self.probe.injector.active_with(|filter| filter.blocks_all());
+        let ids = self.probe.injector.in_force();
         let mut planned = self.plan.faults.iter().filter(|planned| ids.contains(&planned.id));
         let between_nodes = |pair: &(Endpoint, Endpoint)| match *pair {
             (Endpoint::Node(from), Endpoint::Node(to)) => Some((from, to)),
@@ -119,7 +122,8 @@ impl<'a> Observer<'a> {
             blocked: active.blocked.iter().filter_map(between_nodes).collect(),
             restarting: active.down,
             paused: active.paused,
-            other: planned.any(|planned| OPAQUE_FAULTS.contains(&planned.fault.kind())),
+            other: planned
+                .any(|planned| OPAQUE_FAULTS.contains(&planned.fault.kind()) || planned.fault.may_separate_nodes()),
         };
         if faults.for_checkers() == *self.state.borrow().faults() {
             return Ok(());
@@ -277,6 +281,11 @@ impl<'a> Observer<'a> {
             // The nodes are not polled at the same instant, and an indeterminate write may still be
             // in flight, so at least one more round without changes must confirm the agreement.
             let has_lasted = match self.topic {
+                // A view stays complete until its failure detector notices that a former address is silent.
+                Topic::Views if self.plan.changes_addresses() => {
+                    let watch = setup(self.plan).detect_within.unwrap_or(0).max(DETECTION_TIME);
+                    is_late || agreed_since.is_some_and(|since| round >= since + watch)
+                }
                 Topic::Views => true,
                 Topic::Deliveries => is_late || agreed_since.is_some(),
                 Topic::Replicas => {

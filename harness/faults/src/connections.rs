@@ -1,4 +1,4 @@
-//! The parts that the faults on TCP connections share: `lost-replies` and `connection-reset`.
+//! The parts that the faults on TCP connections share.
 //!
 //! A *caller* opens a connection to a *server*. A *reply* is the first data that the server sends after it has
 //! received data. Only a share of the replies is affected, because a caller that never gets a reply never passes
@@ -14,21 +14,18 @@ use crate::{Endpoint, Evidence, HarnessResult, Pair, Size, key};
 
 const SHARE: Shape = Shape::Pattern { label: "percentage, 1% to 100%", regex: "^([1-9][0-9]?|100)%$", example: "50%" };
 
-pub(crate) const PARAMETERS: &[KeySpec] = &[
-    key!("target", TARGETS, unset "the nodes that serve clients, or the nodes outside `from`",
-        "The servers, which accept the connections, such as `app`, `leader` or `[n1, n2]`."),
-    key!("from", Shape::OneOrMore(&Shape::Text("`clients`, `all`, node or role")), default "clients",
-        "The callers, which open the connections: either `clients`, or some nodes and roles."),
-    key!("nodes", SIZES, default "all",
-        "How many of the servers the fault affects: `one`, `minority`, `majority`, `all`, a number, or a list of these."),
-    key!("replies", SHARE, default "25%",
-        "The percentage of replies that the fault affects. The others let callers reach the later steps of their work."),
-    WHEN,
-    key!("for", LENGTH, default "2s", "How long the fault stays active, such as `3s` or `[2s, 4s]`."),
-    QUIET,
-    AT_LEAST,
-    WEIGHT,
-];
+pub(crate) const SERVERS: KeySpec = key!("target", TARGETS, unset "the nodes that serve clients, or the nodes outside `from`",
+        "The servers, which accept the connections, such as `app`, `leader` or `[n1, n2]`.");
+pub(crate) const CALLERS: KeySpec = key!("from", Shape::OneOrMore(&Shape::Text("`clients`, `all`, node or role")), default "clients",
+        "The callers, which open the connections: either `clients`, or some nodes and roles.");
+pub(crate) const NODES: KeySpec = key!("nodes", SIZES, default "all",
+    "How many of the servers the fault affects: `one`, `minority`, `majority`, `all`, a number, or a list of these.");
+const REPLIES: KeySpec = key!("replies", SHARE, default "25%",
+    "The percentage of replies that the fault affects. The others let callers reach the later steps of their work.");
+pub(crate) const FOR: KeySpec =
+    key!("for", LENGTH, default "2s", "How long the fault stays active, such as `3s` or `[2s, 4s]`.");
+
+pub(crate) const PARAMETERS: &[KeySpec] = &[SERVERS, CALLERS, NODES, REPLIES, WHEN, FOR, QUIET, AT_LEAST, WEIGHT];
 
 pub(crate) const OF_PAIRS: Option<Pairs<'static>> =
     Some(Pairs { does: "disrupt", alone: "one fault would hide the replies from the other", pairs: &[] });
@@ -43,6 +40,9 @@ pub struct Disruption {
     pub percent: u8,
     /// Whether the first reply is always affected, because a trigger chose the moment.
     pub affects_first: bool,
+    /// Whether the established connections lose all further packets.
+    #[doc(hidden)]
+    pub drops: bool,
 }
 
 /// Parses the variants, each of which is a number of servers and a percentage of replies.
@@ -71,12 +71,12 @@ pub(crate) async fn inject(
     context: &FaultContext<'_>,
     evidence: &mut Evidence,
 ) -> HarnessResult<()> {
-    let disruption = Disruption { resets, percent, affects_first: context.primitives.is_armed() };
+    let disruption = Disruption { resets, percent, affects_first: context.primitives.is_armed(), drops: false };
     evidence.left_out = context.primitives.disrupt_connections(evidence, pairs, disruption).await?.err();
     Ok(())
 }
 
-/// Defines the items of `Kind` that both faults share, for a struct with the fields `pairs` and `percent`.
+/// Defines the items of `Kind` that the faults on replies share, for a struct with the fields `pairs` and `percent`.
 macro_rules! connection_fault {
     (code: $code:literal, resets: $resets:literal) => {
         const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);

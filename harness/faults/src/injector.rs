@@ -12,7 +12,7 @@ use hearsay_support::internal::SortedMap;
 use super::kind::FaultContext;
 use super::kinds::State;
 use super::{ActiveFaults, Evidence, HarnessError, HarnessResult, Primitives, Step};
-use crate::internal::Fault;
+use crate::internal::{Fault, PacketFilter};
 
 /// The active faults of an environment. The default has none.
 #[derive(Debug, Default)]
@@ -32,7 +32,27 @@ impl Injector {
 
     /// Returns the combined effects of the active faults.
     pub fn active(&self) -> ActiveFaults {
-        ActiveFaults::combined(self.in_force.borrow().values().map(|(fault, _)| fault))
+        self.active_with(|_| true)
+    }
+
+    /// Returns the combined effects. A filtered partition counts as blocking its links only if it is selected.
+    #[doc(hidden)]
+    pub fn active_with(&self, is_selected: fn(&PacketFilter) -> bool) -> ActiveFaults {
+        let faults = self.in_force.borrow();
+        let mut active = ActiveFaults::combined(faults.values().map(|(fault, _)| fault));
+        for (fault, _) in faults.values() {
+            if let Fault::FilteredPartition { blocked, filter, .. } = fault
+                && is_selected(filter)
+            {
+                active.blocked.extend(blocked);
+            }
+        }
+        active
+    }
+
+    /// A fault blocks the pairs of `others` completely, so they exclude those of filters.
+    fn context<'a>(&self, primitives: &'a dyn Primitives) -> FaultContext<'a> {
+        FaultContext { primitives, others: self.active_with(|_| false) }
     }
 
     /// Returns whether an active fault acts on TCP connections.
@@ -49,7 +69,7 @@ impl Injector {
         if self.in_force.borrow().contains_key(id) {
             return Err(HarnessError(format!("fault {id} is already active")));
         }
-        let context = FaultContext { primitives, others: self.active() };
+        let context = self.context(primitives);
         self.in_force.borrow_mut().insert(id.to_owned(), (fault.clone(), None));
         let mut evidence = Evidence::new(id, Step::Inject);
         let state = fault.make(&context, &mut evidence).await.map_err(|error| with_fault_id(id, &error))?;
@@ -70,7 +90,7 @@ impl Injector {
         let Some((fault, Some(state))) = injected else {
             return Err(HarnessError(format!("fault {id} is not active")));
         };
-        let context = FaultContext { primitives, others: self.active() };
+        let context = self.context(primitives);
         // The fault stays active during the heal, so that recovery checks still exempt its targets.
         self.in_force.borrow_mut().insert(id.to_owned(), (fault.clone(), None));
         let mut evidence = Evidence::new(id, Step::Heal);

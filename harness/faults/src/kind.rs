@@ -193,6 +193,36 @@ pub trait Kind: Clone + Debug + Eq {
     }
 }
 
+/// Defines the items of [`Kind`] for a fault that planning derives from a `$Base`, whose name it shares.
+macro_rules! derived_from {
+    ($Base:ty) => {
+        const NAME: &'static str = <$Base>::NAME;
+        const ABOUT: &'static str = <$Base>::ABOUT;
+        const KEYS: &'static [crate::reading::KeyDoc] = <$Base>::KEYS;
+        const IS_BACKGROUND: bool = <$Base>::IS_BACKGROUND;
+        const OF_PAIRS: Option<crate::Pairs<'static>> = <$Base>::OF_PAIRS;
+
+        type Variant = std::convert::Infallible;
+
+        fn read(
+            _: &crate::reading::Fields<'_>,
+            _: Option<u16>,
+            _: &mut crate::reading::Reader,
+        ) -> Option<Vec<Self::Variant>> {
+            None
+        }
+
+        fn code(variant: &Self::Variant) -> u64 {
+            match *variant {}
+        }
+
+        fn draw(variant: &Self::Variant, _nodes: u16, _random: &mut impl rand::Rng) -> Self {
+            match *variant {}
+        }
+    };
+}
+pub(crate) use derived_from;
+
 /// The directed pairs that a fault affects, with the wording for validation errors.
 #[derive(Clone, Copy, Debug)]
 pub struct Pairs<'a> {

@@ -1,10 +1,13 @@
 //! The kinds of faults. Each kind is a struct in its own file, and one table lists them all.
 
+mod address_change;
 mod bit_rot;
 mod clock;
+mod connection_drop;
 mod connection_reset;
 mod crash;
 mod custom;
+mod dns;
 mod failing_disk;
 mod full_disk;
 mod join;
@@ -26,18 +29,23 @@ mod wipe;
 pub use crate::failure_mode::FailureMode;
 #[cfg(not(without_legacy))]
 pub use crate::legacy::{fault::*, variant::*};
+pub(crate) use address_change::AddressChange;
 pub use bit_rot::BitRot;
 pub use clock::Clock;
+pub(crate) use connection_drop::ConnectionDrop;
 pub use connection_reset::ConnectionReset;
 pub use crash::Crash;
 pub use custom::Custom;
+pub(crate) use dns::Dns;
 pub use failing_disk::FailingDisk;
 pub use full_disk::FullDisk;
 pub use join::Join;
 pub use leave::Leave;
+pub(crate) use links::narrow::NarrowLinks;
 pub use links::{LinkRanges, Links};
 pub use lost_replies::LostReplies;
 pub use partition::Partition;
+pub(crate) use partition::filtered::FilteredPartition;
 pub use pause::Pause;
 pub use power_cut::PowerCut;
 pub use registry::KindDoc;
@@ -54,7 +62,8 @@ pub use wipe::Wipe;
 /// defines the order of `Variant`.
 ///
 /// A row has the name and the fields of the kind's struct, and the first field holds the targets. The
-/// brackets list the kind's variants in a campaign, each with its value as a `Kind::Variant`.
+/// brackets list the kind's variants in a campaign, each with its value as a `Kind::Variant`. Planning
+/// derives the faults after the semicolon from other kinds.
 macro_rules! with_kinds {
     ($generate:ident) => {
         $generate! {
@@ -84,6 +93,17 @@ macro_rules! with_kinds {
             LostReplies { pairs: Vec<Pair>, percent: u8 } => [LostReplies(size: Size, percent: u8) = (size, percent)],
             ConnectionReset { pairs: Vec<Pair>, percent: u8 }
                 => [ConnectionReset(size: Size, percent: u8) = (size, percent)],
+            #[doc(hidden)]
+            ConnectionDrop { pairs: Vec<Pair> } => [#[doc(hidden)] ConnectionDrop(size: Size) = size],
+            #[doc(hidden)]
+            AddressChange { nodes: Vec<NodeId>, swap: bool, dns_delay_ms: u64 }
+                => [#[doc(hidden)] AddressChange(size: Size, swap: bool, delay: Span) = (size, swap, delay)],
+            #[doc(hidden)]
+            Dns { nodes: Vec<NodeId>, failure: LookupFailure, restart: bool }
+                => [#[doc(hidden)] Dns(size: Size, failure: LookupFailure, restart: bool) = (size, failure, restart)],
+            ;
+            FilteredPartition { blocked: Vec<Pair>, shape: PartitionShape, filter: PacketFilter },
+            NarrowLinks { impaired: Vec<Pair>, scope: LinkScope, conditions: LinkConditions, mtu: u16 },
         }
     };
 }
@@ -103,6 +123,7 @@ mod tests {
         let mut registered: Vec<&str> = KINDS.iter().map(|kind| kind.name).collect();
         names.retain(|name| name != "registry");
         names.sort();
+        names.dedup();
         registered.sort_unstable();
         assert_eq!(names, registered);
     }
@@ -112,7 +133,7 @@ mod tests {
         let empty = crate::reading::Node::parse("{}").expect("an empty map is valid YAML");
         for kind in KINDS {
             let read = read_kind(kind.name, &empty, Some(3), &mut crate::reading::Reader::default());
-            let has_defaults = matches!(kind.name, "lost-replies" | "connection-reset");
+            let has_defaults = matches!(kind.name, "lost-replies" | "connection-reset" | "connection-drop");
             assert_eq!(read.is_some(), has_defaults, "{}", kind.name);
         }
     }

@@ -30,7 +30,9 @@ pub mod kinds;
 #[cfg(not(without_legacy))]
 mod legacy;
 pub mod link;
+mod lookups;
 pub mod nodes;
+mod packets;
 mod partition_shape;
 mod primitives;
 mod requirements;
@@ -42,6 +44,8 @@ mod trigger;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::kinds::registry::{FAULT_KINDS, FAULT_SPECS, Fault, FaultKind, KINDS, Variant, read_kind};
+    pub use crate::lookups::LookupFailure;
+    pub use crate::packets::{PacketChoice, PacketFilter, Protocol};
 }
 
 pub use active::{ActiveFaults, Pair};

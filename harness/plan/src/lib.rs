@@ -77,6 +77,7 @@ pub mod internal {
     pub use crate::ring::{Coordinators, members_at_end, topology_at_end};
     pub use crate::schedule::separates_nodes;
     pub use crate::subject::standard::Omission;
+    pub use crate::subject_faults::NODE_PORT;
     pub use crate::swarm::make_swarm_plan;
     pub use crate::trials::{PromiseTrial, scenario_trials};
     pub use crate::types::{Plan, PlannedFault};

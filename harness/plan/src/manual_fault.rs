@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
 use hearsay_faults::internal::{FAULT_KINDS, read_kind};
-use hearsay_faults::internal::{Fault, KINDS};
-use hearsay_faults::kind::FAULT_MIN_MS;
+use hearsay_faults::internal::{Fault, KINDS, PacketChoice};
+use hearsay_faults::kind::{FAULT_MIN_MS, Kind};
+use hearsay_faults::kinds::{Links, Partition};
 use hearsay_faults::link::LinkScope;
 use hearsay_faults::reading::{Key, Mistake, Node, Place, Reader, Value, join, show_ms};
 use hearsay_faults::{KindDoc, PartitionShape, Target};
@@ -81,7 +82,7 @@ impl<'a> ManualFault<'a> {
         let targets = self.resolve_targets(&cluster, leader)?;
         let mut fault = match self.kind.name {
             "partition" if !targets.is_empty() => self.partition(&targets, &cluster)?,
-            "lost-replies" | "connection-reset" => self.disruption(&targets, &cluster, number)?,
+            "lost-replies" | "connection-reset" | "connection-drop" => self.disruption(&targets, &cluster, number)?,
             "links" if !targets.is_empty() => limit_links(self.draw(members, number)?, &targets)?,
             _ if targets.is_empty() => self.draw(members, number)?,
             _ => self.draw(&targets, number)?,
@@ -101,6 +102,7 @@ impl<'a> ManualFault<'a> {
                     .to_owned());
             }
         }
+        let fault = fault.limited_to(self.packets()?);
         self.check(&fault, &targets)?;
 
         let planned = PlannedFault { id: format!("f{number}"), at_ms: 0, duration_ms: FAULT_MIN_MS, fault };
@@ -201,6 +203,20 @@ impl<'a> ManualFault<'a> {
             (Some(Target::Zone), _) => Err("only a campaign can choose a random zone\nhelp: name the zone".to_owned()),
             (callers, _) => Ok(callers),
         }
+    }
+
+    /// Reads the keys that limit a fault to some packets.
+    fn packets(&self) -> Result<PacketChoice, String> {
+        let keys = match self.kind.name {
+            Partition::NAME => Partition::PARAMETERS,
+            Links::NAME => Links::PARAMETERS,
+            _ => return Ok(PacketChoice::All),
+        };
+        let parameters = Node { place: PLACE, value: Value::Map(self.parameters.clone()) };
+        let mut reader = Reader::default();
+        let fields = reader.section(&parameters, self.kind.name, keys);
+        let packets = fields.and_then(|fields| PacketChoice::read(&fields, &mut reader));
+        reader.mistakes.pop().map_or(Ok(packets.unwrap_or_default()), |error| Err(self.describe(error)))
     }
 
     fn has_nodes_key(&self) -> bool {

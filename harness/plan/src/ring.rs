@@ -204,6 +204,11 @@ pub(super) fn assign_members(
                     && rng.random_range(0..2) == 0;
                 let targets = match changing_node.filter(|_| targets_changing_node) {
                     Some(changing_node) => vec![changing_node],
+                    // The nodes that joined later move too, because they announce their addresses in another way.
+                    None if matches!(fault, Fault::AddressChange { .. }) => {
+                        let count = if wanted.len() == usize::from(founders) { available.len() } else { wanted.len() };
+                        BTreeSet::from_iter(available.sample(&mut rng, count).copied()).into_iter().collect()
+                    }
                     None => {
                         let mut targets: Vec<NodeId> =
                             wanted.iter().filter(|node| available.contains(node)).copied().collect();

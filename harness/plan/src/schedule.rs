@@ -37,7 +37,7 @@ use super::Phases;
 use super::ring::assign_members;
 use crate::campaign::internal::{Campaign, FaultKind, FaultSchedule, Variant};
 use crate::campaign::{FAULTS_MAX, Span, expects_convergence};
-use crate::internal::{Fault, PlannedFault};
+use crate::internal::{Fault, PacketChoice, PlannedFault};
 use crate::targets::Cluster;
 pub(crate) use repairs::isolate_restored_nodes;
 pub use repairs::separates_nodes;
@@ -90,6 +90,8 @@ pub(super) fn generate_faults(schedule: &FaultSchedule, campaign: &Campaign, see
     let triggers = all.iter_mut().enumerate().filter_map(trigger).collect();
 
     let follows_zone: Vec<bool> = all.iter().map(|placed| placed.follows_zone).collect();
+    let mut packets: SortedMap<_, _> =
+        all.iter().enumerate().map(|(position, placed)| (id(position), placed.packets.clone())).collect();
     let placed = all.into_iter().enumerate();
     let planned = placed.map(|(position, placed)| PlannedFault {
         id: id(position),
@@ -102,13 +104,18 @@ pub(super) fn generate_faults(schedule: &FaultSchedule, campaign: &Campaign, see
     if schedule.spares > 0 || planned.iter().any(|planned| planned.fault.changes_ring()) {
         assign_members(&mut planned, &follows_zone, &sampler.cluster, schedule.spares, seed);
     }
-    Generated { faults: planned, leader_faults, triggers }
+    let limit = |planned: PlannedFault| PlannedFault {
+        fault: planned.fault.limited_to(packets.remove(&planned.id).unwrap_or_default()),
+        ..planned
+    };
+    Generated { faults: planned.into_iter().map(limit).collect(), leader_faults, triggers }
 }
 
 /// A sampled fault that has no start time yet.
 #[derive(Clone)]
 struct SampledFault {
     fault: Fault,
+    packets: PacketChoice,
     follows_zone: bool,
     at_leader: bool,
     triggered: Option<Triggered>,
@@ -146,6 +153,7 @@ impl FaultSampler<'_> {
         SampledFault {
             triggered: sample_trigger(schedule, kind, variant, &fault, &self.cluster, &mut targets),
             fault,
+            packets: kind.packets.clone(),
             follows_zone: self.cluster.follows_zone(kind),
             at_leader: kind.target.as_ref().map_or(schedule.at_leader, |target| *target == Target::Leader),
             isolates_changes: self.cluster.subject.is_some(),
@@ -232,6 +240,7 @@ struct Placed {
     until_ms: u64,
     quiet_ms: u64,
     fault: Fault,
+    packets: PacketChoice,
     follows_zone: bool,
     at_leader: bool,
     triggered: Option<Triggered>,
@@ -239,8 +248,8 @@ struct Placed {
 
 impl Placed {
     fn new(sampled: SampledFault, from_ms: u64) -> Placed {
-        let SampledFault { fault, follows_zone, at_leader, triggered, quiet_ms, length_ms, .. } = sampled;
-        Placed { from_ms, until_ms: from_ms + length_ms, quiet_ms, fault, follows_zone, at_leader, triggered }
+        let SampledFault { fault, packets, follows_zone, at_leader, triggered, quiet_ms, length_ms, .. } = sampled;
+        Placed { from_ms, until_ms: from_ms + length_ms, quiet_ms, fault, packets, follows_zone, at_leader, triggered }
     }
 
     /// Returns the crash that provokes the event of this fault. That crash takes over the aim at the
@@ -252,6 +261,7 @@ impl Placed {
             from_ms: self.from_ms - if triggered.is_failover { 1 } else { FAULT_MIN_MS },
             until_ms: self.from_ms + u64::from(triggered.is_failover),
             quiet_ms: 0,
+            packets: PacketChoice::All,
             follows_zone: false,
             at_leader: std::mem::take(&mut self.at_leader) || triggered.is_failover,
             triggered: None,

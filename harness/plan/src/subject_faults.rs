@@ -3,11 +3,14 @@
 
 use hearsay_core::NodeId;
 use hearsay_faults::Target;
-use hearsay_faults::internal::{Fault, FaultKind};
+use hearsay_faults::internal::{Fault, FaultKind, Protocol};
 use hearsay_faults::reading::{Mistake, Node, Reader, Value};
 use hearsay_workloads::stream;
 
 use crate::Subject;
+
+/// The port of Hearsay's own nodes in a run. Each node has its own address.
+pub const NODE_PORT: u16 = 7100;
 
 /// Returns the message and the help if a fault cannot be injected on one of `nodes`. `subject` is
 /// `None` for Hearsay's own node.
@@ -15,6 +18,17 @@ pub(crate) fn problem(fault: &Fault, nodes: &[NodeId], subject: Option<&Subject>
     let (name, kind) = (fault.custom_name(), fault.kind());
     if fault.changes_ring() {
         return membership_problem(fault, subject?);
+    }
+    let needs_network = fault.affects_names() || matches!(fault, Fault::FilteredPartition { .. });
+    if needs_network && subject.is_some_and(|subject| subject.maelstrom().is_some()) {
+        let message = format!("`{}` is not available for Maelstrom nodes, which use no real network", fault.title());
+        return Some((message, "use `crash`, or a partition without `protocol`, `ports` and `reject`".to_owned()));
+    }
+    if let (Fault::FilteredPartition { filter, .. }, None) = (fault, subject)
+        && !filter.blocks(Protocol::Udp, NODE_PORT)
+    {
+        let message = format!("the partition has no effect, because Hearsay's own node uses only UDP port {NODE_PORT}");
+        return Some((message, "use `protocol: udp`, and remove `ports`".to_owned()));
     }
     if fault.disrupts_connections() {
         let reason = match subject {
@@ -81,7 +95,7 @@ pub(crate) fn check_entry(item: &Node, kind: &FaultKind, nodes: u16, subject: Op
         Some(Target::Nodes(candidates)) => candidates.clone(),
         _ => (1..=nodes).map(NodeId).collect(),
     };
-    let sample = variant.draw(nodes, &mut stream(0, "fault-sample", 0));
+    let sample = variant.draw(nodes, &mut stream(0, "fault-sample", 0)).limited_to(kind.packets.clone());
     if let Some((message, help)) = problem(&sample, &candidates, subject) {
         reader.note(Mistake::new(item.place, message).help(help));
     }

@@ -253,7 +253,11 @@ impl<'a> Cluster<'a> {
 
     /// Replaces the clients of a fault on connections with other callers.
     pub(crate) fn set_callers(&self, fault: &mut Fault, callers: Option<&Target>) {
-        let (Fault::LostReplies { pairs, .. } | Fault::ConnectionReset { pairs, .. }) = fault else { return };
+        let (Fault::LostReplies { pairs, .. } | Fault::ConnectionReset { pairs, .. } | Fault::ConnectionDrop { pairs }) =
+            fault
+        else {
+            return;
+        };
         let Some(callers) = callers.map(|callers| self.nodes(callers)) else { return };
 
         let all = pairs.iter().flat_map(|&(server, _)| callers.iter().map(move |&node| (server, Endpoint::Node(node))));

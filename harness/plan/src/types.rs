@@ -219,6 +219,16 @@ impl Plan {
         self.faults.iter().filter_map(|planned| planned.fault.ring_change()).collect()
     }
 
+    /// Returns whether a fault changes the results of name lookups.
+    pub fn affects_names(&self) -> bool {
+        self.faults.iter().any(|planned| planned.fault.affects_names())
+    }
+
+    /// Returns whether a fault gives a node another address.
+    pub fn changes_addresses(&self) -> bool {
+        self.faults.iter().any(|planned| matches!(planned.fault, Fault::AddressChange { .. }))
+    }
+
     /// Returns whether clients send operations to a node. A subject can have roles that serve none.
     pub fn serves_clients(&self, node: NodeId) -> bool {
         self.subject.as_ref().is_none_or(|subject| subject.serves_clients(node))
@@ -257,6 +267,9 @@ impl Plan {
             }
             None if self.waits_for_events() => {
                 Err("a fault cannot wait for an event in the simulator, whose nodes have no files or logs".to_owned())
+            }
+            None if self.faults.iter().any(|planned| matches!(planned.fault, Fault::NarrowLinks { .. })) => {
+                Err("`mtu` has no effect in the simulator, which does not split messages into packets".to_owned())
             }
             None => Ok(()),
             Some(subject) => Err(format!("{} cannot be simulated; only Hearsay's own node can", subject.name)),

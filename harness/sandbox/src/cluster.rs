@@ -14,8 +14,8 @@ use anyhow::{Context, anyhow};
 use hearsay_core::NodeId;
 use hearsay_node::certificates::Authority;
 use hearsay_node::client::ClientEndpoint;
-use hearsay_node::config::internal::NodeConfig;
-use hearsay_node::config::{CertificatePaths, JoinConfig, Member, ZoneConfig};
+use hearsay_node::config::internal::{Address, JoinConfig, NodeConfig};
+use hearsay_node::config::{CertificatePaths, Member, ZoneConfig};
 use rustix::process::{Pid, getpriority_process, setpriority_pgrp};
 use tokio::sync::mpsc;
 
@@ -28,7 +28,7 @@ use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_engine::store::RunDirectory;
 use hearsay_faults::{Endpoint, RingChange};
 use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::internal::{NODE_PORT, Plan};
 
 use super::connections::Connections;
 use super::firewall::{Firewall, FirewallKind};
@@ -39,8 +39,6 @@ use super::process::Place;
 use super::system::System;
 use super::{DiskPlace, Network, NodeDied, NodePlaces, Nodes, Sandbox};
 
-/// The port of every node. Each node has its own address.
-const PORT: u16 = 7100;
 /// The name of the cluster in its certificates.
 const CLUSTER: &str = "hearsay";
 /// The startup timeout grows with the cluster, because all nodes create their stores at the same
@@ -71,7 +69,7 @@ pub struct Cluster {
     pub observer: Arc<Observer>,
     /// The clients' socket.
     pub clients: Arc<ClientEndpoint>,
-    /// The addresses at which clients reach the nodes.
+    /// The addresses at which clients reach the nodes until a fault changes them.
     pub addresses: Arc<BTreeMap<NodeId, SocketAddr>>,
     /// The reason why the nodes fell back to plain directories, if they did.
     pub plain_disks: Option<String>,
@@ -96,8 +94,11 @@ impl Cluster {
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
         let nodes: Vec<NodeId> = all_nodes(plan).into_iter().collect();
         let members = &nodes;
-        let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
-        let address = |&node: &NodeId| (node, SocketAddr::from((network.node_address(node), PORT)));
+        let uses_names = plan.affects_names();
+        let network = Arc::new(
+            Network::build(sandbox, members, &BTreeMap::new(), uses_names).context("could not create the network")?,
+        );
+        let address = |&node: &NodeId| (node, SocketAddr::from((network.node_address(node), NODE_PORT)));
         let addresses: Arc<BTreeMap<_, _>> = Arc::new(members.iter().map(address).collect());
 
         let authority = Authority::generate(CLUSTER).context("could not generate the cluster's certificates")?;
@@ -118,6 +119,10 @@ impl Cluster {
         let clock_file = |&node: &NodeId| (node, configurations.join(format!("{node}.clock")));
         let clock_files: BTreeMap<_, _> =
             if skewed { members.iter().map(clock_file).collect() } else { BTreeMap::new() };
+        let configured = |node: NodeId| {
+            if uses_names { Address::Name(node.to_string(), NODE_PORT) } else { Address::Ip(addresses[&node]) }
+        };
+        let mut movable = BTreeMap::new();
         let mut places = BTreeMap::new();
         for &node in members {
             let name = node.to_string();
@@ -139,7 +144,7 @@ impl Cluster {
                     certificate: configurations.join(format!("{name}.pem")),
                     key: configurations.join(format!("{name}.key")),
                 },
-                members: known.map(|&node| (Member(node), addresses[&node])).collect(),
+                members: known.map(|&node| (Member(node), configured(node))).collect(),
                 settings: hearsay_core::internal::ClusterConfig { members: initial_members, ..plan.cluster.clone() },
                 clock_correction: clock_files.get(&node).cloned(),
                 log: "info".to_owned(),
@@ -152,15 +157,23 @@ impl Cluster {
             let path = configurations.join(format!("{name}.yaml"));
             let text = config.to_yaml().map_err(|reason| anyhow!("{}: {reason}", path.display()))?;
             fs::write(&path, text).with_context(|| format!("could not write {}", path.display()))?;
+            if uses_names && config.join.is_some() {
+                movable.insert(node, config);
+            }
             places.insert(node, NodePlaces { log: logs.join(format!("{name}.log")), disk });
         }
 
         let planted = plan.planted.clone();
+        let current = Arc::clone(&network);
         let factory = Arc::new(move |node: NodeId| {
+            let path = configurations.join(format!("{node}.yaml"));
+            if let Some(config) = movable.get(&node) {
+                update_join_address(config.clone(), &current, &path);
+            }
             // This program contains the node. This path works even after a rebuild has replaced the
             // executable.
             let mut command = Command::new("/proc/self/exe");
-            command.arg("node").arg("--config").arg(configurations.join(format!("{node}.yaml")));
+            command.arg("node").arg("--config").arg(path);
             // The huge pages that the simulator gains from would double the memory of an idle node.
             command.env("MIMALLOC_ALLOW_THP", "0");
             if let Some(bug) = &planted {
@@ -184,7 +197,7 @@ impl Cluster {
         };
         let own_socket =
             UdpSocket::bind((network.harness_address(), 0)).context("could not open a socket for the harness")?;
-        let observer = Arc::new(Observer::new(endpoint("harness", own_socket)?, &addresses));
+        let observer = Arc::new(Observer::new(endpoint("harness", own_socket)?, &addresses).following(&network));
         let clients_socket = network.clients_socket().context("could not open a socket for the clients")?;
         let clients = endpoint("clients", clients_socket)?;
         Ok((Cluster { network, nodes, observer, clients, addresses, clock_files, plain_disks }, died))
@@ -245,7 +258,7 @@ impl System for Cluster {
     }
 
     fn machine(&self, firewall: Box<dyn Firewall>) -> Machine {
-        let clients_path = Arc::new(Observer::new(Arc::clone(&self.clients), &self.addresses));
+        let clients_path = Arc::new(Observer::new(Arc::clone(&self.clients), &self.addresses).following(&self.network));
         Machine::new(firewall, self.nodes.clone())
             .with_observers(Arc::clone(&self.observer), clients_path)
             .with_clock_files(self.clock_files.clone())
@@ -266,7 +279,10 @@ impl System for Cluster {
         operations: VecDeque<PlannedOperation>,
     ) -> NodeClient {
         let process = ClientProcess::new(slot, slots, settings, operations);
-        NodeClient::new(process, Connections::new(Arc::clone(&self.clients), Arc::clone(&self.addresses)))
+        NodeClient::new(
+            process,
+            Connections::new(Arc::clone(&self.clients), Arc::clone(&self.addresses)).following(&self.network),
+        )
     }
 }
 
@@ -288,13 +304,21 @@ impl Place for LowPriority {
     }
 }
 
+/// Writes the current address of a node that joined later to its file, as an operator would after a move.
+fn update_join_address(mut config: NodeConfig, network: &Network, path: &Path) {
+    let address = (network.node_address(config.node.0), NODE_PORT).into();
+    config.join.iter_mut().for_each(|join| join.address = Address::Ip(address));
+    // After an error, the node reports that it cannot use its file or its former address.
+    let _ = config.to_yaml().map(|text| fs::write(path, text));
+}
+
 /// Returns the join configuration of a node that is not a member at the start.
 fn join_config(plan: &Plan, node: NodeId, address: SocketAddr) -> Option<JoinConfig> {
     let replaced = plan.faults.iter().find_map(|planned| match planned.fault.ring_change() {
         Some(RingChange::Replace { node: dead, by }) if by == node => Some(Member(dead)),
         _ => None,
     });
-    let join = JoinConfig { address, replaces: replaced };
+    let join = JoinConfig { address: Address::Ip(address), replaces: replaced };
     (!plan.cluster.members.contains(&node)).then_some(join)
 }
 

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_node::client::{ClientEndpoint, ConnectionPool, RequestError};
 
+use crate::Network;
 use hearsay_engine::client::CallError;
 use hearsay_plan::SMALL_CLUSTER_MAX;
 
@@ -21,6 +22,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_000);
 pub struct Connections {
     endpoint: Arc<ClientEndpoint>,
     addresses: Arc<BTreeMap<NodeId, SocketAddr>>,
+    network: Option<Arc<Network>>,
     open: ConnectionPool,
 }
 
@@ -29,7 +31,12 @@ impl Connections {
     /// because thousands of handshakes and keep-alives would cost more than the workload.
     pub fn new(endpoint: Arc<ClientEndpoint>, addresses: Arc<BTreeMap<NodeId, SocketAddr>>) -> Connections {
         let open = if addresses.len() > SMALL_CLUSTER_MAX { endpoint.pool() } else { ConnectionPool::default() };
-        Connections { endpoint, addresses, open }
+        Connections { endpoint, addresses, network: None, open }
+    }
+
+    /// Makes new connections use the current addresses of the nodes.
+    pub(crate) fn following(self, network: &Arc<Network>) -> Self {
+        Self { network: Some(Arc::clone(network)), ..self }
     }
 
     /// Sends a request to `node`, connecting first if necessary. `timeout` covers both steps.
@@ -45,7 +52,8 @@ impl Connections {
     ) -> Result<ClientResponse, CallError> {
         let deadline = Instant::now() + timeout;
         let address = self.addresses.get(&node).expect("a plan names members only");
-        let dial = || Box::pin(self.endpoint.connect(node, *address, timeout.min(CONNECT_TIMEOUT)));
+        let address = follow(self.network.as_deref(), &self.open, node, *address);
+        let dial = || Box::pin(self.endpoint.connect(node, address, timeout.min(CONNECT_TIMEOUT)));
         // Without a connection, the request was definitely not sent.
         let connection =
             self.open.get_or_dial(node, dial).await.map_err(|error| CallError::NotSent(error.to_string()))?;
@@ -62,4 +70,19 @@ impl Connections {
             RequestError::Unknown(_) => CallError::Unknown(error.to_string()),
         })
     }
+}
+
+/// Returns the address that a node has now, and discards a connection to a former address.
+pub(crate) fn follow(
+    network: Option<&Network>,
+    pool: &ConnectionPool,
+    node: NodeId,
+    initial: SocketAddr,
+) -> SocketAddr {
+    let Some(network) = network else { return initial };
+    let address = (network.node_address(node), initial.port()).into();
+    if let Some(outdated) = pool.get(node).filter(|connection| connection.address() != address) {
+        pool.discard(&outdated);
+    }
+    address
 }

@@ -259,7 +259,7 @@ async fn start_run_and_stop<S: System>(
 /// Returns the fault primitives of a started system, without link faults.
 pub(super) fn machine_for(plan: &Plan, system: &impl System, firewall: Box<dyn Firewall>) -> Machine {
     let stop_timeout = plan.subject.as_ref().map(hearsay_plan::Subject::stop_timeout);
-    system.machine(firewall).with_network(Arc::clone(system.network())).with_leave_within(
+    system.machine(firewall).with_network(Arc::clone(system.network()), plan.subject.as_ref()).with_leave_within(
         stop_timeout.unwrap_or(Duration::from_millis(plan.cluster.request_timeout_ms) + LEAVE_MARGIN),
     )
 }

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
+use hearsay_faults::internal::{PacketFilter, Protocol};
 use serde::{Deserialize, Serialize};
 
 mod iptables;
@@ -32,6 +33,39 @@ pub trait Firewall: Send {
     /// Returns the number of packets dropped per pair since the firewall was opened. Pairs without
     /// drops may be missing.
     fn drops(&mut self) -> Result<BTreeMap<AddressPair, u64>, FirewallError>;
+
+    /// Replaces the filters for forwarded packets. [`Firewall::drops`] includes the packets that they block.
+    /// Returns `false` if this firewall has no filters.
+    #[doc(hidden)]
+    fn set_filters(&mut self, _filters: &[(Vec<AddressPair>, PacketFilter)]) -> Result<bool, FirewallError> {
+        Ok(false)
+    }
+}
+
+/// One of the rules that implement a filter. A packet meets the rules in order.
+#[derive(Clone, Copy)]
+struct Rule {
+    protocol: Option<Protocol>,
+    port: Option<(PortField, u16)>,
+}
+
+/// A port in a TCP or UDP header, with its offset.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PortField {
+    Source = 0,
+    Destination = 2,
+}
+
+fn rules_of(filter: &PacketFilter) -> Vec<Rule> {
+    let protocols = match (filter.protocol, &filter.ports) {
+        (Some(protocol), _) => vec![Some(protocol)],
+        (None, Some(_)) => vec![Some(Protocol::Tcp), Some(Protocol::Udp)],
+        // TCP is rejected in its own way.
+        (None, None) => vec![Some(Protocol::Tcp), None],
+    };
+    let both_fields = |&port: &u16| [PortField::Source, PortField::Destination].map(|field| Some((field, port)));
+    let ports = filter.ports.as_ref().map_or(vec![None], |ports| ports.iter().flat_map(both_fields).collect());
+    protocols.into_iter().flat_map(|protocol| ports.iter().map(move |&port| Rule { protocol, port })).collect()
 }
 
 /// A choice of firewall implementation.

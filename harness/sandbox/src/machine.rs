@@ -15,6 +15,8 @@
 
 mod disks;
 mod links;
+mod network;
+mod partitions;
 mod stopping;
 mod subject_faults;
 
@@ -32,8 +34,8 @@ use hearsay_node::clock_correction::Correction;
 use nix::errno::Errno;
 use tokio::sync::watch;
 
-use super::addresses;
-use super::firewall::{AddressPair, Firewall};
+use self::partitions::Partitions;
+use super::firewall::Firewall;
 use super::links::BadLinks;
 use super::node_disk::{contents, damage};
 use super::observer::Observer;
@@ -45,6 +47,7 @@ use crate::backup::Backup;
 use crate::disk::Disk;
 use crate::event_watch::EventWatch;
 use crate::recorder::Recorder;
+use hearsay_faults::internal::{LookupFailure, PacketFilter};
 use hearsay_faults::kinds::FailureMode;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
@@ -52,10 +55,6 @@ use hearsay_faults::{
     PausedProcess, Primitives, Reading, Step, Syncs, Trigger, micros,
 };
 
-/// The UDP port that probes are sent to.
-const DISCARD_PORT: u16 = 9;
-/// The time that a probe gets to reach the firewall.
-const PROBE_TIME: Duration = Duration::from_millis(20);
 /// The default timeout for a graceful shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum time that a kill waits for a write to be acknowledged.
@@ -75,8 +74,10 @@ pub struct Machine {
     operator: Option<Arc<dyn Operator>>,
     /// The file from which each node reads its clock skew.
     clock_files: BTreeMap<NodeId, PathBuf>,
-    /// The network on which probes are sent.
     network: Option<Arc<crate::Network>>,
+    has_silent_power_cuts: bool,
+    /// Whether a power cut counts only if a disk has files.
+    needs_files: bool,
     leave_within: Duration,
     recorder: Arc<OnceLock<Recorder>>,
     pub(crate) events: Arc<EventWatch>,
@@ -88,7 +89,7 @@ pub struct Machine {
 }
 
 struct Tools {
-    firewall: Box<dyn Firewall>,
+    partitions: Partitions,
     /// The link emulator, or the reason why it is unavailable.
     links: Result<BadLinks, String>,
 }
@@ -100,11 +101,13 @@ impl Machine {
         Machine {
             began: Mutex::new(Instant::now()),
             nodes,
-            tools: Arc::new(Mutex::new(Tools { firewall, links })),
+            tools: Arc::new(Mutex::new(Tools { partitions: Partitions::new(firewall), links })),
             observers: None,
             operator: None,
             clock_files: BTreeMap::new(),
             network: None,
+            has_silent_power_cuts: false,
+            needs_files: true,
             leave_within: SHUTDOWN_TIMEOUT,
             recorder: Arc::default(),
             events: Arc::default(),
@@ -134,10 +137,6 @@ impl Machine {
     /// Sets the files from which the nodes read their clock skew.
     pub fn with_clock_files(self, clock_files: BTreeMap<NodeId, PathBuf>) -> Machine {
         Machine { clock_files, ..self }
-    }
-
-    pub(crate) fn with_network(self, network: Arc<crate::Network>) -> Machine {
-        Machine { network: Some(network), ..self }
     }
 
     /// Sets the timeout for a graceful shutdown.
@@ -283,8 +282,13 @@ impl Primitives for Machine {
     }
 
     async fn start(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
+        let network = self.network.clone();
         let start = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
             let began = Instant::now();
+            network
+                .iter()
+                .try_for_each(|network| network.turn_on(node))
+                .map_err(|error| failed(&format!("cannot boot the machine of {node}"), error))?;
             let started = machine.nodes.start(node);
             evidence.took(began.elapsed());
             match started {
@@ -388,38 +392,57 @@ impl Primitives for Machine {
     }
 
     async fn block(&self, evidence: &mut Evidence, pairs: &BTreeSet<Pair>) -> HarnessResult<bool> {
-        let wanted: BTreeSet<AddressPair> = pairs.iter().map(to_addresses).collect();
-        let block = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
-            let firewall = &mut machine.tools.firewall;
-            let began = Instant::now();
-            firewall.apply(&wanted).map_err(harness_error)?;
-            evidence.took(began.elapsed());
-            let as_wanted = firewall.blocked().map_err(harness_error)? == wanted;
-            evidence.say(format!(
-                "One {} transaction took {} us. The rules read back from the kernel {}.",
-                firewall.name(),
-                evidence.took_us,
-                if as_wanted { "match" } else { "do NOT match" },
-            ));
-            Ok(as_wanted)
-        };
-        self.run_blocking(evidence, block).await
+        let pairs = pairs.clone();
+        self.run_blocking(evidence, move |machine, evidence| machine.tools.partitions.block(evidence, pairs)).await
     }
 
     async fn dropped(&self) -> HarnessResult<BTreeMap<Pair, u64>> {
-        let drops = lock(&self.tools).firewall.drops().map_err(harness_error)?;
-        let named = |((from, to), count)| Some(((addresses::owner(from)?, addresses::owner(to)?), count));
-        Ok(drops.into_iter().filter_map(named).collect())
+        lock(&self.tools).partitions.dropped().cloned()
     }
 
     async fn send_probes(&self, pairs: &[Pair]) -> HarnessResult<()> {
-        let Some(network) = &self.network else { return Ok(()) };
-        for &(from, to) in pairs {
-            let send = || network.socket_at(from, 0)?.send_to(&[], (addresses::endpoint(to), DISCARD_PORT));
-            send().map_err(|error| failed(&format!("the probe from {from} to {to}"), error))?;
-        }
-        tokio::time::sleep(PROBE_TIME).await;
-        Ok(())
+        self.probe(pairs, &PacketFilter::default()).await
+    }
+
+    async fn set_filter(&self, evidence: &mut Evidence, pairs: &[Pair], filter: &PacketFilter) -> HarnessResult<()> {
+        let pairs = pairs.to_vec();
+        let filter = filter.clone();
+        self.run_blocking(evidence, move |machine, evidence| {
+            machine.tools.partitions.set_filter(evidence, pairs, filter)
+        })
+        .await
+    }
+
+    async fn probe_filter(&self, pairs: &[Pair], filter: &PacketFilter) -> HarnessResult<()> {
+        self.probe(pairs, filter).await
+    }
+
+    async fn silence(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> HarnessResult<()> {
+        self.turn_off(evidence, nodes)
+    }
+
+    async fn change_addresses(&self, evidence: &mut Evidence, nodes: &[NodeId], swap: bool) -> HarnessResult<bool> {
+        self.move_nodes(evidence, nodes.to_vec(), swap).await
+    }
+
+    fn update_names(&self, nodes: &[NodeId]) {
+        self.network.iter().for_each(|network| nodes.iter().for_each(|&node| network.names.publish(node)));
+    }
+
+    async fn set_lookups(
+        &self,
+        evidence: &mut Evidence,
+        nodes: &[NodeId],
+        failure: Option<LookupFailure>,
+    ) -> HarnessResult<bool> {
+        self.fail_lookups(evidence, nodes.to_vec(), failure).await
+    }
+
+    async fn limit_packet_size(&self, evidence: &mut Evidence, bytes: u16) -> HarnessResult<()> {
+        let blocked = lock(&self.tools).partitions.obstructed();
+        self.in_emulator(evidence, move |links, evidence| links.set_mtu(evidence, bytes, &blocked))
+            .await?
+            .map_err(HarnessError)
     }
 
     async fn impair(
@@ -429,12 +452,13 @@ impl Primitives for Machine {
         conditions: LinkConditions,
         blocked: &BTreeSet<Pair>,
     ) -> HarnessResult<Result<(), String>> {
-        let (pairs, blocked) = (pairs.to_vec(), blocked.clone());
+        let pairs = pairs.to_vec();
+        let blocked = blocked | &lock(&self.tools).partitions.obstructed();
         self.in_emulator(evidence, move |links, evidence| links.inject(evidence, &pairs, conditions, &blocked)).await
     }
 
     async fn restore_links(&self, evidence: &mut Evidence, blocked: &BTreeSet<Pair>) -> HarnessResult<()> {
-        let blocked = blocked.clone();
+        let blocked = blocked | &lock(&self.tools).partitions.obstructed();
         self.in_emulator(evidence, move |links, evidence| links.heal(evidence, &blocked)).await?.map_err(HarnessError)
     }
 
@@ -515,7 +539,9 @@ impl Primitives for Machine {
 
     async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> HarnessResult<bool> {
         let nodes = nodes.to_vec();
-        self.run_blocking(evidence, move |machine, evidence| machine.cut_power(evidence, &nodes, torn)).await
+        let needs_files = self.needs_files;
+        self.run_blocking(evidence, move |machine, evidence| machine.cut_power(evidence, &nodes, torn, needs_files))
+            .await
     }
 
     async fn damage_disk(&self, evidence: &mut Evidence, node: NodeId, seed: u64) -> HarnessResult<u64> {
@@ -584,10 +610,6 @@ fn harness_error(error: impl std::fmt::Display) -> HarnessError {
 
 fn failed(what: &str, error: impl std::fmt::Display) -> HarnessError {
     HarnessError(format!("{what}: {error}"))
-}
-
-fn to_addresses(&(from, to): &Pair) -> AddressPair {
-    (addresses::endpoint(from), addresses::endpoint(to))
 }
 
 /// Returns the disk of a node, unless it is a plain directory.

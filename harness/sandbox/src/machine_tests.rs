@@ -10,6 +10,7 @@ use nix::unistd::Pid;
 
 use super::*;
 use crate::FirewallError;
+use crate::firewall::AddressPair;
 use crate::process::{CommandFactory, DiskPlace, Here, NodePlaces};
 use hearsay_faults::{Endpoint, Injector};
 use hearsay_plan::PartitionShape;

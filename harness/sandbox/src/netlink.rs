@@ -20,6 +20,8 @@ use rtnetlink::sys::Socket;
 /// `NLM_F_REQUEST`: every message to the kernel carries it.
 pub(crate) const REQUEST: u16 = 0x1;
 const ACK: u16 = 0x4;
+/// `NLM_F_REPLACE`: replace the object if it exists.
+pub(crate) const REPLACE: u16 = 0x100;
 /// `NLM_F_EXCL`: fail when the object exists.
 pub(crate) const EXCL: u16 = 0x200;
 /// `NLM_F_CREATE`: create the object.

@@ -16,6 +16,8 @@
 //! Invariant: a namespace has no name on the host, and exists only as long as the [`Network`] or a
 //! process inside it does.
 
+mod machines;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
@@ -24,6 +26,7 @@ use std::os::fd::{AsRawFd, RawFd};
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::process::{Child, Command};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
@@ -37,10 +40,11 @@ use rtnetlink::packet_route::route::{RouteScope, RouteType};
 use rtnetlink::sys::protocols::NETLINK_ROUTE;
 use rtnetlink::{AddressMessageBuilder, LinkMessageBuilder, LinkUnspec, LinkVeth, RouteMessageBuilder};
 
-use super::addresses;
+use super::addresses::{self, AddressBook};
+use super::host::dns::NameServer;
 use super::host::names;
 use super::inside::Sandbox;
-use super::netlink::{Batch, CREATE, EXCL, Netlink, NetlinkError, attribute};
+use super::netlink::{Batch, CREATE, EXCL, Netlink, NetlinkError, REPLACE, attribute};
 use hearsay_faults::Endpoint;
 
 const NAMESPACE: &str = "/proc/thread-self/ns/net";
@@ -79,7 +83,17 @@ impl NetworkError {
 /// The network of a sandbox. Dropping it destroys the namespaces that contain no process.
 #[derive(Debug)]
 pub struct Network {
-    spokes: BTreeMap<Endpoint, File>,
+    state: Mutex<State>,
+    pub(crate) names: NameServer,
+}
+
+#[derive(Debug)]
+struct State {
+    /// The namespace of each endpoint.
+    spokes: BTreeMap<Endpoint, Arc<File>>,
+    addresses: AddressBook,
+    /// The nodes whose machines are off.
+    silenced: BTreeSet<NodeId>,
 }
 
 impl Network {
@@ -94,6 +108,17 @@ impl Network {
         sandbox: &Sandbox,
         nodes: &[NodeId],
         host_names: &BTreeMap<String, BTreeSet<NodeId>>,
+    ) -> Result<Network, NetworkError> {
+        Network::build(sandbox, nodes, host_names, false)
+    }
+
+    /// Like [`Network::with_host_names`]. If faults may affect the names, only the name server knows them.
+    #[doc(hidden)]
+    pub fn build(
+        sandbox: &Sandbox,
+        nodes: &[NodeId],
+        host_names: &BTreeMap<String, BTreeSet<NodeId>>,
+        has_name_faults: bool,
     ) -> Result<Network, NetworkError> {
         let router = File::open(NAMESPACE).map_err(|e| NetworkError::new("cannot open the router's namespace", e))?;
         let ends: Vec<Endpoint> =
@@ -112,7 +137,8 @@ impl Network {
         for ends in ends.chunks(ROUTER_BATCH_NODES) {
             let mut batch = Batch::default();
             for &end in ends {
-                configure_router_side(&mut batch, end);
+                push(&mut batch, up(addresses::interface_index(end)), 0);
+                route_to(&mut batch, end, addresses::endpoint(end));
             }
             let last = batch.len() - 1;
             netlink.execute(batch, last).map_err(failed)?;
@@ -123,20 +149,33 @@ impl Network {
         // can check all of the router's ends.
         let mut spokes = BTreeMap::new();
         for (end, (namespace, mut inside)) in created? {
-            configure_far_side(&mut inside, end)
+            configure_far_side(&mut inside, end, addresses::endpoint(end))
                 .map_err(|e| NetworkError::netlink(format!("cannot set up the network of {end}"), e))?;
-            spokes.insert(end, namespace);
+            spokes.insert(end, Arc::new(namespace));
         }
 
         wait_until_active(&mut netlink, &ends)?;
-        names::configure_resolution(sandbox, nodes, host_names)
+        let names = names::configure_resolution(sandbox, nodes, host_names, has_name_faults)
             .map_err(|e| NetworkError::new("cannot set up name resolution", e))?;
-        Ok(Network { spokes })
+        let state = State { spokes, addresses: AddressBook::default(), silenced: BTreeSet::new() };
+        Ok(Network { state: Mutex::new(state), names })
     }
 
-    /// Returns the address of a node, even if the node is not part of this network.
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn addresses(&self) -> AddressBook {
+        self.state().addresses.clone()
+    }
+
+    pub(crate) fn address_of(&self, end: Endpoint) -> Ipv4Addr {
+        self.state().addresses.of(end)
+    }
+
+    /// Returns the current address of a node, even if the node is not part of this network.
     pub fn node_address(&self, node: NodeId) -> Ipv4Addr {
-        addresses::node(node)
+        self.address_of(Endpoint::Node(node))
     }
 
     /// Returns the address that all clients share.
@@ -157,7 +196,8 @@ impl Network {
     /// Returns the IDs of the processes in a node's network namespace.
     pub fn processes_in_node(&self, node: NodeId) -> Vec<u32> {
         let identity = |metadata: io::Result<fs::Metadata>| metadata.ok().map(|found| (found.dev(), found.ino()));
-        let namespace = self.spokes.get(&Endpoint::Node(node)).and_then(|namespace| identity(namespace.metadata()));
+        let namespace =
+            self.state().spokes.get(&Endpoint::Node(node)).and_then(|namespace| identity(namespace.metadata()));
         let all = fs::read_dir("/proc").into_iter().flatten().flatten();
         let pids = all.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
         // A zombie process is in no namespace.
@@ -179,7 +219,7 @@ impl Network {
 
     /// Returns a path through which another process can open the clients' namespace.
     pub(crate) fn clients_namespace(&self) -> PathBuf {
-        format!("/proc/{}/fd/{}", std::process::id(), self.spokes[&Endpoint::Clients].as_raw_fd()).into()
+        format!("/proc/{}/fd/{}", std::process::id(), self.state().spokes[&Endpoint::Clients].as_raw_fd()).into()
     }
 
     /// Returns a UDP socket in the clients' namespace, bound to a free port. Any thread can use it.
@@ -189,7 +229,7 @@ impl Network {
 
     /// Returns a UDP socket that is bound to the address of a node or of the clients.
     pub fn socket_at(&self, end: Endpoint, port: u16) -> io::Result<UdpSocket> {
-        self.in_namespace(end, || UdpSocket::bind((addresses::endpoint(end), port)))
+        self.in_namespace(end, || UdpSocket::bind((self.address_of(end), port)))
     }
 
     /// Returns an unconnected TCP socket in the namespace of a node or of the clients. Any thread
@@ -201,12 +241,12 @@ impl Network {
     /// Runs `work` in a thread inside an endpoint's namespace. Sockets and processes that it
     /// creates belong to that namespace.
     pub fn in_namespace<T: Send>(&self, end: Endpoint, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
-        let Some(namespace) = self.spokes.get(&end) else {
+        let Some(namespace) = self.state().spokes.get(&end).cloned() else {
             return Err(io::Error::new(io::ErrorKind::NotFound, format!("{end} is not part of this network")));
         };
         std::thread::scope(|scope| {
             let inside = || {
-                setns(namespace, CloneFlags::CLONE_NEWNET)?;
+                setns(&*namespace, CloneFlags::CLONE_NEWNET)?;
                 work()
             };
             std::thread::Builder::new().spawn_scoped(scope, inside)?.join().expect("work in a namespace does not panic")
@@ -232,13 +272,13 @@ fn create_spoke(end: Endpoint, router: RawFd) -> Result<(File, Netlink), Network
 
 /// Configures the inside of an endpoint's namespace. The interface is brought up by a separate
 /// message, because creating a pair with `IFF_UP` fails with ENOTCONN.
-fn configure_far_side(netlink: &mut Netlink, end: Endpoint) -> Result<(), NetlinkError> {
+fn configure_far_side(netlink: &mut Netlink, end: Endpoint, own: Ipv4Addr) -> Result<(), NetlinkError> {
     let mut batch = Batch::default();
     push(&mut batch, up(LOOPBACK_INDEX), 0);
     push(&mut batch, up(FAR_INDEX), 0);
-    push(&mut batch, address(FAR_INDEX, addresses::endpoint(end)), CREATE | EXCL);
+    push(&mut batch, address(FAR_INDEX, own), CREATE | EXCL);
     push(&mut batch, neighbour(FAR_INDEX, addresses::HARNESS, addresses::hardware(end, true)), CREATE | EXCL);
-    push(&mut batch, route(FAR_INDEX, addresses::HARNESS, addresses::endpoint(end)), CREATE | EXCL);
+    push(&mut batch, route(FAR_INDEX, addresses::HARNESS, own), CREATE | EXCL);
     let default = RouteMessageBuilder::<Ipv4Addr>::new().gateway(addresses::HARNESS).output_interface(FAR_INDEX);
     push(&mut batch, Change::NewRoute(default.build()), CREATE | EXCL);
     let last = batch.len() - 1;
@@ -285,11 +325,11 @@ fn wait_until_active(netlink: &mut Netlink, ends: &[Endpoint]) -> Result<(), Net
     }
 }
 
-fn configure_router_side(batch: &mut Batch, end: Endpoint) {
-    let (index, far) = (addresses::interface_index(end), addresses::endpoint(end));
-    push(batch, up(index), 0);
-    push(batch, neighbour(index, far, addresses::hardware(end, false)), CREATE | EXCL);
-    push(batch, route(index, far, addresses::HARNESS), CREATE | EXCL);
+/// Makes the router send the packets for `far` to an endpoint.
+fn route_to(batch: &mut Batch, end: Endpoint, far: Ipv4Addr) {
+    let index = addresses::interface_index(end);
+    push(batch, neighbour(index, far, addresses::hardware(end, false)), CREATE | REPLACE);
+    push(batch, route(index, far, addresses::HARNESS), CREATE | REPLACE);
 }
 
 fn harness_address() -> Result<(), NetlinkError> {

@@ -11,6 +11,8 @@ use hearsay_core::{ClientRequest, ClientResponse, NodeId, OverlayReport, StatusR
 use hearsay_node::client::ClientEndpoint;
 use tokio::sync::{Mutex, Semaphore};
 
+use crate::Network;
+use crate::connections::follow;
 use hearsay_faults::Reading;
 
 /// The timeout for connecting and for a response in a small cluster.
@@ -27,6 +29,7 @@ const REQUESTS_MAX: usize = 64;
 pub struct Observer {
     endpoint: Arc<ClientEndpoint>,
     nodes: BTreeMap<NodeId, Observed>,
+    network: Option<Arc<Network>>,
     requests: Semaphore,
 }
 
@@ -43,7 +46,12 @@ impl Observer {
     pub fn new(endpoint: Arc<ClientEndpoint>, addresses: &BTreeMap<NodeId, SocketAddr>) -> Observer {
         let observed = |&address| Observed { address, connecting: Mutex::new(()), has_failed: false.into() };
         let nodes = addresses.iter().map(|(&node, address)| (node, observed(address))).collect();
-        Observer { endpoint, nodes, requests: Semaphore::new(REQUESTS_MAX) }
+        Observer { endpoint, nodes, network: None, requests: Semaphore::new(REQUESTS_MAX) }
+    }
+
+    /// Makes new connections use the current addresses of the nodes.
+    pub(crate) fn following(self, network: &Arc<Network>) -> Self {
+        Self { network: Some(Arc::clone(network)), ..self }
     }
 
     /// Requests a node's status.
@@ -117,10 +125,11 @@ impl Observer {
         // Hold the lock while connecting, so that concurrent requests share one connection.
         let (pool, connecting) = (self.endpoint.pool(), observed.connecting.lock().await);
         let permit = self.requests.acquire().await;
+        let address = follow(self.network.as_deref(), &pool, node, observed.address);
         let connection = match pool.get(node) {
             Some(connection) => connection,
             None => {
-                let connected = self.endpoint.connect(node, observed.address, self.timeout()).await;
+                let connected = self.endpoint.connect(node, address, self.timeout()).await;
                 connected.inspect(|connection| pool.insert(connection.clone())).map_err(|error| error.to_string())?
             }
         };

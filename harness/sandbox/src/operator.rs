@@ -43,6 +43,12 @@ pub trait Operator: Send + Sync {
     /// Makes the next start of an upgraded node convert its data again, because the data predates the upgrade.
     fn repeat_upgrade(&self, _node: NodeId) {}
 
+    /// Updates the placeholders and files after some nodes have changed their addresses.
+    #[doc(hidden)]
+    fn follow_addresses(&self) -> Result<(), String> {
+        Ok(())
+    }
+
     /// Describes the original or the upgraded version of a node, for the report.
     fn version(&self, _node: NodeId, _upgraded: bool) -> BoxFuture<'_, Option<String>> {
         Box::pin(std::future::ready(None))

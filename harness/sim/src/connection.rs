@@ -271,6 +271,8 @@ pub(crate) struct Connection {
     pub(crate) dialling: bool,
     /// Whether the dialer has received `Accepted`.
     pub(crate) answered: bool,
+    /// Whether one side has a wrong address for the other, so that no packet arrives.
+    pub(crate) is_misdirected: bool,
     /// The number of consecutive unanswered pings from the dialer.
     pub(crate) pings: u32,
     /// Frames that reached the dialer before the response to its hello.

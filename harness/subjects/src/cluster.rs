@@ -45,7 +45,8 @@ use crate::inspect::Inspector;
 use crate::maelstrom;
 use crate::member_lists::MemberLists;
 use crate::node_command::{Start, start_command};
-use crate::operator::{Places, READY_INTERVAL, SubjectOperator};
+use crate::operator::{READY_INTERVAL, SubjectOperator};
+use crate::places::Places;
 use crate::programs::{self, AssertionFiles, Programs};
 use crate::settle;
 use crate::versions::has_upgrade;
@@ -151,7 +152,7 @@ impl Cluster {
         let subject = subject.filled_in()?;
 
         let members = &Vec::from_iter(all_nodes(plan).into_iter().chain(subject.job_nodes()));
-        let network = Network::with_host_names(sandbox, members, &subject.host_names());
+        let network = Network::build(sandbox, members, &subject.host_names(), plan.affects_names());
         let network = Arc::new(network.context("could not create the network")?);
         let endpoints = Endpoints::new(Arc::clone(&network), &Vec::from_iter(all_nodes(plan)))
             .with_zones(&plan.zones)
@@ -188,13 +189,12 @@ impl Cluster {
         let shared = written.iter().map(|path| path.as_path()).chain([scripts.as_path(), assertions.root()]);
         places.load_images(sandbox, &Vec::from_iter(shared.filter(|path| path.exists())))?;
         let places = Arc::new(places);
-        for &(node, _) in &places.members.all {
+        for &(node, _) in places.members.all.iter() {
             places.write_files(node, &places.subject_of(node).files)?;
         }
 
-        let (first, log) = (places.of(places.members.initial()[0].0), logs.join("clients.log"));
-        let clients = clients::of(places.subject_of(first.node), &first, endpoints.clone(), log.clone())
-            .map_err(anyhow::Error::msg)?;
+        let log = logs.join("clients.log");
+        let clients = clients::of(&places, endpoints.clone(), log.clone()).map_err(anyhow::Error::msg)?;
 
         let (nodes, died) = Nodes::new(
             Arc::new(NodeNamespaces(Arc::clone(&network), Arc::clone(&places))),
@@ -222,7 +222,7 @@ impl Cluster {
         let within = Duration::from_millis(plan.phases.converge_within_ms);
         let convergence = plan.expect.contains_key("eventual").then(|| (keys_of(plan), within));
         let (inspector, factory) = (Inspector::default(), ClientFactory::new(plan));
-        let programs = Programs::new((plan, directory), &operator, &assertions, &scripts.display().to_string())?;
+        let programs = Programs::new((plan, directory), &operator, &assertions)?;
         let fitted_keys = OnceLock::new();
         let cluster = Cluster {
             network,
@@ -262,8 +262,7 @@ impl Cluster {
     /// may hang. A server that exits at the unknown request is restarted.
     async fn probe_deletes(&self, servers: &[NodeId]) {
         let SubjectOperator { places, endpoints, log, .. } = &*self.operator;
-        let first = places.of(places.members.initial()[0].0);
-        let clients = clients::of(places.subject_of(first.node), &first, endpoints.clone(), log.clone());
+        let clients = clients::of(places, endpoints.clone(), log.clone());
         let open = clients.expect("the same clients were created at the start");
 
         let running = self.nodes.running();

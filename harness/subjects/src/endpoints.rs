@@ -2,7 +2,6 @@
 //!
 //! Every connection of a client must start in that namespace, so that network faults affect it.
 
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -32,7 +31,7 @@ const DRIVER_CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 #[derive(Clone, Debug)]
 pub struct Endpoints {
     network: Arc<Network>,
-    addresses: Arc<BTreeMap<NodeId, Ipv4Addr>>,
+    nodes: Arc<[NodeId]>,
     /// The number of nodes that are members at the start. The others are spares.
     initial_members: usize,
     options: Option<Arc<ConfiguredClient>>,
@@ -54,10 +53,9 @@ impl RefUnwindSafe for Endpoints {}
 impl Endpoints {
     /// Returns the endpoints of these nodes of a network.
     pub(crate) fn new(network: Arc<Network>, nodes: &[NodeId]) -> Endpoints {
-        let addresses = Arc::new(nodes.iter().map(|&node| (node, network.node_address(node))).collect());
         Endpoints {
             network,
-            addresses,
+            nodes: nodes.into(),
             initial_members: nodes.len(),
             options: None,
             password: None,
@@ -116,17 +114,14 @@ impl Endpoints {
         self.options.as_ref()?.database.as_deref()
     }
 
-    /// Returns the address of a node.
-    ///
-    /// # Panics
-    /// Panics if the node is not a member. A valid plan names only members.
+    /// Returns the current address of a node.
     pub fn address(&self, node: NodeId) -> Ipv4Addr {
-        self.addresses[&node]
+        self.network.node_address(node)
     }
 
     /// Returns all nodes with their addresses, in ascending order.
     pub fn all(&self) -> impl Iterator<Item = (NodeId, Ipv4Addr)> {
-        self.addresses.iter().map(|(&node, &address)| (node, address))
+        self.nodes.iter().map(|&node| (node, self.address(node)))
     }
 
     /// Opens a TCP connection to a port of a node.

@@ -16,6 +16,7 @@ use crate::Answer;
 use crate::client::padding::padded;
 use crate::clients::Session;
 use crate::leader::named_member;
+use crate::member_lists::MemberLists;
 use crate::operator::SubjectOperator;
 use crate::replies::{corruption, excerpt, is_quoted_integer};
 use crate::request::{NOT_A_REPLICA, Request};
@@ -60,6 +61,7 @@ impl Inspector {
                 Answer::Unknown(ref reason) if let Some(description) = ReplyError::MalformedResult.decode(reason) => {
                     Err(Reply::Invalid(description.to_owned()))
                 }
+                Answer::Ok(view) if topic == Topic::Views => parse_view(view, node, &operator.places.members),
                 Answer::Ok(result) => parse(topic, key, &result, &operator.places.members.all).map_err(Reply::Invalid),
                 Answer::Fail(reason) | Answer::Unknown(reason) => Err(Reply::Silent(reason)),
             };
@@ -75,6 +77,26 @@ impl Inspector {
         self.idle().insert(node, session);
         failure.unwrap_or(Reply::Items(items))
     }
+}
+
+/// Converts the view of the node `own`, which may know itself by a former address. Any other former address may
+/// stand for its node or for a second member, so such a view cannot be checked.
+fn parse_view(mut view: Value, own: NodeId, members: &MemberLists) -> Result<Vec<Item>, Reply> {
+    let current = |entry: &Value| named_member(&members.all, entry.as_str()?);
+    let lists_itself = view.as_array().into_iter().flatten().any(|entry| current(entry) == Some(own));
+    for entry in view.as_array_mut().into_iter().flatten().filter(|entry| current(entry).is_none()) {
+        match members.all.versions().filter_map(|former| named_member(former, entry.as_str()?)).last() {
+            Some(node) if node == own && !lists_itself => *entry = own.to_string().into(),
+            Some(node) => {
+                return Err(Reply::Silent(format!(
+                    "its view lists {}, a former address of {node}",
+                    excerpt(&entry.to_string())
+                )));
+            }
+            None => {}
+        }
+    }
+    parse(Topic::Views, "", &view, &members.all).map_err(Reply::Invalid)
 }
 
 /// Converts the result of a poll to items. The error quotes a corrupt value or describes the

@@ -26,6 +26,7 @@ mod inherited;
 mod inspect;
 mod installed;
 mod latency;
+mod latest;
 mod leader;
 #[cfg(not(without_legacy))]
 mod legacy;
@@ -34,6 +35,7 @@ mod member_lists;
 mod node_command;
 mod operator;
 mod output;
+mod places;
 mod prepare;
 mod programs;
 mod redaction;

@@ -5,6 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use hearsay_core::NodeId;
 use hearsay_plan::internal::Plan;
 
+use crate::latest::Latest;
+
 /// A node and its address.
 type Member = (NodeId, String);
 
@@ -12,9 +14,11 @@ type Member = (NodeId, String);
 #[derive(Debug)]
 pub(crate) struct MemberLists {
     /// The initial members, the spare nodes and the nodes of jobs.
-    pub(crate) all: Vec<Member>,
+    pub(crate) all: Latest<Vec<Member>>,
+    /// The initial members with their names in place of their addresses, if the plan changes addresses.
+    named: Option<Vec<Member>>,
     jobs: Vec<NodeId>,
-    lists: Vec<Vec<Member>>,
+    lists: Latest<Vec<Vec<Member>>>,
     current: AtomicUsize,
 }
 
@@ -22,6 +26,8 @@ impl MemberLists {
     pub(crate) fn new(plan: &Plan, all: Vec<Member>) -> MemberLists {
         let mut members: Vec<Member> =
             all.iter().filter(|(node, _)| plan.cluster.members.contains(node)).cloned().collect();
+        let named =
+            plan.changes_addresses().then(|| members.iter().map(|(node, _)| (*node, node.to_string())).collect());
         let mut lists = vec![members.clone()];
 
         for change in plan.faults.iter().filter_map(|planned| planned.fault.ring_change()) {
@@ -35,11 +41,22 @@ impl MemberLists {
             }
         }
         let jobs = plan.subject.iter().flat_map(|subject| subject.job_nodes()).collect();
-        MemberLists { all, jobs, lists, current: AtomicUsize::new(0) }
+        MemberLists { all: Latest::new(all), named, jobs, lists: Latest::new(lists), current: AtomicUsize::new(0) }
+    }
+
+    pub(crate) fn set_addresses(&self, address: impl Fn(NodeId) -> String) {
+        let update = |list: &Vec<Member>| list.iter().map(|(node, _)| (*node, address(*node))).collect();
+        self.all.replace(update(&self.all));
+        self.lists.replace(self.lists.iter().map(update).collect());
     }
 
     pub(crate) fn initial(&self) -> &[Member] {
         &self.lists[0]
+    }
+
+    /// Returns the initial members for a program that keeps running while they may move.
+    pub(crate) fn lasting(&self) -> &[Member] {
+        self.named.as_deref().unwrap_or(self.initial())
     }
 
     pub(crate) fn current(&self) -> &[Member] {

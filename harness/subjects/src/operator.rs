@@ -3,21 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use anyhow::Context;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hearsay_faults::Step;
-use hearsay_plan::Subject;
-use hearsay_plan::Zones;
-use hearsay_plan::subject::{IN_IMAGE, LeaderQuery, Place, Ready};
-use hearsay_sandbox::{Nodes, Operator, Sandbox};
+use hearsay_plan::subject::{IN_IMAGE, LeaderQuery, Ready};
+use hearsay_sandbox::{Nodes, Operator};
 use hearsay_workloads::internal::{Level, WorkloadSpec};
 use serde_json::Value;
 use tokio::io::AsyncReadExt;
@@ -28,12 +25,12 @@ use crate::clients::{Clients, Session};
 use crate::group::Group;
 use crate::http::Http;
 use crate::leader;
-use crate::member_lists::MemberLists;
 use crate::node_command::helper_command;
+use crate::places::Places;
 use crate::replies::corruption;
 use crate::request::Request;
 use crate::shared_check::SharedCheck;
-use crate::versions::{KnownVersions, NodeVersions};
+use crate::versions::KnownVersions;
 use crate::{Answer, Endpoints};
 
 /// The pause after a failed readiness check.
@@ -52,79 +49,6 @@ const LEADER_OUTPUT_MAX: usize = 4_096;
 const LEAVE_WITHIN: Duration = Duration::from_secs(60);
 /// The key that readiness checks read. No workload writes it.
 pub(crate) const PROBED_KEY: &str = "hearsay-probe";
-
-/// The values for the placeholders in a subject's commands.
-#[derive(Debug)]
-pub(crate) struct Places {
-    /// The subject with its roles. [`Places::subject_of`] returns the settings of one node.
-    pub(crate) subject: Subject,
-    versions: BTreeMap<NodeId, NodeVersions>,
-    pub(crate) members: MemberLists,
-    /// Each node's data directory and directory of generated files.
-    pub(crate) folders: BTreeMap<NodeId, (String, String)>,
-}
-
-impl Places {
-    /// Fills in the placeholders that are the same for every node. `scripts` is the directory of the
-    /// embedded client programs.
-    pub(crate) fn new(
-        mut subject: Subject,
-        members: MemberLists,
-        folders: BTreeMap<NodeId, (String, String)>,
-        scripts: &str,
-        has_upgrade: bool,
-        zones: &Zones,
-    ) -> Places {
-        let (first, member) = (members.initial()[0].0, subject.member.clone());
-        let (data, files) = &folders[&first];
-        subject
-            .fill_in_cluster(&Place { node: first, data, files, members: members.initial(), member: &member }, scripts);
-        let versions_of = |node| {
-            let subject = subject.in_zone(zones.name_of(node));
-            NodeVersions::new(subject.for_node(node).into_owned(), subject.role_for_node(node), has_upgrade)
-        };
-        let versions = members.all.iter().map(|&(node, _)| (node, versions_of(node))).collect();
-        Places { subject, versions, members, folders }
-    }
-
-    /// Returns the subject with a node's role applied, and its upgrade once that has happened.
-    pub(crate) fn subject_of(&self, node: NodeId) -> &Subject {
-        &self.versions[&node].current().subject
-    }
-
-    pub(crate) fn versions_of(&self, node: NodeId) -> &NodeVersions {
-        &self.versions[&node]
-    }
-
-    /// Looks up the nodes' container images. Every image sees the directories `shared`.
-    pub(crate) fn load_images(&mut self, sandbox: &Sandbox, shared: &[&Path]) -> anyhow::Result<()> {
-        let mut all = self.versions.iter_mut();
-        all.try_for_each(|(node, versions)| versions.load_images(sandbox, *node, &self.folders[node], shared))
-    }
-
-    /// Writes files into a node's `{files}` directory, with their placeholders filled in.
-    pub(crate) fn write_files<'a>(
-        &self,
-        node: NodeId,
-        files: impl IntoIterator<Item = (&'a String, &'a String)>,
-    ) -> anyhow::Result<()> {
-        let place = self.of(node);
-        files.into_iter().try_for_each(|(name, text)| {
-            let path = Path::new(place.files).join(name);
-            std::fs::write(&path, place.fill(text)).with_context(|| format!("could not write {}", path.display()))
-        })
-    }
-
-    /// Returns the nodes to which clients send operations.
-    pub(crate) fn servers(&self) -> impl Iterator<Item = NodeId> {
-        self.members.current().iter().map(|(node, _)| *node).filter(|node| self.subject.serves_clients(*node))
-    }
-
-    pub(crate) fn of(&self, node: NodeId) -> Place<'_> {
-        let (data, files) = &self.folders[&node];
-        Place { node, data, files, members: self.members.seen_by(node), member: &self.subject.member }
-    }
-}
 
 /// Checks readiness, finds the leader and removes members for a third-party system.
 pub(crate) struct SubjectOperator {
@@ -191,6 +115,10 @@ impl Operator for SubjectOperator {
 
     fn use_upgrade(&self, node: NodeId) -> Result<(), String> {
         self.switch_to_upgrade(node)
+    }
+
+    fn follow_addresses(&self) -> Result<(), String> {
+        self.places.set_addresses(|node| self.endpoints.address(node).to_string()).map_err(|error| format!("{error:#}"))
     }
 
     fn repeat_upgrade(&self, node: NodeId) {

@@ -13,8 +13,9 @@ use hearsay_support::internal::{SortedMap, SortedSet};
 use crate::custom_faults::{FAILURE_CHARACTERS_MAX, quote};
 use crate::group::Group;
 use crate::node_command::node_command;
-use crate::operator::{Places, SubjectOperator};
+use crate::operator::SubjectOperator;
 use crate::output::Output;
+use crate::places::Places;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Docker's default timeout of a health check.
@@ -25,7 +26,7 @@ const HEALTHY_FOR: Duration = Duration::from_secs(2);
 
 /// Configures the machines of all nodes, and starts the nodes that depend on no other.
 pub(crate) fn start_independent(places: &Places, nodes: &Nodes, network: &Network) -> Result<(), ProcessError> {
-    for &(node, _) in &places.members.all {
+    for &(node, _) in places.members.all.iter() {
         let version = places.versions_of(node).current();
         nodes.set_image(node, version.image.clone());
         version.role.iter().flat_map(|role| &role.hostname).for_each(|name| nodes.set_host_name(node, name));

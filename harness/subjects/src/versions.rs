@@ -14,6 +14,7 @@ use hearsay_sandbox::image::{self, ImageRoot};
 use hearsay_support::internal::{SortedMap, SortedSet};
 
 use crate::group::Group;
+use crate::latest::Latest;
 use crate::node_command::helper_command;
 use crate::operator::SubjectOperator;
 use crate::output::Output;
@@ -29,9 +30,9 @@ pub(crate) type KnownVersions = tokio::sync::Mutex<SortedMap<(Vec<String>, Optio
 #[derive(Debug)]
 pub(crate) struct Version {
     /// The node's settings, with its role applied.
-    pub(crate) subject: Subject,
+    pub(crate) subject: Latest<Subject>,
     /// The node's role, for the keys that the top level lacks.
-    pub(crate) role: Option<Role>,
+    pub(crate) role: Latest<Option<Role>>,
     /// The image as the node sees it.
     pub(crate) image: Option<ImageRoot>,
     /// The image as commands on the clients' network see it.
@@ -40,7 +41,7 @@ pub(crate) struct Version {
 
 impl Version {
     fn new(subject: Subject, role: Option<Role>) -> Version {
-        Version { subject, role, image: None, clients_image: None }
+        Version { subject: Latest::new(subject), role: Latest::new(role), image: None, clients_image: None }
     }
 
     pub(crate) fn health_check(&self) -> Option<&[String]> {
@@ -58,7 +59,8 @@ impl Version {
     ) -> anyhow::Result<()> {
         let Some(reference) = &self.subject.image else { return Ok(()) };
         let found = image::cached(reference, &self.subject.folder)?;
-        let configured = found.clone().configured(&mut self.subject, self.role.as_ref()).map_err(anyhow::Error::msg)?;
+        let configured =
+            found.clone().configured(&mut self.subject.first, self.role.as_ref()).map_err(anyhow::Error::msg)?;
         let mut on_node = ImageRoot::new(sandbox, configured, &node.to_string());
         on_node.store_volumes_on(Path::new(data));
         self.role.iter().flat_map(|role| &role.hostname).for_each(|name| on_node.set_host_name(name));
@@ -116,6 +118,21 @@ impl NodeVersions {
     ) -> anyhow::Result<()> {
         let mut versions = [&mut self.original].into_iter().chain(&mut self.upgraded);
         versions.try_for_each(|version| version.load_image(sandbox, node, folders, shared))
+    }
+
+    /// Takes the settings of `newer`, which differ only in their addresses.
+    pub(crate) fn update(&self, newer: &NodeVersions) -> anyhow::Result<()> {
+        for (version, newer) in
+            [false, true].into_iter().filter_map(|upgraded| self.get(upgraded).zip(newer.get(upgraded)))
+        {
+            let mut subject = newer.subject.clone();
+            if let Some(root) = &version.clients_image {
+                root.image().clone().configured(&mut subject, newer.role.as_ref()).map_err(anyhow::Error::msg)?;
+            }
+            version.subject.replace(subject);
+            version.role.replace(newer.role.clone());
+        }
+        Ok(())
     }
 
     pub(crate) fn is_upgraded(&self) -> bool {

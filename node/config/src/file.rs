@@ -1,12 +1,13 @@
 //! Reads and validates a configuration file.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 use hearsay_core::internal::{Cluster, ClusterConfig};
 use hearsay_core::{ConfigError, Joining, NodeId, ZoneReplication};
 use serde::{Deserialize, Serialize};
 
+use crate::address::Address;
 use crate::keys::NodeConfig;
 use crate::{Member, NodeConfigError, check_label, yaml_message};
 
@@ -130,8 +131,8 @@ impl NodeConfig {
     fn check(&mut self) -> Result<(), String> {
         check_label("cluster", &self.cluster).map_err(|error| error.to_string())?;
         let own = match (self.members.get(&self.node), &self.join) {
-            (Some(own), None) => *own,
-            (None, Some(join)) => join.address,
+            (Some(own), None) => own,
+            (None, Some(join)) => &join.address,
             (None, None) => {
                 return Err(format!(
                     "node: {} is not among the members\nhelp: add `join: {{address: ...}}`, or add it to `members` \
@@ -152,7 +153,7 @@ impl NodeConfig {
         {
             return Err(format!("join: {replaced} cannot replace itself\nhelp: give the new node a new name"));
         }
-        if own.ip().is_unspecified() && (self.listen.is_none() || self.join.is_some()) {
+        if own.ip().is_some_and(|own| own.ip().is_unspecified()) && (self.listen.is_none() || self.join.is_some()) {
             return Err(format!(
                 "members: other nodes cannot reach {} at {own}\nhelp: use a specific IP address",
                 self.node.0
@@ -180,10 +181,10 @@ impl NodeConfig {
     }
 
     /// Returns the address at which other nodes reach this node.
-    pub fn address(&self) -> SocketAddr {
+    pub fn address(&self) -> &Address {
         match &self.join {
-            Some(join) => join.address,
-            None => self.members[&self.node],
+            Some(join) => &join.address,
+            None => &self.members[&self.node],
         }
     }
 
@@ -201,6 +202,11 @@ impl NodeConfig {
     /// Returns the address to listen on.
     pub fn listen_address(&self) -> SocketAddr {
         // `check` guarantees that the node is a member or has a join address.
-        self.listen.unwrap_or_else(|| self.address())
+        self.listen.unwrap_or_else(|| match *self.address() {
+            Address::Ip(address) => address,
+            Address::Name(ref host, port) if host == "localhost" => (Ipv4Addr::LOCALHOST, port).into(),
+            // The name may not resolve yet, or may still have the node's former address.
+            Address::Name(_, port) => (Ipv4Addr::UNSPECIFIED, port).into(),
+        })
     }
 }

@@ -7,7 +7,8 @@ use std::path::PathBuf;
 use hearsay_core::internal::ClusterConfig;
 use serde::{Deserialize, Serialize};
 
-use crate::{CertificatePaths, JoinConfig, Member, ZoneConfig};
+use crate::address::Address;
+use crate::{CertificatePaths, Member, ZoneConfig};
 
 /// The configuration of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,7 +18,7 @@ pub struct NodeConfig {
     pub cluster: String,
     /// The name of this node.
     pub node: Member,
-    /// The UDP address to listen on. The default is [`NodeConfig::address`].
+    /// The UDP address to listen on. The default follows from [`NodeConfig::address`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub listen: Option<SocketAddr>,
     /// The data directory. It is created if it does not exist.
@@ -26,7 +27,7 @@ pub struct NodeConfig {
     pub certificates: CertificatePaths,
     /// The initial members of the cluster and their addresses. This node must be one of them,
     /// unless `join` is set. A joining node may add later members if `settings` lists the initial ones.
-    pub members: BTreeMap<Member, SocketAddr>,
+    pub members: BTreeMap<Member, Address>,
     /// The join configuration, if this node is not an initial member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub join: Option<JoinConfig>,
@@ -49,6 +50,17 @@ pub struct NodeConfig {
     /// An alias of `settings.near_neighbors`. Parsing moves the value there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub near_neighbors: Option<u8>,
+}
+
+/// The configuration of a node that joins a running cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct JoinConfig {
+    /// The address at which other nodes reach this node.
+    pub address: Address,
+    /// The dead node that this node replaces. By default, the node is added to the ring.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<Member>,
 }
 
 pub(crate) fn default_log() -> String {

@@ -25,6 +25,7 @@
 //! Relative paths are resolved against the file's directory. Nodes with different `settings` reject each
 //! other; `docs/reference/node-settings.md` lists the exceptions.
 
+mod address;
 mod correction;
 mod file;
 mod keys;
@@ -33,7 +34,6 @@ mod label;
 mod legacy;
 
 use std::fmt;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use hearsay_core::NodeId;
@@ -44,7 +44,7 @@ pub use correction::Correction;
 pub use file::ZoneConfig;
 pub use label::{NameError, check_label};
 #[cfg(not(without_legacy))]
-pub use legacy::{NodeConfig, NodeFile};
+pub use legacy::{JoinConfig, NodeConfig, NodeFile};
 
 /// An error in reading or validating a configuration file.
 #[derive(Debug, thiserror::Error)]
@@ -109,17 +109,6 @@ pub struct CertificatePaths {
     pub key: PathBuf,
 }
 
-/// The configuration of a node that joins a running cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct JoinConfig {
-    /// The address at which other nodes reach this node.
-    pub address: SocketAddr,
-    /// The dead node that this node replaces. By default, the node is added to the ring.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub replaces: Option<Member>,
-}
-
 /// The parser's message without its `error: ` prefix, which the command line adds.
 fn yaml_message(error: &serde_yaml::Error) -> String {
     let message = error.to_string();
@@ -129,7 +118,8 @@ fn yaml_message(error: &serde_yaml::Error) -> String {
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::keys::NodeConfig;
+    pub use crate::address::{Address, InvalidAddress};
+    pub use crate::keys::{JoinConfig, NodeConfig};
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ pub use crate::api::peer::retirement::{RetirementReport, RetirementStep};
 pub use crate::config::settings::{Setting, SettingDefault, SettingValues};
 pub use crate::config::{ClusterConfig, Detection, SETTINGS};
 pub use crate::gossip::dissemination::{DisseminationInput, Effects};
+pub use crate::membership::links::addresses::PeerAddresses;
 #[cfg(feature = "planted-bugs")]
 pub use crate::planted::Bug;
 pub use crate::planted::Planted;

@@ -308,6 +308,8 @@ bugs! {
     LocalReadLeavesZone = "local-read-leaves-zone",
     /// each-quorum ignores a zone whose nodes are all marked down
     EachQuorumSkipsZone = "each-quorum-skips-zone",
+    /// a node keeps dialing the outdated address that the name of a peer once had
+    NameResolvedOnce = "name-resolved-once",
     ;
     /// a coordinator counts the acknowledgment of a replica that has since lost its disk
     ForgottenAckCounts = "forgotten-ack-counts",

@@ -228,7 +228,8 @@ impl KvArgs {
                 let config = NodeConfig::read(file).map_err(|error| usage(&error))?;
                 let ca_directory =
                     config.certificates.authority.parent().map(std::path::PathBuf::from).unwrap_or_default();
-                let address = config.address();
+                let address =
+                    config.address().resolve(config.listen_address().is_ipv6()).map_err(|error| failed(&error))?;
                 (self.asked.certificates.clone().unwrap_or(ca_directory), config.cluster, Some(config.node.0), address)
             }
             None => match (&self.asked.certificates, &self.asked.cluster, self.asked.node) {

@@ -16,7 +16,7 @@ pub struct AskedNode {
     #[arg(long, value_name = "FILE", global = true)]
     pub config: Option<PathBuf>,
     /// Address of the node to contact.
-    #[arg(id = "asked-node", long = "node", value_name = "ADDR", global = true)]
+    #[arg(id = "asked-node", long = "node", value_name = "ADDR", global = true, value_parser = resolve)]
     pub node: Option<SocketAddr>,
     /// Directory that contains ca.pem, client.pem and client.key.
     #[arg(long, value_name = "DIR", global = true)]
@@ -45,4 +45,8 @@ impl RepairArgs {
     pub fn run(self) -> ExitCode {
         KvArgs { asked: self.asked, command: KvCommand::Repair }.run()
     }
+}
+
+fn resolve(text: &str) -> std::io::Result<SocketAddr> {
+    text.parse::<crate::config::internal::Address>().map_err(std::io::Error::other)?.resolve(false)
 }

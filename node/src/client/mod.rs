@@ -228,6 +228,12 @@ impl ClientConnection {
         self.node
     }
 
+    /// Returns the address of the node.
+    #[doc(hidden)]
+    pub fn address(&self) -> SocketAddr {
+        self.connection.connection.remote_address()
+    }
+
     /// Returns whether the connection is closed or closing. Further requests then fail with
     /// [`RequestError::NotSent`].
     pub fn is_closed(&self) -> bool {

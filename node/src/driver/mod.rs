@@ -253,9 +253,12 @@ impl Driver {
                 self.decide_offer(offer, verdict);
                 self.dial_next();
             }
-            Arrival::DialFailed { peer, dial, why } => {
+            Arrival::DialFailed { peer, dial, why, resolved } => {
                 let duplicate = matches!(why, DialFailure::Duplicate);
                 let change = self.links.dial_failed(Instant::now(), peer, dial, duplicate);
+                if change.is_some() {
+                    self.links.try_other_address(peer, resolved, self.replica.planted_bug());
+                }
                 self.report_link_changes(change);
                 self.dial_next();
                 if let DialFailure::Contested(reason) = why

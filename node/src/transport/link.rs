@@ -33,7 +33,7 @@ use super::hello::Hello;
 use super::lane_queue::LaneQueue;
 use super::links::{DialOrder, Incumbent, LinkId, Offer, Queues, Verdict};
 use super::settings::{PEER_STREAMS_MAX, PROBE_TIMEOUT, STREAM_TIMEOUT, code};
-use super::{Arrival, Context, DialFailure};
+use super::{Arrival, Context, DialFailure, lookup};
 use crate::names::{self, Subject};
 use crate::tls;
 
@@ -47,7 +47,7 @@ enum Refusal {
     Duplicate,
     /// The connection could not be established or was lost.
     Broken(String),
-    /// One side rejected the other. This is logged as a warning.
+    /// One side rejected the other, or the name did not resolve. This is logged as a warning.
     Refused(String),
     /// The peer reports that another process with this node's identity is linked and responds.
     Contested(String),
@@ -84,7 +84,12 @@ impl Refusal {
 
 /// Dials a peer and serves the link until it ends.
 pub(crate) async fn dial(context: Arc<Context>, order: DialOrder) {
-    match establish_outgoing(&context, order).await {
+    let resolved = lookup::resolve(&order.address, &context.endpoint).await;
+    let established = match &resolved {
+        Ok(address) => establish_outgoing(&context, &order, *address).await,
+        Err(error) => Err(Some(Refusal::Refused(error.to_string()))),
+    };
+    match established {
         Ok(link) => link.run(&context).await,
         // The connection is a duplicate, and the offer has already informed the driver.
         Err(None) => {}
@@ -101,15 +106,22 @@ pub(crate) async fn dial(context: Arc<Context>, order: DialOrder) {
                 Refusal::Contested(reason) => DialFailure::Contested(reason),
                 Refusal::Broken(_) | Refusal::Refused(_) => DialFailure::Failed,
             };
-            let _ = context.inbox.send(Arrival::DialFailed { peer: order.peer, dial: order.dial, why }).await;
+            let _ = context
+                .inbox
+                .send(Arrival::DialFailed { peer: order.peer, dial: order.dial, why, resolved: resolved.ok() })
+                .await;
         }
     }
 }
 
 /// Connects to a peer and offers the connection to the driver. `Err(None)` means that the
 /// connection is a duplicate and that the driver already knows this.
-async fn establish_outgoing(context: &Context, order: DialOrder) -> Result<Established, Option<Refusal>> {
-    let (connection, reader, writer, hello) = connect(context, order).await.map_err(Some)?;
+async fn establish_outgoing(
+    context: &Context,
+    order: &DialOrder,
+    address: SocketAddr,
+) -> Result<Established, Option<Refusal>> {
+    let (connection, reader, writer, hello) = connect(context, order, address).await.map_err(Some)?;
     let protocol = tls::remote_identity(&connection).and_then(|(_, alpn)| PeerProtocol::from_alpn(&alpn));
     let protocol = protocol.ok_or_else(|| Refusal::Refused("the peer negotiated no protocol version".into()))?;
     let offer = Offer {
@@ -131,15 +143,18 @@ async fn establish_outgoing(context: &Context, order: DialOrder) -> Result<Estab
 
 /// Opens a connection, exchanges hello messages and validates the peer's hello. Returns the
 /// connection, the two streams of the control lane and the peer's hello.
-async fn connect(context: &Context, order: DialOrder) -> Result<(Connection, FrameReader, SendStream, Hello), Refusal> {
+async fn connect(
+    context: &Context,
+    order: &DialOrder,
+    address: SocketAddr,
+) -> Result<(Connection, FrameReader, SendStream, Hello), Refusal> {
     let name = names::node_name(&context.hello.cluster, order.peer);
     let connecting = context
         .endpoint
-        .connect_with(context.dialling.clone(), order.address, &name)
+        .connect_with(context.dialling.clone(), address, &name)
         .map_err(|error| Refusal::Refused(error.to_string()))?;
-    let connection = await_handshake(connecting)
-        .await
-        .map_err(|_| Refusal::Broken(format!("{} does not respond", order.address)))??;
+    let connection =
+        await_handshake(connecting).await.map_err(|_| Refusal::Broken(format!("{address} does not respond")))??;
 
     let hellos = async {
         let mut writer = connection.open_uni().await?;

@@ -12,11 +12,11 @@
 //! are meant for its successor.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
-use hearsay_core::internal::PeerProtocol;
+use hearsay_core::internal::{PeerAddresses, PeerProtocol, Planted};
 use hearsay_core::links::limits::{LANES, lane_index};
 use hearsay_core::links::{self, Wanted};
 use hearsay_core::{Lane, Link, NodeId, Time};
@@ -24,6 +24,7 @@ use hearsay_core::{Lane, Link, NodeId, Time};
 use super::LinkChange;
 use super::lane_queue::LaneQueue;
 use super::settings::code;
+use crate::config::internal::Address;
 use crate::counters::Counters;
 
 /// Identifies a connection from its dial or offer onward. An ID is never reused within a process.
@@ -115,17 +116,17 @@ pub(crate) struct Incumbent<C> {
 }
 
 /// A dial that the driver must start.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DialOrder {
     pub(crate) peer: NodeId,
-    pub(crate) address: SocketAddr,
+    pub(crate) address: Address,
     pub(crate) dial: LinkId,
 }
 
 /// The address, queues and connection of a peer. `Links::states` holds the state of its link.
 #[derive(Debug)]
 struct Peer<C> {
-    address: SocketAddr,
+    addresses: PeerAddresses<Address>,
     /// The frames for the current link, or for the link that is being established.
     queues: Option<Queues>,
     /// The connection of the current link.
@@ -151,8 +152,8 @@ fn new_queues() -> Queues {
 }
 
 impl<C> Peer<C> {
-    fn new(address: SocketAddr) -> Peer<C> {
-        Peer { address, queues: None, connection: None }
+    fn new(configured: Option<Address>) -> Peer<C> {
+        Peer { addresses: PeerAddresses::new(configured), queues: None, connection: None }
     }
 
     /// Returns the send queues, and creates them if necessary.
@@ -175,16 +176,16 @@ impl<C> Peer<C> {
 }
 
 impl<C: Clone + LinkConnection> Links<C> {
-    pub(crate) fn new(own_id: NodeId, members: &BTreeMap<NodeId, SocketAddr>, counters: Arc<Counters>) -> Links<C> {
+    pub(crate) fn new(own_id: NodeId, members: &BTreeMap<NodeId, Address>, counters: Arc<Counters>) -> Links<C> {
         let others = members.iter().filter(|(id, _)| **id != own_id);
-        let peers = others.map(|(id, address)| (*id, Peer::new(*address))).collect();
+        let peers = others.map(|(id, address)| (*id, Peer::new(Some(address.clone())))).collect();
         Links { own_id, peers, states: links::Links::default(), start: Instant::now(), last_id: 0, counters }
     }
 
     /// Records the address of a member that the configuration does not list.
-    pub(crate) fn learn(&mut self, id: NodeId, address: SocketAddr) {
+    pub(crate) fn learn(&mut self, id: NodeId, address: Address) {
         if id != self.own_id {
-            self.peers.entry(id).or_insert_with(|| Peer::new(address)).address = address;
+            self.peers.entry(id).or_insert_with(|| Peer::new(None)).addresses.on_announced(address);
         }
     }
 
@@ -225,7 +226,13 @@ impl<C: Clone + LinkConnection> Links<C> {
         let dial = self.new_id();
         self.states.dialling(peer, dial);
         self.counters.transport_dials.one();
-        Some(DialOrder { peer, address: self.peers[&peer].address, dial })
+        let address = self
+            .peers
+            .get_mut(&peer)
+            .and_then(|peer| peer.addresses.for_dial())
+            .expect("every peer has an address")
+            .clone();
+        Some(DialOrder { peer, address, dial })
     }
 
     /// Sends a frame that may be lost as a datagram if possible, and otherwise with
@@ -253,7 +260,7 @@ impl<C: Clone + LinkConnection> Links<C> {
         let Offer { peer: id, incarnation, from, silent, dial, connection, .. } = offer;
         let link = dial.unwrap_or_else(|| self.new_id());
         // A joining node has no configured address, so use the address that it connects from.
-        let peer = self.peers.entry(id).or_insert_with(|| Peer::new(from));
+        let peer = self.peers.entry(id).or_insert_with(|| Peer::new(Some(Address::Ip(from))));
 
         let verdict = if dial.is_some() {
             match self.states.answered(id, link, incarnation, from) {
@@ -261,10 +268,11 @@ impl<C: Clone + LinkConnection> Links<C> {
                 false => links::Verdict::Duplicate { probe: None },
             }
         } else {
-            let (dialler, acceptor, known_at) = (id, self.own_id, peer.address);
+            // A name proves nothing about an address, so a second process of such a peer is always contested.
+            let known_at = peer.addresses.assigned().and_then(Address::ip).unwrap_or((Ipv4Addr::UNSPECIFIED, 0).into());
             self.states.offered(links::Offer {
-                dialler,
-                acceptor,
+                dialler: id,
+                acceptor: self.own_id,
                 connection: link,
                 incarnation,
                 from,
@@ -285,6 +293,7 @@ impl<C: Clone + LinkConnection> Links<C> {
                     // If the queue is full, its frames serve as the probe.
                     let _ = peer.queues()[lane_index(Lane::Control)].push(&[]);
                 }
+                peer.addresses.on_connected(Address::Ip(from));
                 self.counters.transport_duplicates.one();
                 return (Verdict::Duplicate, changes);
             }
@@ -297,6 +306,7 @@ impl<C: Clone + LinkConnection> Links<C> {
             }
         }
 
+        peer.addresses.on_connected(Address::Ip(from));
         peer.connection = Some(connection);
         self.counters.transport_links_up.one();
         changes.push((id, Link::Up));
@@ -322,6 +332,13 @@ impl<C: Clone + LinkConnection> Links<C> {
         self.counters.transport_dials_failed.one();
         self.counters.transport_dropped_unlinked.many(self.peers.get_mut(&id).map_or(0, Peer::clear));
         Some((id, Link::Down))
+    }
+
+    /// Chooses the address for the dial that follows a failed one.
+    pub(crate) fn try_other_address(&mut self, id: NodeId, resolved: Option<SocketAddr>, planted: Planted) {
+        if let Some(peer) = self.peers.get_mut(&id) {
+            peer.addresses.on_failed(resolved.map(Address::Ip), planted);
+        }
     }
 
     /// Handles the end of a connection that was a link.

@@ -32,7 +32,7 @@ const UP: Link = Link::Up;
 const DOWN: Link = Link::Down;
 
 fn links(own: u16) -> Links<Fake> {
-    let members = (1..=3).map(|id| (NodeId(id), SocketAddr::from(([127, 0, 0, 1], 7000 + id)))).collect();
+    let members = (1..=3).map(|id| (NodeId(id), Address::Ip(([127, 0, 0, 1], 7000 + id).into()))).collect();
     Links::new(NodeId(own), &members, Arc::default())
 }
 
@@ -183,7 +183,7 @@ fn an_expected_connection_that_never_comes_is_dialled_again() {
 
 #[test]
 fn concurrent_dials_are_bounded_and_other_peers_wait_for_their_turn() {
-    let members = (1..=200).map(|id| (NodeId(id), SocketAddr::from(([127, 0, 0, 1], 7000 + id)))).collect();
+    let members = (1..=200).map(|id| (NodeId(id), Address::Ip(([127, 0, 0, 1], 7000 + id).into()))).collect();
     let mut links: Links<Fake> = Links::new(NodeId(1), &members, Arc::default());
     let now = Instant::now();
     let orders: Vec<_> = (2..=200).filter_map(|id| links.send(now, NodeId(id), Lane::Data, b"x")).collect();

@@ -28,6 +28,7 @@ pub(crate) mod hello;
 pub(crate) mod lane_queue;
 pub(crate) mod link;
 pub(crate) mod links;
+mod lookup;
 pub(crate) mod requests;
 pub(crate) mod settings;
 #[cfg(test)]
@@ -56,7 +57,7 @@ pub(crate) enum Arrival {
     /// A connection with a valid hello. The driver decides whether it becomes the link.
     Offer { offer: Offer<quinn::Connection>, verdict: oneshot::Sender<Verdict<quinn::Connection>> },
     /// A dial failed.
-    DialFailed { peer: NodeId, dial: LinkId, why: DialFailure },
+    DialFailed { peer: NodeId, dial: LinkId, why: DialFailure, resolved: Option<std::net::SocketAddr> },
     /// A link was lost.
     Lost { peer: NodeId, link: LinkId },
 }

@@ -98,7 +98,11 @@ async fn exchange(remote: &Remote, dialer: NodeId) {
     let (endpoint, dialling) = endpoint(&authority, NodeId(2), remote.versions);
     let link = LinkId::for_test(1);
     let connection = if dialer == NodeId(1) {
-        let order = DialOrder { peer: NodeId(2), address: endpoint.local_addr().unwrap(), dial: link };
+        let order = DialOrder {
+            peer: NodeId(2),
+            address: crate::config::internal::Address::Ip(endpoint.local_addr().unwrap()),
+            dial: link,
+        };
         tokio::spawn(link::dial(context, order));
         endpoint.accept().await.unwrap().await.unwrap()
     } else {

@@ -113,3 +113,8 @@ fn succeeds(program: &str, arguments: &[&str], description: &str) -> Result<(), 
 fn device(path: &str) -> Result<(), String> {
     File::options().read(true).write(true).open(path).map(drop).map_err(|error| format!("cannot open {path}: {error}"))
 }
+
+/// Checks that the iptables programs are installed.
+pub fn iptables() -> Result<(), String> {
+    tool("iptables-restore", "iptables")
+}

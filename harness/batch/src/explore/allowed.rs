@@ -10,6 +10,7 @@ use hearsay_faults::PartitionShape;
 use hearsay_faults::internal::{Fault, FaultKind, Variant};
 use hearsay_plan::Subject;
 use hearsay_plan::campaign::internal::Campaign;
+use hearsay_plan::internal::PacketChoice;
 use hearsay_workloads::stream;
 
 use super::episode::{Action, Episode, Exposure, Route};
@@ -54,7 +55,11 @@ impl Allowed {
                 let draw = |count: usize| variant.draw(count as u16, &mut stream(0, "fault-sample", 0));
                 // Sizes count within the target.
                 let sample = draw(if draw(nodes.len()).processes().is_empty() { nodes.len() } else { targets.len() });
-                let name = sample.custom_name().unwrap_or(sample.kind()).to_owned();
+                let name = match &kind.packets {
+                    // No episode uses this name, because an episode relies on its partitions to isolate nodes.
+                    PacketChoice::Filter(filter) => format!("partition {filter}"),
+                    _ => sample.custom_name().unwrap_or(sample.kind()).to_owned(),
+                };
                 entries.push(Entry { kind: kind.clone(), variant, name, targets, sample });
             }
         }
@@ -82,6 +87,7 @@ impl Allowed {
         let is_usable = |entry: &&Entry| {
             matches!(entry.sample.kind(), "crash" | "power-cut" | "pause" | "partition" | "leave" | "custom")
                 && entry.sample.empties().is_empty()
+                && entry.kind.packets == PacketChoice::All
         };
         self.entries.iter().filter(is_usable).map(|entry| entry.name.as_str()).collect()
     }

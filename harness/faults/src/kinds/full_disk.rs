@@ -26,7 +26,7 @@ pub struct FullDisk {
 
 impl Kind for FullDisk {
     const NAME: &'static str = "full-disk";
-    const ABOUT: &'static str = "makes every write on some nodes fail with ENOSPC, then frees space and restarts them";
+    const ABOUT: &'static str = "makes writes on some nodes fail with ENOSPC, then frees space and restarts them";
     const KEYS: &'static [KeyDoc] = key_docs!(NODES_PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = NODES_PARAMETERS;
     /// The fault requires emulated disks and has no effect on plain directories.
@@ -68,7 +68,7 @@ impl Kind for FullDisk {
             evidence.number("operations_failed", 1);
             evidence.say("This one operation fails with ENOSPC.");
         } else if context.primitives.set_disks(&self.nodes, DiskMode::Full).await?.is_some() {
-            evidence.say("Every write fails with ENOSPC from this point on.");
+            evidence.say("Writes fail with ENOSPC from this point on.");
         } else {
             // The disks are plain directories, in which writes cannot be made to fail.
             evidence.bit = Some(false);
@@ -89,6 +89,12 @@ impl Kind for FullDisk {
         evidence.number("writes_refused", refused);
         evidence.number("ended_by_themselves", exited as u64);
         evidence.say(format!("{refused} writes failed with ENOSPC; {exited} nodes exited as a result."));
+        if refused == 0 && !context.primitives.nodes_tell() {
+            evidence.say(
+                "Writes to reserved space, through a mapping or to cached pages cannot fail. If the nodes make \
+                 only such writes, use `failing-disk` instead.",
+            );
+        }
         evidence.bit = Some(refused > 0);
         context.start_again(evidence, &self.nodes).await
     }

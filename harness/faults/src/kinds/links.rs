@@ -4,6 +4,8 @@
 //! The fault took effect if the measured packets show the planned conditions. It is healed once all
 //! of its links are restored.
 
+pub(crate) mod narrow;
+
 use hearsay_core::NodeId;
 use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
@@ -15,6 +17,7 @@ use super::super::link::{
 };
 use super::super::nodes::pairs;
 use super::super::{Evidence, HarnessResult, Pair, Requirements};
+use crate::packets::MTU;
 use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape, Span, Value, join};
 use crate::{key, key_docs};
 
@@ -74,6 +77,7 @@ const PARAMETERS: &[KeySpec] = &[
         "Each link repeatedly stalls for up to this long and then delivers all waiting packets at once."),
     key!("after_pause", Shape::Duration(1, LINK_STALL_MAX_MS), unset "no extra delay",
         "Packets sent to a paused node arrive up to this long after it resumes. Each link gets its own delay."),
+    MTU,
     TARGET,
     OTHER_SIDE,
     FOR,
@@ -199,11 +203,11 @@ fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
     };
 
     let min_delay_ms = ranges.latency.min_ms + ranges.jitter.min_ms;
-    if min_delay_ms == 0 && !ranges.conditions.is_bad() {
+    if min_delay_ms == 0 && !ranges.conditions.is_bad() && fields.get("mtu").is_none() {
         let message = "this `links` fault does not affect any packet";
         reader.note(
             Mistake::new(fields.place, message)
-                .help("add `latency`, `jitter`, `loss`, `duplicate`, `bandwidth` or `stalls`"),
+                .help("add `latency`, `jitter`, `loss`, `duplicate`, `bandwidth`, `stalls` or `mtu`"),
         );
         return None;
     }

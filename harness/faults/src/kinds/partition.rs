@@ -4,6 +4,8 @@
 //! on its pairs. If the nodes sent none, the harness sends probes. The fault is healed once only the
 //! pairs of other partitions remain blocked.
 
+pub(crate) mod filtered;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
@@ -14,6 +16,7 @@ use super::super::kind::{AT_LEAST, FOR, FaultContext, Kind, OTHER_SIDE, Pairs, Q
 use super::super::nodes::pairs;
 use super::super::partition_shape::draw_blocked;
 use super::super::{ActiveFaults, Endpoint, Evidence, HarnessResult, Pair, PartitionShape, Requirements};
+use crate::packets::{PORTS, PROTOCOL, REJECT};
 use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape, Value, join};
 use crate::trigger::WHEN;
 use crate::{key, key_docs};
@@ -58,6 +61,9 @@ const PARAMETERS: &[KeySpec] = &[
     ),
     TARGET,
     OTHER_SIDE,
+    PROTOCOL,
+    PORTS,
+    REJECT,
     WHEN,
     FOR,
     QUIET,
@@ -67,7 +73,7 @@ const PARAMETERS: &[KeySpec] = &[
 
 impl Kind for Partition {
     const NAME: &'static str = "partition";
-    const ABOUT: &'static str = "drops all packets between groups of nodes, or between clients and nodes";
+    const ABOUT: &'static str = "blocks the packets between groups of nodes, or between clients and nodes";
     const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     /// The wording of validation errors: the verb for the fault's effect on a pair, and the reason

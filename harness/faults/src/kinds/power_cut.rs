@@ -58,8 +58,7 @@ const PARAMETERS: &[KeySpec] = &[NODES, TARGET, WHEN, FOR, TORN, QUIET, AT_LEAST
 
 impl Kind for PowerCut {
     const NAME: &'static str = "power-cut";
-    const ABOUT: &'static str =
-        "delays the syncs of some nodes and then kills them; unsynced data is lost or partly written";
+    const ABOUT: &'static str = "delays the syncs of some nodes and then kills them without closing their connections; unsynced data is lost or partly written";
     const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     /// The targets count as down while the fault is active.
@@ -105,25 +104,25 @@ impl Kind for PowerCut {
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
-        let took_effect = match context.primitives.set_disks(&self.nodes, DiskMode::Holding).await? {
-            Some(_) if context.primitives.is_armed() => {
-                context.primitives.cut_power(evidence, &self.nodes, self.torn.then_some(self.seed)).await?
+        let primitives = context.primitives;
+        let has_disks = primitives.set_disks(&self.nodes, DiskMode::Holding).await?.is_some();
+        if has_disks && !primitives.is_armed() {
+            // `nodes_tell` is true for Hearsay's own node and false for a third-party system.
+            let timeout = if primitives.nodes_tell() { UNSYNCED_TIMEOUT } else { SUBJECT_UNSYNCED_TIMEOUT };
+            let deadline = primitives.now().saturating_add(timeout.as_nanos() as u64);
+            while !primitives.has_unsynced(&self.nodes) && primitives.now() < deadline {
+                primitives.sleep(POLL_INTERVAL).await;
             }
-            Some(_) => {
-                // `nodes_tell` is true for Hearsay's own node and false for a third-party system.
-                let timeout = if context.primitives.nodes_tell() { UNSYNCED_TIMEOUT } else { SUBJECT_UNSYNCED_TIMEOUT };
-                let deadline = context.primitives.now().saturating_add(timeout.as_nanos() as u64);
-                while !context.primitives.has_unsynced(&self.nodes) && context.primitives.now() < deadline {
-                    context.primitives.sleep(POLL_INTERVAL).await;
-                }
-                context.primitives.sleep(Duration::from_millis(self.hold_ms)).await;
-                context.primitives.cut_power(evidence, &self.nodes, self.torn.then_some(self.seed)).await?
-            }
-            None => {
-                evidence.number("plain_disks", self.nodes.len() as u64);
-                evidence.say("The disks are plain directories, so unsynced data was not lost.");
-                context.primitives.kill(evidence, &self.nodes, KillTime::Now).await?
-            }
+            primitives.sleep(Duration::from_millis(self.hold_ms)).await;
+        }
+
+        primitives.silence(evidence, &self.nodes).await?;
+        let took_effect = if has_disks {
+            primitives.cut_power(evidence, &self.nodes, self.torn.then_some(self.seed)).await?
+        } else {
+            evidence.number("plain_disks", self.nodes.len() as u64);
+            evidence.say("The disks are plain directories, so unsynced data was not lost.");
+            primitives.kill(evidence, &self.nodes, KillTime::Now).await?
         };
         evidence.bit = Some(took_effect);
         Ok(took_effect)
@@ -147,6 +146,7 @@ impl Kind for PowerCut {
         };
         let kept = if self.torn { format!(" and {kept} kept") } else { String::new() };
         let delayed = if held_ms > 0 { format!("syncs delayed for {held_ms} ms, ") } else { String::new() };
-        format!("{delayed}killed, {lost} {unit} lost{kept}")
+        let silently = if injected.get("machines_silenced").is_some() { " silently" } else { "" };
+        format!("{delayed}killed{silently}, {lost} {unit} lost{kept}")
     }
 }

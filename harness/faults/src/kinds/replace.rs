@@ -66,6 +66,7 @@ impl Kind for Replace {
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
+        context.primitives.silence(evidence, &[self.node]).await?;
         let killed = context.primitives.kill(evidence, &[self.node], KillTime::Now).await?;
         let emptied = context.primitives.empty_disk(evidence, self.node).await?;
         // A subject may store nothing, but it must be told that the member is gone.

@@ -6,7 +6,8 @@ use super::fault::{Fault, KINDS};
 use crate::kind::Kind;
 use crate::kinds::{LinkRanges, Partition};
 use crate::link::LinkScope;
-use crate::reading::{Node, Reader, Span, Value};
+use crate::packets::PacketChoice;
+use crate::reading::{Mistake, Node, Reader, Span, Value};
 use crate::{Disk, FaultName, PartitionShape, Size, Target, When, v2};
 
 /// Defines the frozen [`Variant`] and its conversions. The fields of a tuple have names only here.
@@ -116,6 +117,7 @@ impl From<FaultKind> for v2::FaultKind {
             when,
             callers: None,
             separates_target: false,
+            packets: PacketChoice::All,
         }
     }
 }
@@ -125,11 +127,24 @@ impl TryFrom<v2::FaultKind> for FaultKind {
 
     #[inline]
     fn try_from(kind: v2::FaultKind) -> Result<FaultKind, String> {
-        let v2::FaultKind { variants, duration, quiet_ms, at_least, weight, target, when, callers, separates_target } =
-            kind;
+        let v2::FaultKind {
+            variants,
+            duration,
+            quiet_ms,
+            at_least,
+            weight,
+            target,
+            when,
+            callers,
+            separates_target,
+            packets,
+        } = kind;
         let variants = variants.into_iter().map(Variant::try_from).collect::<Result<_, _>>()?;
         if callers.is_some() || separates_target {
             return Err("`from` and a partition without `shapes` need `v2::FaultKind`".to_owned());
+        }
+        if packets != PacketChoice::All {
+            return Err("`protocol`, `ports`, `reject` and `mtu` need `v2::FaultKind`".to_owned());
         }
         Ok(FaultKind { variants, duration, quiet_ms, at_least, weight, target, when })
     }
@@ -148,5 +163,6 @@ pub fn read_kind(name: &str, parameters: &Node, nodes: Option<u16>, reader: &mut
         // Only the successor can describe a partition without `shapes`.
         reader.section(parameters, name, Partition::PARAMETERS)?.need("shapes", reader)?;
     }
-    v2::read_kind(name, parameters, nodes, reader).map(|kind| kind.try_into().expect("the kind is frozen"))
+    let kind = FaultKind::try_from(v2::read_kind(name, parameters, nodes, reader)?);
+    kind.map_err(|message| reader.note(Mistake::new(parameters.place, message))).ok()
 }

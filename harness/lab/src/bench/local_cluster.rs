@@ -14,7 +14,7 @@ use hearsay_core::internal::ClusterConfig;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_node::certificates::{Authority, Identity};
 use hearsay_node::client::{ClientConnection, ClientEndpoint};
-use hearsay_node::config::internal::NodeConfig;
+use hearsay_node::config::internal::{Address, NodeConfig};
 use hearsay_node::config::{CertificatePaths, Member};
 
 /// How long the processes may take to serve.
@@ -107,7 +107,7 @@ impl LocalCluster {
                     certificate: directory.path().join(format!("{name}.pem")),
                     key: directory.path().join(format!("{name}.key")),
                 },
-                members: members.clone(),
+                members: members.iter().map(|(member, address)| (*member, Address::Ip(*address))).collect(),
                 settings: settings.clone(),
                 log: "warn".to_string(),
             };

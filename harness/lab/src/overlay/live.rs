@@ -23,7 +23,8 @@ pub fn watch(config: &Path, count: u64, interval_s: f64) -> anyhow::Result<(Vec<
     let identity = Identity::read(&certificate_dir.join("client.pem"), &certificate_dir.join("client.key"))?;
     let authority = std::fs::read_to_string(&config.certificates.authority)
         .with_context(|| config.certificates.authority.display().to_string())?;
-    let bind_address: SocketAddr = match config.members[&config.node] {
+    let prefers_ipv6 = config.listen_address().is_ipv6();
+    let bind_address: SocketAddr = match config.address().resolve(prefers_ipv6)? {
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
     };
@@ -31,7 +32,11 @@ pub fn watch(config: &Path, count: u64, interval_s: f64) -> anyhow::Result<(Vec<
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let endpoint = ClientEndpoint::new(UdpSocket::bind(bind_address)?, &identity, &authority, &config.cluster)?;
-        let addresses = config.members.iter().map(|(member, address)| (member.0, *address)).collect();
+        let addresses = config
+            .members
+            .iter()
+            .map(|(member, address)| Ok((member.0, address.resolve(prefers_ipv6)?)))
+            .collect::<std::io::Result<_>>()?;
         let observer = Observer::new(Arc::new(endpoint), &addresses);
 
         let begun = Instant::now();

@@ -454,6 +454,8 @@ pub const CASES: &[Case] = &[
     Case::of(Bug::LocalReadLeavesZone, "local-quorum", "monotonic-reads", 3),
     // The level each-quorum ignores a zone whose nodes are all marked down.
     Case::of(Bug::EachQuorumSkipsZone, "each-quorum", "regular", 2),
+    // A node keeps dialing the outdated address that the name of a peer once had.
+    Case::of(Bug::NameResolvedOnce, "new-addresses", "convergence", 6),
 ];
 
 #[cfg(test)]

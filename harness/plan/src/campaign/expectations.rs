@@ -139,7 +139,11 @@ fn with_faults(mut scenario: Scenario, schedule: &FaultSchedule, phases: &Phases
     // A replica may lack a write from the first fault to the last. Without anti-entropy, it may lack
     // the write until the run ends.
     let unrepaired_ms = if scenario.configuration.compares { 0 } else { phases.healed_ms + phases.converge_within_ms };
-    scenario.configuration.outage_ms = phases.faults_ms.saturating_add(unrepaired_ms);
+    let delays_ms = schedule.kinds.iter().flat_map(|kind| &kind.variants).map(|variant| match variant {
+        Variant::AddressChange(.., dns_delay) => dns_delay.max_ms * schedule.most_faults(phases.faults_ms),
+        _ => 0,
+    });
+    scenario.configuration.outage_ms = phases.faults_ms.saturating_add(unrepaired_ms + delays_ms.max().unwrap_or(0));
     scenario.skew_ms = largest_skew_ms(schedule);
     scenario
 }

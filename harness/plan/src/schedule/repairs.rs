@@ -5,7 +5,7 @@ use hearsay_faults::PartitionShape;
 
 use super::{Placed, SampledFault, Timeline, shortened};
 use crate::campaign::internal::{Campaign, FaultSchedule};
-use crate::internal::{Fault, Plan, PlannedFault, Variant};
+use crate::internal::{Fault, PacketChoice, Plan, PlannedFault, Variant};
 use crate::targets::Cluster;
 use crate::{Endpoint, FAULTS_MAX, Phases};
 
@@ -16,7 +16,8 @@ const REPAIR_MIN_MS: u64 = 2_000;
 
 /// Returns whether a fault is a partition between nodes.
 pub fn separates_nodes(fault: &Fault) -> bool {
-    matches!(fault, Fault::Partition { blocked, .. }
+    !fault.may_separate_nodes()
+        && matches!(fault, Fault::Partition { blocked, .. } | Fault::FilteredPartition { blocked, .. }
         if blocked.iter().any(|(from, to)| *from != Endpoint::Clients && *to != Endpoint::Clients))
 }
 
@@ -52,7 +53,8 @@ pub(super) fn end_with_partition(timeline: &mut Timeline, schedule: &FaultSchedu
 /// Cuts every second restored node of a subject off from its peers as it starts, if the campaign has
 /// partitions. The node then takes writes before it has caught up, as it does behind a slow link.
 pub(crate) fn isolate_restored_nodes(plan: &mut Plan, campaign: &Campaign) {
-    let mut variants = campaign.faults.iter().flat_map(|schedule| &schedule.kinds).flat_map(|kind| &kind.variants);
+    let kinds = campaign.faults.iter().flat_map(|schedule| &schedule.kinds);
+    let mut variants = kinds.filter(|kind| kind.packets == PacketChoice::All).flat_map(|kind| &kind.variants);
     let has_partitions = variants.any(|variant| matches!(variant, Variant::Partition(_)));
     if plan.subject.is_none() || campaign.nodes() < 2 || !has_partitions || plan.at_leader {
         return;

@@ -61,6 +61,7 @@ pub(super) enum Survived {
     Join,
     Retire,
     Replace,
+    AddressChange,
 }
 
 /// The place where a subject keeps its data.
@@ -88,6 +89,8 @@ pub(super) struct Behavior {
     pub(super) repair_interval_ms: Option<u64>,
     #[serde(skip_serializing_if = "is_disk")]
     pub(super) storage: Storage,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    silent_power_cuts: Option<bool>,
 }
 
 fn is_disk(storage: &Storage) -> bool {
@@ -103,6 +106,26 @@ fn is_causal(order: &WriteOrder) -> bool {
 }
 
 impl Subject {
+    /// Returns whether a dead machine sends nothing. The plans of earlier releases lack this key, and their dead
+    /// machines close and refuse connections.
+    #[doc(hidden)]
+    pub fn has_silent_power_cuts(&self) -> bool {
+        self.levels.behavior.silent_power_cuts == Some(true)
+    }
+
+    /// Returns whether the subject declares that it keeps no data on its disks.
+    #[doc(hidden)]
+    pub fn is_in_memory(&self) -> bool {
+        self.levels.behavior.storage == Storage::Memory
+    }
+
+    /// Stores `silent_power_cuts` for a new plan. Without a `choice`, the subject's value or the default applies.
+    #[doc(hidden)]
+    pub fn choose_silent_power_cuts(&mut self, choice: Option<bool>) {
+        let stored = &mut self.levels.behavior.silent_power_cuts;
+        *stored = choice.or(*stored).or(Some(true));
+    }
+
     /// Returns the declared `repair_interval` in milliseconds.
     #[doc(hidden)]
     pub fn repair_interval_ms(&self) -> Option<u64> {
@@ -187,6 +210,7 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for OtherKeys<A> {
                     self.behavior.repair_interval_ms =
                         Some(read_ms::<A::Error>(&self.map.next_value()?, &key, range_ms)?);
                 }
+                "silent_power_cuts" => self.behavior.silent_power_cuts = self.map.next_value()?,
                 "storage" => self.behavior.storage = self.map.next_value()?,
                 _ => return seed.deserialize(key.into_deserializer()).map(Some),
             }

@@ -98,11 +98,15 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         unset "Hearsay probes the client program",
         "The effect of deleting a register. A `permanent` delete is ordered like any other write. With \
          `reveal-conflicts`, a delete may reveal a value that had lost a conflict, as in CouchDB."),
-    key!("survives", Shape::List(&Shape::Word(&["wipe", "restore", "join", "retire", "replace"])), default "[]",
+    key!("survives", Shape::List(&Shape::Word(&["wipe", "restore", "join", "retire", "replace", "address-change"])),
+        default "[]",
         "Additional faults under which the promises hold. The standard campaign injects them."),
     key!("repair_interval", Shape::Duration(1, super::behavior::REPAIR_INTERVAL_MAX_MS), unset "at most 2s",
         "The time between two runs of the system's anti-entropy. The standard campaign allows that time for a \
          repair after a node has lost data, and before it checks convergence."),
+    key!("silent_power_cuts", Shape::Boolean, unset "`true`",
+        "Whether a machine that has lost power or was replaced sends nothing. If false, it closes and refuses \
+         connections as after a crash. A campaign's `faults.silent_power_cuts` takes precedence."),
     key!("storage", Shape::Word(&["disk", "memory"]), default "disk",
         "The place where a node keeps its data. With `memory`, the standard campaign has no power cuts, and \
          restarts only one node at a time."),

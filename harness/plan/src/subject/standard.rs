@@ -15,6 +15,8 @@ const RETIRING_KEYS: &str = "keys: 10, key_choice: zipf, writes_per_key: 8, clie
 /// Lossy links leave a write on few replicas, where only some reads see it. They overlap no other
 /// fault, because those reads need a quorum, and the write could not survive a lost disk.
 const LOSSY_LINKS: &str = "loss: 40%, jitter: 20ms, distribution: pareto, for: [1500ms, 12s], quiet: 300ms";
+/// The timing of an address change.
+const MOVE: &str = "for: [500ms, 2s], dns_delay: [1s, 3s], weight: 0";
 
 /// Returns whether `text` is a subject file rather than a campaign file.
 pub(crate) fn is_subject(text: &str) -> bool {
@@ -71,7 +73,7 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str, chosen: Option<&s
     if is_in_memory {
         faults.keep_data_in_memory(subject.nodes, quiet_s);
     }
-    faults.add(&survived, workload, quiet_s);
+    faults.add(subject, &survived, workload, quiet_s);
     let converge_within = match 3 * repair_s {
         seconds if seconds > CONVERGE_WITHIN_MIN_S => format!(", converge_within: {seconds}s"),
         _ => String::new(),
@@ -187,7 +189,7 @@ impl Faults {
 
     /// Adds the faults that the subject survives, and the time that they need. A node that has lost data
     /// gets `quiet_s` to recover it.
-    fn add(&mut self, survived: &[Survived], workload: &str, quiet_s: u64) {
+    fn add(&mut self, subject: &Subject, survived: &[Survived], workload: &str, quiet_s: u64) {
         let change_s = if workload == "membership" { 10 } else { 5 };
         let losses = |quiet_s: u64| format!("for: [100ms, 500ms], quiet: {quiet_s}s, at_least: 2, weight: 0");
         for fault in survived {
@@ -198,6 +200,15 @@ impl Faults {
                 // An old backup and a recent one undo different kinds of state. One of the restored
                 // nodes is cut off for 2 s.
                 Survived::Restore => (27 + 4 * quiet_s, format!("age: [1s, 10s], {}", losses(quiet_s + 2))),
+                // A system without files survives only the restart of one node at a time.
+                Survived::AddressChange if subject.levels.behavior.storage == Storage::Memory => {
+                    (3 + 2 * quiet_s, format!("nodes: one, {MOVE}, quiet: {quiet_s}s"))
+                }
+                Survived::AddressChange if subject.nodes == 1 => (5, format!("nodes: one, {MOVE}")),
+                Survived::AddressChange => {
+                    self.kinds.push(format!("address-change: {{nodes: 2, swap: true, {MOVE}}}"));
+                    (15, format!("nodes: [one, all], {MOVE}"))
+                }
                 _ => (change_s + 2 * (quiet_s - 1), format!("for: {change_s}s, quiet: {}s", quiet_s - 1)),
             };
             self.seconds += seconds;
@@ -210,7 +221,14 @@ impl Faults {
 }
 
 impl Survived {
-    const ALL: [Survived; 5] = [Survived::Wipe, Survived::Restore, Survived::Join, Survived::Retire, Survived::Replace];
+    const ALL: [Survived; 6] = [
+        Survived::Wipe,
+        Survived::Restore,
+        Survived::Join,
+        Survived::Retire,
+        Survived::Replace,
+        Survived::AddressChange,
+    ];
 
     fn name(self) -> &'static str {
         match self {
@@ -219,13 +237,14 @@ impl Survived {
             Survived::Join => "join",
             Survived::Retire => "retire",
             Survived::Replace => "replace",
+            Survived::AddressChange => "address-change",
         }
     }
 
     /// A lost disk needs a second copy, and the faults after a retirement need two members.
     fn nodes_min(self) -> u16 {
         match self {
-            Survived::Join => 1,
+            Survived::Join | Survived::AddressChange => 1,
             Survived::Wipe | Survived::Restore | Survived::Replace => 2,
             Survived::Retire => 3,
         }

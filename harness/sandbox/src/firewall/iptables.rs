@@ -18,9 +18,10 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
+use hearsay_faults::internal::PacketFilter;
 use hearsay_support::internal::SortedSet;
 
-use super::{AddressPair, Firewall, FirewallError};
+use super::{AddressPair, Firewall, FirewallError, PortField, rules_of};
 
 /// The programs in order of preference. The legacy ones are several times faster. Those that
 /// translate to nftables cannot change tens of thousands of rules at once in a user namespace,
@@ -30,12 +31,15 @@ const PROGRAMS: [(&str, &str); 2] =
 /// Directories that are often missing from an ordinary user's PATH.
 const MORE_DIRECTORIES: [&str; 3] = ["/usr/sbin", "/sbin", "/usr/local/sbin"];
 const CHAIN_PREFIX: &str = "from-";
+const FILTER_PREFIX: &str = "filter-";
 
 /// The iptables firewall of one network namespace.
 pub struct Iptables {
     restore: PathBuf,
     save: PathBuf,
     active: BTreeSet<AddressPair>,
+    /// The chains and rules of the filters, in the format of `iptables-restore`.
+    filters: String,
     counted_before: BTreeMap<AddressPair, u64>,
     pairs_max: usize,
 }
@@ -47,8 +51,8 @@ impl Iptables {
         for (restore, save) in PROGRAMS {
             let (Some(restore), Some(save)) = (find_program(restore), find_program(save)) else { continue };
             let (active, counted_before) = (BTreeSet::new(), BTreeMap::new());
-            let firewall = Iptables { restore, save, active, counted_before, pairs_max };
-            match firewall.replace(&BTreeSet::new()).and_then(|()| firewall.read()) {
+            let firewall = Iptables { restore, save, active, filters: String::new(), counted_before, pairs_max };
+            match firewall.replace(&BTreeSet::new(), "").and_then(|()| firewall.read()) {
                 Ok(_) => return Ok(firewall),
                 Err(error) => failure = error,
             }
@@ -61,7 +65,7 @@ impl Iptables {
         PROGRAMS.iter().any(|(restore, save)| find_program(restore).is_some() && find_program(save).is_some())
     }
 
-    fn replace(&self, blocked: &BTreeSet<AddressPair>) -> Result<(), FirewallError> {
+    fn replace(&self, blocked: &BTreeSet<AddressPair>, filters: &str) -> Result<(), FirewallError> {
         let failed = |error: io::Error| FirewallError::Iptables {
             what: "cannot run iptables-restore",
             reason: error.to_string(),
@@ -73,20 +77,20 @@ impl Iptables {
             .spawn()
             .map_err(failed)?;
         let mut input = child.stdin.take().expect("stdin is piped");
-        let sent = input.write_all(render_table(blocked).as_bytes());
+        let sent = input.write_all(render_table(blocked, filters).as_bytes());
         drop(input);
         let output = child.wait_with_output().map_err(failed)?;
         check("iptables-restore rejected the table", output)?;
         sent.map_err(failed)
     }
 
-    fn read(&self) -> Result<BTreeMap<AddressPair, u64>, FirewallError> {
+    fn read(&self) -> Result<String, FirewallError> {
         let output = Command::new(&self.save)
             .args(["-c", "-t", "filter"])
             .output()
             .map_err(|error| FirewallError::Iptables { what: "cannot run iptables-save", reason: error.to_string() })?;
         let output = check("iptables-save failed", output)?;
-        Ok(String::from_utf8_lossy(&output.stdout).lines().filter_map(parse_rule).collect())
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 }
 
@@ -102,23 +106,35 @@ impl Firewall for Iptables {
         if *blocked == self.active {
             return Ok(());
         }
-        let counted = if self.active.is_empty() { self.counted_before.clone() } else { self.drops()? };
-        self.replace(blocked)?;
+        let counted =
+            if self.active.is_empty() && self.filters.is_empty() { self.counted_before.clone() } else { self.drops()? };
+        self.replace(blocked, &self.filters)?;
         self.counted_before = counted;
         self.active.clone_from(blocked);
         Ok(())
     }
 
     fn blocked(&mut self) -> Result<BTreeSet<AddressPair>, FirewallError> {
-        Ok(self.read()?.into_keys().collect())
+        Ok(self.read()?.lines().filter_map(parse_rule).map(|(pair, _)| pair).collect())
     }
 
     fn drops(&mut self) -> Result<BTreeMap<AddressPair, u64>, FirewallError> {
         let mut drops = self.counted_before.clone();
-        for (pair, count) in self.read()? {
+        for (pair, count) in
+            self.read()?.lines().filter_map(|line| parse_rule(line).or_else(|| parse_filter_rule(line)))
+        {
             *drops.entry(pair).or_default() += count;
         }
         Ok(drops)
+    }
+
+    fn set_filters(&mut self, filters: &[(Vec<AddressPair>, PacketFilter)]) -> Result<bool, FirewallError> {
+        let counted = self.drops()?;
+        let filters = render_filters(filters);
+        self.replace(&self.active, &filters)?;
+        self.counted_before = counted;
+        self.filters = filters;
+        Ok(true)
     }
 }
 
@@ -142,7 +158,7 @@ fn check(what: &'static str, output: Output) -> Result<Output, FirewallError> {
 }
 
 /// Returns the complete filter table in the format of `iptables-restore`.
-fn render_table(blocked: &BTreeSet<AddressPair>) -> String {
+fn render_table(blocked: &BTreeSet<AddressPair>, filters: &str) -> String {
     let sources: SortedSet<Ipv4Addr> = blocked.iter().map(|&(source, _)| source).collect();
     let mut text = "*filter\n:INPUT ACCEPT\n:FORWARD ACCEPT\n:OUTPUT ACCEPT\n:hearsay -\n".to_string();
     let mut rules = "-A FORWARD -j hearsay\n-A OUTPUT -j hearsay\n".to_string();
@@ -154,7 +170,41 @@ fn render_table(blocked: &BTreeSet<AddressPair>) -> String {
     for (source, destination) in blocked {
         let _ = writeln!(rules, "-A {CHAIN_PREFIX}{source} -d {destination} -j DROP");
     }
-    text + &rules + "COMMIT\n"
+    text + &rules + filters + "COMMIT\n"
+}
+
+/// Returns a chain for each filter, and the rules that send the matching packets there.
+fn render_filters(filters: &[(Vec<AddressPair>, PacketFilter)]) -> String {
+    let mut lines = Vec::new();
+    for (number, (pairs, filter)) in filters.iter().enumerate() {
+        let chain = format!("{FILTER_PREFIX}{number}");
+        lines.push(format!(":{chain} -\n"));
+        for rule in rules_of(filter) {
+            let protocol = rule.protocol.map_or("all".to_owned(), |protocol| protocol.to_string());
+            let port = match rule.port {
+                Some((PortField::Source, port)) => format!(" --sport {port}"),
+                Some((PortField::Destination, port)) => format!(" --dport {port}"),
+                None => String::new(),
+            };
+            lines.push(format!("-A FORWARD -p {protocol}{port} -j {chain}\n"));
+        }
+        let actions: &[&str] =
+            if filter.reject { &["-p tcp -j REJECT --reject-with tcp-reset", "-j REJECT"] } else { &["-j DROP"] };
+        for (source, destination) in pairs {
+            lines.extend(actions.iter().map(|action| format!("-A {chain} -s {source} -d {destination} {action}\n")));
+        }
+    }
+    lines.concat()
+}
+
+/// Parses a line of the form `[packets:bytes] -A filter-NUMBER -s SOURCE/32 -d DESTINATION/32 ...`.
+fn parse_filter_rule(line: &str) -> Option<(AddressPair, u64)> {
+    let [counters, "-A", chain, "-s", source, "-d", destination, ..] = Vec::from_iter(line.split(' '))[..] else {
+        return None;
+    };
+    let address = |text: &str| text.strip_suffix("/32")?.parse().ok();
+    let packets = counters.strip_prefix('[')?.split_once(':')?.0.parse().ok()?;
+    chain.starts_with(FILTER_PREFIX).then_some(((address(source)?, address(destination)?), packets))
 }
 
 /// Parses the pair and packet count from a line of the form `[packets:bytes] -A from-SOURCE -d
@@ -184,11 +234,10 @@ mod tests {
     #[test]
     fn a_table_has_one_chain_for_each_source() {
         let address = |last| Ipv4Addr::new(10, 66, 0, last);
-        let table = render_table(&BTreeSet::from([
-            (address(1), address(2)),
-            (address(1), address(3)),
-            (address(2), address(1)),
-        ]));
+        let table = render_table(
+            &BTreeSet::from([(address(1), address(2)), (address(1), address(3)), (address(2), address(1))]),
+            "",
+        );
         assert_eq!(table.matches("-A hearsay -s").count(), 2, "{table}");
         assert_eq!(table.matches("-j DROP").count(), 3, "{table}");
         assert!(table.starts_with("*filter\n") && table.ends_with("COMMIT\n"));

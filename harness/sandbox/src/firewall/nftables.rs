@@ -25,9 +25,12 @@
 //! Invariant: `active` equals the set that the kernel last accepted. A rejected batch changes
 //! neither.
 
+mod filters;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
+use hearsay_faults::internal::PacketFilter;
 use rtnetlink::sys::protocols::NETLINK_NETFILTER;
 
 use super::{AddressPair, Firewall, FirewallError};
@@ -80,6 +83,7 @@ const ELEMENTS_PER_MESSAGE: usize = 3_000;
 /// enlarge. 9,000 elements take 180 kB, which fits into the smallest buffer.
 const ELEMENTS_PER_PART: usize = 9_000;
 const REGISTER: u32 = 1;
+const NETWORK_HEADER: u32 = 1;
 const ADDRESSES_BYTES: u32 = 8;
 /// `NFT_SET_EVAL`, which lets packets add elements to a set.
 const SET_FLAG_DYNAMIC: u32 = 0x20;
@@ -95,6 +99,8 @@ pub struct Nftables {
     /// The pairs that are currently blocked.
     active: BTreeSet<AddressPair>,
     pairs_max: usize,
+    /// The numbers of the active filters.
+    filters: std::ops::Range<u32>,
 }
 
 impl Nftables {
@@ -126,7 +132,7 @@ impl Nftables {
         }
         commit_transaction(&mut netlink, batch)
             .map_err(firewall_error("cannot create the table (try `modprobe nf_tables` or --firewall iptables)"))?;
-        Ok(Nftables { netlink, active: BTreeSet::new(), pairs_max })
+        Ok(Nftables { netlink, active: BTreeSet::new(), pairs_max, filters: 0..0 })
     }
 
     /// Unblocks pairs and blocks others in one transaction.
@@ -134,7 +140,7 @@ impl Nftables {
         let mut batch = Batch::default();
         for (message, flags, pairs) in [(DELETE_ELEMENTS, 0, removed), (NEW_ELEMENTS, CREATE, new)] {
             for pairs in pairs.chunks(ELEMENTS_PER_MESSAGE) {
-                append_object(&mut batch, message, flags, |writer| list_elements(writer, pairs));
+                append_object(&mut batch, message, flags, |writer| list_elements(writer, BLOCKED, pairs));
             }
         }
         if batch.len() > 0 {
@@ -192,6 +198,10 @@ impl Firewall for Nftables {
 
     fn drops(&mut self) -> Result<BTreeMap<AddressPair, u64>, FirewallError> {
         self.read_set(DROPPED).map_err(firewall_error("cannot read the counters"))
+    }
+
+    fn set_filters(&mut self, filters: &[(Vec<AddressPair>, PacketFilter)]) -> Result<bool, FirewallError> {
+        self.replace_filters(filters).map(|()| true).map_err(firewall_error("cannot update the packet filters"))
     }
 }
 
@@ -266,13 +276,16 @@ fn define_rule(writer: &mut Writer<'_>, chain: &str, expressions: &[Expression<'
 
 /// Writes `ip saddr . ip daddr` as one load, because the addresses are adjacent in the header.
 fn load_addresses(writer: &mut Writer<'_>) {
-    const NETWORK_HEADER: u32 = 1;
     const ADDRESSES_OFFSET: u32 = 12;
+    load(writer, NETWORK_HEADER, ADDRESSES_OFFSET, ADDRESSES_BYTES);
+}
+
+fn load(writer: &mut Writer<'_>, header: u32, offset: u32, bytes: u32) {
     expression(writer, "payload", |writer| {
         writer.be32(1, REGISTER);
-        writer.be32(2, NETWORK_HEADER);
-        writer.be32(3, ADDRESSES_OFFSET);
-        writer.be32(4, ADDRESSES_BYTES);
+        writer.be32(2, header);
+        writer.be32(3, offset);
+        writer.be32(4, bytes);
     });
 }
 
@@ -328,10 +341,10 @@ fn expression(writer: &mut Writer<'_>, name: &str, fill: impl FnOnce(&mut Writer
     writer.nested(EXPRESSION_DATA, fill);
 }
 
-/// Writes `pairs` as a list of elements of the set `blocked`.
-fn list_elements(writer: &mut Writer<'_>, pairs: &[AddressPair]) {
+/// Writes `pairs` as a list of elements of a set.
+fn list_elements(writer: &mut Writer<'_>, set: &str, pairs: &[AddressPair]) {
     writer.text(LIST_TABLE, TABLE);
-    writer.text(LIST_SET, BLOCKED);
+    writer.text(LIST_SET, set);
     writer.nested(LIST_ELEMENTS, |writer| {
         for (source, destination) in pairs {
             let mut key = [0; 8];
@@ -363,7 +376,7 @@ mod tests {
         // `list_elements` asserts the 65,535 bytes; this is the largest list that `apply` hands it.
         let pairs = vec![(Ipv4Addr::LOCALHOST, Ipv4Addr::BROADCAST); ELEMENTS_PER_MESSAGE];
         let mut batch = Batch::default();
-        append_object(&mut batch, NEW_ELEMENTS, CREATE, |writer| list_elements(writer, &pairs));
+        append_object(&mut batch, NEW_ELEMENTS, CREATE, |writer| list_elements(writer, BLOCKED, &pairs));
         assert!(batch.size_bytes() > 60_000);
     }
 

@@ -1,82 +1,198 @@
-//! The sandbox's DNS server. It answers from a fixed table and returns NXDOMAIN for all other names.
+//! The sandbox's DNS server. It knows the names of the nodes, and returns NXDOMAIN for all other names.
 //!
 //! A closed port would not be enough, because some resolvers, including musl's, ignore the ICMP
 //! error and wait for their timeout. The server listens on the harness's address, which no
 //! partition or link fault affects.
+//!
+//! No fault affects a node's lookup of its own names, which a real machine has in `/etc/hosts`.
 
+use std::collections::BTreeMap;
 use std::io;
-use std::net::{Ipv4Addr, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
+use hearsay_core::NodeId;
+use hearsay_faults::Endpoint;
+use hearsay_faults::internal::LookupFailure;
 use simple_dns::rdata::{PTR, RData};
-use simple_dns::{CLASS, Name, Packet, PacketFlag, QTYPE, RCODE, ResourceRecord, TYPE};
+use simple_dns::{CLASS, Name, Packet, PacketFlag, QTYPE, Question, RCODE, ResourceRecord, TYPE};
 
+use crate::addresses::{self, AddressBook, HARNESS};
+
+pub(super) const LOCALHOST: &str = "localhost";
+/// The name that the harness looks up to verify a fault. Its queries are not counted.
+const PROBED_NAME: &str = "hearsay-probe";
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 const PORT: u16 = 53;
 const TTL_SECONDS: u32 = 3_600;
+/// The lifetime of a record if faults may change it.
+const SHORT_TTL_SECONDS: u32 = 1;
 const QUERY_BYTES_MAX: usize = 1_500;
 
-/// Serves the names and addresses in `table` until the sandbox ends.
-pub(super) fn serve(address: Ipv4Addr, table: Vec<(String, Ipv4Addr)>) -> io::Result<()> {
-    let socket = UdpSocket::bind((address, PORT))?;
-    let serve = move || {
+/// Controls the running server.
+#[derive(Debug)]
+pub(crate) struct NameServer(Arc<Mutex<Zone>>);
+
+#[derive(Debug, Default)]
+struct Zone {
+    /// The names, each with one of its hosts. The first name of a host answers reverse lookups.
+    names: Vec<(String, Endpoint)>,
+    ttl_seconds: u32,
+    /// The actual addresses.
+    addresses: AddressBook,
+    /// The addresses that the names of moved nodes have, which may be outdated.
+    published: BTreeMap<Endpoint, Ipv4Addr>,
+    /// The hosts whose lookups fail, each with the number of its failed queries.
+    failing: BTreeMap<Endpoint, (LookupFailure, u64)>,
+}
+
+impl NameServer {
+    /// Serves `names` until the sandbox ends.
+    pub(super) fn start(names: Vec<(String, Endpoint)>, may_change: bool) -> io::Result<NameServer> {
+        let ttl_seconds = if may_change { SHORT_TTL_SECONDS } else { TTL_SECONDS };
+        let zone = Arc::new(Mutex::new(Zone { names, ttl_seconds, ..Zone::default() }));
+        let server = NameServer(Arc::clone(&zone));
+        let socket = UdpSocket::bind((HARNESS, PORT))?;
+        std::thread::Builder::new().name("dns".to_owned()).spawn(move || server.serve(&socket))?;
+        Ok(NameServer(zone))
+    }
+
+    /// Records the actual addresses, which the names do not follow yet.
+    pub(crate) fn set_addresses(&self, addresses: AddressBook) {
+        self.zone().addresses = addresses;
+    }
+
+    /// Makes the names of a node resolve to its actual address.
+    pub(crate) fn publish(&self, node: NodeId) {
+        let mut zone = self.zone();
+        let address = zone.addresses.of(Endpoint::Node(node));
+        zone.published.insert(Endpoint::Node(node), address);
+    }
+
+    /// Starts or ends the failure of a node's lookups. Returns the number of queries that have failed so far.
+    pub(crate) fn set_failure(&self, node: NodeId, failure: Option<LookupFailure>) -> u64 {
+        let mut zone = self.zone();
+        let former = zone.failing.remove(&Endpoint::Node(node));
+        zone.failing.extend(failure.map(|failure| (Endpoint::Node(node), (failure, 0))));
+        former.map_or(0, |(_, count)| count)
+    }
+
+    fn zone(&self) -> MutexGuard<'_, Zone> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn serve(&self, socket: &UdpSocket) {
         let mut query = [0; QUERY_BYTES_MAX];
         loop {
             match socket.recv_from(&mut query) {
-                // The resolver retries if the reply is lost.
-                Ok((length, sender)) => {
-                    drop(reply(&query[..length], &table).map(|bytes| socket.send_to(&bytes, sender)))
+                Ok((length, SocketAddr::V4(sender))) => {
+                    let reply = self.zone().reply(&query[..length], *sender.ip());
+                    // The resolver retries if the reply is lost.
+                    drop(reply.map(|bytes| socket.send_to(&bytes, sender)));
                 }
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(_) => return,
+                Err(error) if error.kind() != io::ErrorKind::Interrupted => return,
+                _ => {}
             }
         }
-    };
-    std::thread::Builder::new().name("dns".to_owned()).spawn(serve).map(drop)
+    }
 }
 
-/// Returns the reply to a query, or `None` if the packet is not a query.
-fn reply(query: &[u8], table: &[(String, Ipv4Addr)]) -> Option<Vec<u8>> {
-    let query = Packet::parse(query).ok().filter(|packet| !packet.has_flags(PacketFlag::RESPONSE))?;
-    let question = query.questions.first()?;
-    let mut reply = Packet::new_reply(query.id());
-    reply.set_flags(PacketFlag::AUTHORITATIVE_ANSWER | PacketFlag::RECURSION_AVAILABLE);
-    if query.has_flags(PacketFlag::RECURSION_DESIRED) {
-        reply.set_flags(PacketFlag::RECURSION_DESIRED);
-    }
-    reply.questions.push(question.clone());
-    let requested = question.qname.to_string().to_ascii_lowercase();
+impl Zone {
+    /// Returns the reply to a query, or `None` if the packet is not a query or must time out.
+    fn reply(&mut self, query: &[u8], sender: Ipv4Addr) -> Option<Vec<u8>> {
+        let query = Packet::parse(query).ok().filter(|packet| !packet.has_flags(PacketFlag::RESPONSE))?;
+        let question = query.questions.first()?;
+        let mut reply = Packet::new_reply(query.id());
+        reply.set_flags(PacketFlag::AUTHORITATIVE_ANSWER | PacketFlag::RECURSION_AVAILABLE);
+        if query.has_flags(PacketFlag::RECURSION_DESIRED) {
+            reply.set_flags(PacketFlag::RECURSION_DESIRED);
+        }
+        reply.questions.push(question.clone());
 
-    let addresses = table.iter().filter(|(name, _)| requested == *name);
-    let mut records: Vec<_> = addresses.map(|(_, address)| (TYPE::A, RData::A((*address).into()))).collect();
-    records.extend(table.iter().find_map(|(name, address)| {
-        let [a, b, c, d] = address.octets();
-        let is_reverse = requested == format!("{d}.{c}.{b}.{a}.in-addr.arpa");
-        is_reverse.then(|| (TYPE::PTR, RData::PTR(PTR(Name::new_unchecked(name)))))
-    }));
-    if records.is_empty() {
-        *reply.rcode_mut() = RCODE::NameError;
+        let requested = question.qname.to_string().to_ascii_lowercase();
+        let asker = self.addresses.owner(sender);
+        let records = self.records(&requested, asker);
+        let is_local = matches!(&records[..], [(host, _)] if *host == asker);
+        if let Some((failure, count)) = asker.filter(|_| !is_local).and_then(|asker| self.failing.get_mut(&asker)) {
+            *count += u64::from(requested != PROBED_NAME);
+            *reply.rcode_mut() = match failure {
+                LookupFailure::Timeout => return None,
+                LookupFailure::Servfail => RCODE::ServerFailure,
+                LookupFailure::Nxdomain => RCODE::NameError,
+            };
+            return reply.build_bytes_vec_compressed().ok();
+        }
+
+        if records.is_empty() && requested != PROBED_NAME {
+            *reply.rcode_mut() = RCODE::NameError;
+        }
+        // A name may exist and have no record of the requested type, such as an IPv6 address.
+        let is_wanted = |data: &RData<'_>| [QTYPE::TYPE(data.type_code()), QTYPE::ANY].contains(&question.qtype);
+        for data in records.into_iter().map(|(_, data)| data).filter(is_wanted) {
+            reply.answers.push(ResourceRecord::new(question.qname.clone(), CLASS::IN, self.ttl_seconds, data));
+        }
+        reply.build_bytes_vec_compressed().ok()
     }
 
-    // A name may exist and have no record of the requested type, such as an IPv6 address.
-    for (_, data) in records.into_iter().filter(|(kind, _)| [QTYPE::TYPE(*kind), QTYPE::ANY].contains(&question.qtype))
-    {
-        reply.answers.push(ResourceRecord::new(question.qname.clone(), CLASS::IN, TTL_SECONDS, data));
+    /// Returns the records of a name as `asker` sees them, each with the host that it describes.
+    fn records(&self, requested: &str, asker: Option<Endpoint>) -> Vec<(Option<Endpoint>, RData<'static>)> {
+        let address = |end: Endpoint| match self.published.get(&end) {
+            _ if asker == Some(end) => self.addresses.of(end),
+            published => published.copied().unwrap_or(addresses::endpoint(end)),
+        };
+        let named = self.names.iter().map(|(name, end)| (name.as_str(), Some(*end), address(*end)));
+        let table = named.chain([(LOCALHOST, asker, Ipv4Addr::LOCALHOST)]);
+
+        let reversed = requested.strip_suffix(".in-addr.arpa").and_then(|text| text.parse::<Ipv4Addr>().ok());
+        let Some(wanted) = reversed.map(|reversed| Ipv4Addr::from(reversed.to_bits().swap_bytes())) else {
+            let found = table.filter(|(name, ..)| *name == requested);
+            return found.map(|(_, host, address)| (host, RData::A(address.into()))).collect();
+        };
+        let found = table.filter(|(.., address)| *address == wanted).min_by_key(|(_, host, _)| *host != asker);
+        Vec::from_iter(found.map(|(name, host, _)| (host, RData::PTR(PTR(Name::new_unchecked(name).into_owned())))))
     }
-    reply.build_bytes_vec_compressed().ok()
+}
+
+/// Looks up a name through `socket`, and returns the failure if there is one. A second query, which never fails,
+/// reveals without a wait that the server has ignored the first.
+pub(crate) fn probe(socket: &UdpSocket) -> io::Result<Option<LookupFailure>> {
+    for (id, name) in (0..).zip([PROBED_NAME, LOCALHOST]) {
+        socket.send_to(&query(id, name, TYPE::A)?, (HARNESS, PORT))?;
+    }
+    socket.set_read_timeout(Some(PROBE_TIMEOUT))?;
+    let mut bytes = [0; QUERY_BYTES_MAX];
+    let length = socket.recv(&mut bytes)?;
+    let reply = Packet::parse(&bytes[..length]).map_err(io::Error::other)?;
+    Ok(match (reply.id(), reply.rcode()) {
+        (1.., _) => Some(LookupFailure::Timeout),
+        (_, RCODE::ServerFailure) => Some(LookupFailure::Servfail),
+        (_, RCODE::NameError) => Some(LookupFailure::Nxdomain),
+        _ => None,
+    })
+}
+
+fn query(id: u16, name: &str, kind: TYPE) -> io::Result<Vec<u8>> {
+    let mut query = Packet::new_query(id);
+    query.questions.push(Question::new(Name::new_unchecked(name), kind.into(), CLASS::IN.into(), false));
+    query.build_bytes_vec().map_err(io::Error::other)
 }
 
 #[cfg(test)]
 mod tests {
-    use simple_dns::Question;
-
     use super::*;
 
+    fn zone() -> Zone {
+        Zone { names: vec![("n1".to_owned(), Endpoint::Node(NodeId(1)))], ..Zone::default() }
+    }
+
     fn look_up(name: &str, kind: TYPE) -> (RCODE, Vec<RData<'static>>) {
-        let mut query = Packet::new_query(7);
-        query.questions.push(Question::new(Name::new_unchecked(name), kind.into(), CLASS::IN.into(), false));
-        let table = [("n1".to_owned(), Ipv4Addr::new(10, 66, 0, 1))];
-        let bytes =
-            reply(&query.build_bytes_vec().expect("the query is valid"), &table).expect("the request gets a reply");
-        assert_eq!(reply(&bytes, &table), None, "a reply is not answered");
+        ask(&mut zone(), HARNESS, name, kind)
+    }
+
+    fn ask(zone: &mut Zone, sender: Ipv4Addr, name: &str, kind: TYPE) -> (RCODE, Vec<RData<'static>>) {
+        let bytes = zone.reply(&query(7, name, kind).unwrap(), sender).expect("the request gets a reply");
+        assert_eq!(zone.reply(&bytes, sender), None, "a reply is not answered");
         let reply = Packet::parse(&bytes).expect("the reply is valid");
         assert_eq!(reply.id(), 7);
         (reply.rcode(), reply.answers.into_iter().map(|record| record.rdata.into_owned()).collect())
@@ -90,6 +206,17 @@ mod tests {
         assert_eq!(look_up("1.0.66.10.in-addr.arpa", TYPE::PTR), (RCODE::NoError, vec![pointer]));
         assert_eq!(look_up("n2", TYPE::A), (RCODE::NameError, vec![]));
         assert_eq!(look_up("n1.invalid", TYPE::SRV), (RCODE::NameError, vec![]));
-        assert_eq!(reply(b"\x01\x02\x03", &[]), None);
+        assert_eq!(zone().reply(b"\x01\x02\x03", HARNESS), None);
+    }
+
+    #[test]
+    fn a_moved_node_knows_its_own_address_while_others_see_the_former_one() {
+        let mut zone = zone();
+        let moved = Ipv4Addr::new(10, 66, 128, 1);
+        zone.addresses.change(&[NodeId(1)], false);
+        zone.failing.insert(Endpoint::Node(NodeId(1)), (LookupFailure::Servfail, 0));
+        assert_eq!(ask(&mut zone, moved, "n1", TYPE::A).1, [RData::A(moved.into())]);
+        assert_eq!(ask(&mut zone, moved, "n2", TYPE::A).0, RCODE::ServerFailure);
+        assert_eq!(ask(&mut zone, HARNESS, "n1", TYPE::A).1, [RData::A(addresses::node(NodeId(1)).into())]);
     }
 }

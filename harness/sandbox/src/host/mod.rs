@@ -17,7 +17,7 @@
 //! - Everything that a node writes to its temporary directories is in the sandbox's memory.
 
 mod c_library;
-mod dns;
+pub(crate) mod dns;
 pub(crate) mod names;
 mod seccomp;
 mod sync_calls;

@@ -3,6 +3,7 @@
 //! The sandbox's mount namespace gets its own `/etc/hosts`, `/etc/resolv.conf` and
 //! `/etc/nsswitch.conf`, which the nodes and the clients inherit. Resolvers that skip `/etc/hosts`
 //! get the same answers from the [DNS server](super::dns). The host's files are never written.
+//! If faults may affect the names of the nodes, `/etc/hosts` omits them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, Permissions};
@@ -13,10 +14,11 @@ use std::path::Path;
 use std::process::Command;
 
 use hearsay_core::NodeId;
+use hearsay_faults::Endpoint;
 use nix::fcntl::OFlag;
 use nix::sched::{CloneFlags, unshare};
 
-use super::dns;
+use super::dns::{LOCALHOST, NameServer};
 use crate::addresses;
 use crate::inside::Sandbox;
 use crate::mounts::{bind, context, descriptor_path, open_path};
@@ -32,11 +34,12 @@ pub(crate) fn configure_resolution(
     sandbox: &Sandbox,
     nodes: &[NodeId],
     aliases: &BTreeMap<String, BTreeSet<NodeId>>,
-) -> io::Result<()> {
-    let mut table = vec![("localhost".to_owned(), Ipv4Addr::LOCALHOST), (CLIENTS.to_owned(), addresses::CLIENTS)];
-    table.extend(nodes.iter().map(|&node| (node.to_string(), addresses::node(node))));
+    has_name_faults: bool,
+) -> io::Result<NameServer> {
+    let mut table = vec![(CLIENTS.to_owned(), Endpoint::Clients)];
+    table.extend(nodes.iter().map(|&node| (node.to_string(), Endpoint::Node(node))));
     for (name, nodes) in aliases {
-        table.extend(nodes.iter().map(|&node| (name.clone(), addresses::node(node))));
+        table.extend(nodes.iter().map(|&node| (name.clone(), Endpoint::Node(node))));
     }
 
     let storage = sandbox.scratch().join("names");
@@ -48,12 +51,14 @@ pub(crate) fn configure_resolution(
 
     // By default, glibc takes only one address for a name from this file, so DNS serves names with several.
     let unique = table.iter().filter(|(name, _)| aliases.get(name).is_none_or(|nodes| nodes.len() == 1));
-    let hosts: String = unique.map(|(name, address)| format!("{address} {name}\n")).collect();
+    let fixed = unique.filter(|(_, end)| !has_name_faults || *end == Endpoint::Clients);
+    let mut hosts = format!("{} {LOCALHOST}\n", Ipv4Addr::LOCALHOST);
+    hosts.extend(fixed.map(|(name, end)| format!("{} {name}\n", addresses::endpoint(*end))));
     replace_file(Path::new("/etc/hosts"), &storage, &hosts)?;
     replace_file(Path::new("/etc/resolv.conf"), &storage, &format!("nameserver {}\n", addresses::HARNESS))?;
     let nsswitch = Path::new("/etc/nsswitch.conf");
     replace_file(nsswitch, &storage, &with_sandbox_hosts(&fs::read_to_string(nsswitch).unwrap_or_default()))?;
-    dns::serve(addresses::HARNESS, table).map_err(context("cannot start the DNS server"))
+    NameServer::start(table, has_name_faults).map_err(context("cannot start the DNS server"))
 }
 
 /// Gives the calling thread, and the `command` that it will start, a host name of their own.

@@ -1,4 +1,4 @@
-//! Follows the TCP connections of one `lost-replies` or `connection-reset` fault, and decides which packets pass.
+//! Follows the TCP connections of one fault, and decides which packets pass.
 //!
 //! ```text
 //! SYN --> Idle --caller's data--> Asked --server's data--> Idle | Silent | Reset
@@ -7,6 +7,8 @@
 //! TCP retransmits a dropped reply, so its connection stays silent and is reset when the fault ends. A reset needs
 //! the exact sequence number. An idle connection reveals it in the acknowledgment with which it answers a stray SYN
 //! (RFC 5961, section 4).
+//!
+//! A dropped connection outlives its fault, because an end learns of the loss only when it sends.
 
 use std::net::SocketAddrV4;
 
@@ -37,11 +39,13 @@ enum Connection {
     /// The next segment resets the connection.
     ToReset,
     Reset,
+    /// The network has forgotten the connection.
+    Dropped,
 }
 
 pub(super) struct Disruptor {
-    /// The affected hosts, as (server, caller).
-    pairs: SortedSet<AddressPair>,
+    /// The affected hosts, as (server, caller). The set is empty after the heal.
+    pub(super) pairs: SortedSet<AddressPair>,
     disruption: Disruption,
     rng: ChaCha12Rng,
     connections: SortedMap<Ends, Connection>,
@@ -50,6 +54,7 @@ pub(super) struct Disruptor {
     replies: u64,
     replies_lost: u64,
     resets: u64,
+    dropped: u64,
     /// The number of packets from the servers to the callers that are not TCP.
     other_packets: u64,
 }
@@ -66,6 +71,7 @@ impl Disruptor {
             replies: 0,
             replies_lost: 0,
             resets: 0,
+            dropped: 0,
             other_packets: 0,
         }
     }
@@ -76,6 +82,11 @@ impl Disruptor {
             return;
         }
 
+        if self.disruption.drops {
+            self.dropped += 1;
+            self.connections.insert(ends, Connection::Dropped);
+            return;
+        }
         if self.disruption.resets {
             self.outbox.push(control_packet(SYN, server, caller, 0));
         }
@@ -92,18 +103,26 @@ impl Disruptor {
         let is_from_server = self.connections.contains_key(&(segment.from, segment.to));
         let ends = if is_from_server { (segment.from, segment.to) } else { (segment.to, segment.from) };
         if segment.has(SYN) && !segment.has(ACK) {
+            self.connections.remove(&ends);
             if self.may_follow(ends) {
                 self.connections.insert(ends, Connection::Idle);
             }
             return true;
         }
 
+        if let Some(Connection::Dropped) = self.connections.get(&ends) {
+            if self.pairs.is_empty() && !segment.has(RST) {
+                self.outbox.push(control_packet(RST, segment.to, segment.from, segment.acknowledged));
+            }
+            return false;
+        }
         let Some(before) = self.connections.remove(&ends).filter(|_| !segment.has(RST)) else { return true };
         let connection = self.advance(before, &segment, is_from_server);
         let passes = match connection {
             Connection::Idle | Connection::Asked if is_from_server && segment.has(FIN) => return true,
             Connection::Idle | Connection::Asked => true,
             Connection::Silent { .. } => !is_from_server || !(segment.has_data || segment.has(FIN)),
+            Connection::Dropped => false,
             Connection::ToReset | Connection::Reset => {
                 // An end that missed its reset gets another with its next segment.
                 self.outbox.push(control_packet(RST, segment.to, segment.from, segment.acknowledged));
@@ -123,21 +142,34 @@ impl Disruptor {
                 self.outbox.push(control_packet(RST, caller, server, server_expects));
                 self.outbox.push(control_packet(RST, server, caller, caller_expects));
                 self.resets += 1;
+            } else if let Connection::Dropped = connection {
+                self.connections.insert((server, caller), connection);
             }
         }
 
-        let Disruptor { replies, replies_lost, resets, other_packets, .. } = *self;
-        evidence.bit = Some(replies_lost + resets > 0);
+        let Disruptor { replies, replies_lost, resets, dropped, other_packets, .. } = *self;
+        evidence.bit = Some(replies_lost + resets + dropped > 0);
         evidence.number("replies", replies);
         evidence.number("replies_lost", replies_lost);
         evidence.number("connections_reset", resets);
-        evidence.say(format!("{replies_lost} of {replies} replies were lost, and {resets} connections were reset."));
-        if replies == 0 && other_packets > 0 {
+        if self.disruption.drops {
+            evidence.number("connections_dropped", dropped);
+            evidence.say(format!("Dropped connections: {dropped}."));
+        } else {
+            evidence
+                .say(format!("{replies_lost} of {replies} replies were lost, and {resets} connections were reset."));
+        }
+        if replies + dropped == 0 && other_packets > 0 {
             evidence.number("non_tcp_packets", other_packets);
             evidence.say(format!(
                 "The servers sent {other_packets} packets that are not TCP. For UDP and QUIC, use `links` with `loss`."
             ));
         }
+    }
+
+    /// Returns whether the fault is healed and affects no further packet.
+    pub(super) fn is_finished(&self) -> bool {
+        self.pairs.is_empty() && self.connections.is_empty()
     }
 
     fn may_follow(&self, (server, caller): Ends) -> bool {

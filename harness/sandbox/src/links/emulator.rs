@@ -43,9 +43,10 @@ use rand::Rng;
 use rand_chacha::ChaCha12Rng;
 
 use super::disruptor::Disruptor;
+use super::mtu::Mtu;
 use super::routes::Routes;
 use super::tun::Tun;
-use crate::addresses;
+use crate::addresses::AddressBook;
 use crate::firewall::AddressPair;
 use hearsay_faults::{
     Disruption, Endpoint, Pair,
@@ -103,6 +104,8 @@ struct State {
     distances: SortedMap<AddressPair, u64>,
     /// The packet statistics of each active fault, by fault ID.
     tallies: SortedMap<Arc<str>, Tally>,
+    /// The limits on the size of packets, by fault ID.
+    mtus: SortedMap<Arc<str>, Mtu>,
     /// The active faults on TCP connections, by fault ID. They see a packet before its link does.
     disruptors: SortedMap<String, Disruptor>,
     /// The queued packets, with the earliest delivery time first.
@@ -141,6 +144,7 @@ impl Emulator {
             lines: SortedMap::new(),
             distances: SortedMap::new(),
             tallies: SortedMap::new(),
+            mtus: SortedMap::new(),
             disruptors: SortedMap::new(),
             held: BinaryHeap::new(),
             packets_received: 0,
@@ -166,13 +170,36 @@ impl Emulator {
     /// Delays all packets of each pair by its number of milliseconds, until the emulator stops.
     pub(super) fn set_distances(&mut self, distances: &[(Pair, u64)]) -> Result<(), LinkError> {
         lock(&self.state).distances =
-            distances.iter().map(|(pair, ms)| (addresses_of(*pair), ms * 1_000_000)).collect();
+            distances.iter().map(|(pair, ms)| (self.routes.addresses.of_pair(*pair), ms * 1_000_000)).collect();
         let pairs: Vec<Pair> = distances.iter().map(|(pair, _)| *pair).collect();
         self.routes.divert(&pairs).map_err(|error| LinkError::Routes(error.to_string()))
     }
 
+    /// Makes the zones and the active faults follow the nodes to new addresses.
+    pub(super) fn set_addresses(&mut self, addresses: &AddressBook) -> Result<(), LinkError> {
+        let translate = |pair| self.routes.addresses.translate(pair, addresses);
+        let mut state = lock(&self.state);
+        state.lines =
+            std::mem::take(&mut state.lines).into_iter().map(|(pair, line)| (translate(pair), line)).collect();
+        state.distances = state.distances.iter().map(|(pair, distance)| (translate(*pair), *distance)).collect();
+        for disruptor in state.disruptors.values_mut() {
+            disruptor.pairs = disruptor.pairs.iter().copied().map(translate).collect();
+        }
+        drop(state);
+        self.routes.set_addresses(addresses).map_err(|error| LinkError::Routes(error.to_string()))
+    }
+
+    /// Makes the links of an active fault drop the packets of more than `bytes`.
+    pub(super) fn set_mtu(&self, fault: &str, bytes: u16) {
+        lock(&self.state).mtus.insert(fault.into(), Mtu::new(bytes));
+    }
+
+    pub(super) fn mtu(&self, fault: &str) -> Option<Mtu> {
+        lock(&self.state).mtus.get(fault).copied()
+    }
+
     pub(super) fn is_distant(&self, pair: Pair) -> bool {
-        lock(&self.state).distances.contains_key(&addresses_of(pair))
+        lock(&self.state).distances.contains_key(&self.routes.addresses.of_pair(pair))
     }
 
     /// Degrades `pairs`. Plan validation guarantees that no other fault has degraded them.
@@ -193,7 +220,7 @@ impl Emulator {
             let shared: Arc<str> = fault.into();
             state.tallies.insert(Arc::clone(&shared), Tally::default());
             for &(from, to) in pairs {
-                let pair = addresses_of((from, to));
+                let pair = self.routes.addresses.of_pair((from, to));
                 let name = u64::from(u32::from(pair.0)) << 32 | u64::from(u32::from(pair.1));
                 let rng = stream(seed, "bad-link", name);
                 let previous = state.lines.insert(pair, (Arc::clone(&shared), Line::new(conditions, rng)));
@@ -213,7 +240,7 @@ impl Emulator {
         disruption: Disruption,
     ) -> Result<(), LinkError> {
         self.ensure_running()?;
-        let hosts = pairs.iter().copied().map(addresses_of);
+        let hosts = pairs.iter().map(|pair| self.routes.addresses.of_pair(*pair));
         let disruptor = Disruptor::new(hosts.collect(), disruption, stream(seed, "disruption", hash_fault_id(fault)));
         lock(&self.state).disruptors.insert(fault.to_owned(), disruptor);
 
@@ -239,6 +266,7 @@ impl Emulator {
         self.routes.restore(&pairs).map_err(|error| LinkError::Routes(error.to_string()))?;
         let mut state = lock(&self.state);
         state.disruptors.remove(fault);
+        state.mtus.remove(fault);
         state.lines.retain(|_, (owner, _)| &**owner != fault);
         // Make the fault's packets due immediately. They keep their order of arrival.
         let held = std::mem::take(&mut state.held).into_iter().map(|Reverse(mut held)| {
@@ -254,12 +282,12 @@ impl Emulator {
 
     /// Notes that a node is paused, so that links with `after_pause` hold its packets.
     pub fn pauses(&self, node: NodeId) {
-        lock(&self.state).paused.insert(addresses::endpoint(Endpoint::Node(node)));
+        lock(&self.state).paused.insert(self.routes.addresses.of(Endpoint::Node(node)));
     }
 
     /// Notes that a node has resumed or exited, and schedules the packets held for it.
     pub fn on_resume(&self, node: NodeId) {
-        lock(&self.state).release_packets_for(addresses::endpoint(Endpoint::Node(node)));
+        lock(&self.state).release_packets_for(self.routes.addresses.of(Endpoint::Node(node)));
     }
 
     /// Returns whether the kernel's routing rules match the degraded pairs.
@@ -316,10 +344,6 @@ impl Drop for Emulator {
             let _ = thread.join();
         }
     }
-}
-
-fn addresses_of((from, to): Pair) -> AddressPair {
-    (addresses::endpoint(from), addresses::endpoint(to))
 }
 
 /// Hashes a fault ID into the number that selects its random stream.
@@ -383,6 +407,9 @@ impl State {
             }
             return;
         };
+        if self.mtus.get_mut(fault).is_some_and(|mtu| !mtu.passes(packet)) {
+            return;
+        }
         let tally = self.tallies.get_mut(fault).expect("every degraded link belongs to an active fault");
         if self.held.len() >= QUEUED_MAX {
             tally.packets += 1;

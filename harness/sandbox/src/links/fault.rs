@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::Network;
+use crate::addresses::{AddressBook, DISCARD_PORT};
 use anyhow::{anyhow, ensure};
 use hearsay_core::NodeId;
 use hearsay_faults::link::LinkConditions;
@@ -20,7 +21,7 @@ use hearsay_plan::internal::Plan;
 use hearsay_support::internal::SortedMap;
 
 use super::accepted::accepted_connections;
-use super::{Emulator, LinkError, Probes};
+use super::{Emulator, LinkError, Probes, mtu};
 
 /// The maximum time to wait for queued packets to leave after a heal.
 const DRAINED_WITHIN: Duration = Duration::from_secs(1);
@@ -104,11 +105,47 @@ impl BadLinks {
         Ok(())
     }
 
+    /// Makes the links of the fault that `evidence` names also drop the packets of more than `bytes`.
+    pub(crate) fn set_mtu(
+        &mut self,
+        evidence: &mut Evidence,
+        bytes: u16,
+        blocked: &BTreeSet<Pair>,
+    ) -> Result<(), LinkError> {
+        self.emulator.set_mtu(&evidence.fault, bytes);
+        evidence.say(format!("The links drop the packets of more than {bytes} bytes."));
+        self.probe_mtu(&evidence.fault, blocked)
+    }
+
+    /// Sends a large packet if the fault limits the size and has dropped none so far.
+    fn probe_mtu(&self, fault: &str, blocked: &BTreeSet<Pair>) -> Result<(), LinkError> {
+        let is_unproven = || self.emulator.mtu(fault).is_some_and(|mtu| !mtu.has_dropped());
+        let open = self.active[fault].pairs.iter().find(|pair| !blocked.contains(pair));
+        let Some(&(from, to)) = open.filter(|_| is_unproven()) else { return Ok(()) };
+        let send =
+            || self.network.socket_at(from, 0)?.send_to(&mtu::PROBE, (self.network.address_of(to), DISCARD_PORT));
+        send().map_err(|error| LinkError::Probe(error.to_string()))?;
+
+        let began = Instant::now();
+        while is_unproven() && began.elapsed() < DRAINED_WITHIN {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn set_addresses(&mut self, addresses: &AddressBook) -> Result<(), LinkError> {
+        self.emulator.set_addresses(addresses)
+    }
+
     /// Restores the links of the fault that `evidence` names.
     ///
     /// # Errors
     /// Returns an error if a probe or the emulator fails, or the emulator stopped during the fault.
     pub fn heal(&mut self, evidence: &mut Evidence, blocked: &BTreeSet<Pair>) -> Result<(), LinkError> {
+        self.probe_mtu(&evidence.fault, blocked)?;
+        if let Some(mtu) = self.emulator.mtu(&evidence.fault) {
+            mtu.record(evidence);
+        }
         let ActiveImpairment { pairs, conditions, latency_before } =
             self.active.remove(&evidence.fault).expect("only active faults are healed");
         let began = Instant::now();
@@ -172,7 +209,10 @@ impl BadLinks {
         self.emulator.drained_within(DRAINED_WITHIN);
         evidence.took(began.elapsed());
 
-        evidence.say(format!("The fault affects {}% of the TCP replies.", disruption.percent));
+        evidence.say(match disruption.drops {
+            true => "The established TCP connections lose all packets.".to_owned(),
+            false => format!("The fault affects {}% of the TCP replies.", disruption.percent),
+        });
         if !self.routes_match(evidence)? {
             evidence.bit = Some(false);
         }
@@ -180,12 +220,17 @@ impl BadLinks {
     }
 
     /// Ends the disruption that `evidence` names. It is healed once its resets are sent and its routes are gone.
+    /// The routes of dropped connections stay.
     pub(crate) fn end_disruption(&mut self, evidence: &mut Evidence) -> Result<(), LinkError> {
         let (began, fault) = (Instant::now(), evidence.fault.clone());
         self.emulator.with_disruptor(&fault, |disruptor| disruptor.finish(evidence));
         // On the direct route, the retransmission of a lost reply could overtake its reset.
         let drained = self.emulator.drained_within(RESETS_SENT_WITHIN);
-        self.emulator.restore(&fault)?;
+        let mut is_finished = true;
+        self.emulator.with_disruptor(&fault, |disruptor| is_finished = disruptor.is_finished());
+        if is_finished {
+            self.emulator.restore(&fault)?;
+        }
         evidence.took(began.elapsed());
 
         if !drained {

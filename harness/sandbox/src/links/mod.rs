@@ -5,6 +5,7 @@ mod accepted;
 mod disruptor;
 mod emulator;
 mod fault;
+mod mtu;
 mod probe;
 mod routes;
 mod segment;
@@ -16,4 +17,4 @@ pub use probe::Probes;
 pub use tun::link_problem;
 
 /// The kinds of faults that need the emulator.
-pub(crate) const EMULATED_KINDS: [&str; 3] = ["links", "lost-replies", "connection-reset"];
+pub(crate) const EMULATED_KINDS: [&str; 4] = ["links", "lost-replies", "connection-reset", "connection-drop"];

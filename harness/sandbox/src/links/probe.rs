@@ -37,6 +37,8 @@ impl Probes {
     /// # Errors
     /// Returns an error if an endpoint does not exist or a socket operation fails.
     pub fn one_way(&mut self, pairs: &[(Endpoint, Endpoint)]) -> io::Result<Option<Duration>> {
+        // A machine may have booted or moved since the last measurement.
+        self.sockets.clear();
         let step = pairs.len().div_ceil(PAIRS_MAX).max(1);
         let mut times = Vec::new();
         for &(from, to) in pairs.iter().step_by(step) {

@@ -17,7 +17,7 @@ use rtnetlink::packet_route::route::{RouteMessage, RouteScope};
 use rtnetlink::sys::protocols::NETLINK_ROUTE;
 use rtnetlink::{LinkMessageBuilder, LinkUnspec, RouteMessageBuilder};
 
-use crate::addresses;
+use crate::addresses::{self, AddressBook};
 use crate::netlink::{Batch, CREATE, EXCL, Netlink, NetlinkError, attribute};
 use crate::network::push;
 use hearsay_faults::Endpoint;
@@ -52,6 +52,7 @@ pub(super) fn bring_up(index: u32, queue_packets: u32) -> Result<(), NetlinkErro
 pub(super) struct Routes {
     netlink: Netlink,
     device: u32,
+    pub(super) addresses: AddressBook,
     destinations: SortedMap<Endpoint, SortedSet<Endpoint>>,
     /// The number of faults that need each diverted pair.
     users: SortedMap<(Endpoint, Endpoint), usize>,
@@ -63,6 +64,7 @@ impl Routes {
         Ok(Routes {
             netlink: Netlink::open(NETLINK_ROUTE)?,
             device,
+            addresses: AddressBook::default(),
             destinations: SortedMap::new(),
             users: SortedMap::new(),
         })
@@ -81,13 +83,7 @@ impl Routes {
 
         // Add routes before rules. A rule with an empty table wastes a lookup, whereas a table
         // without a rule costs nothing.
-        for pairs in pairs.chunks(BATCH_MAX) {
-            let mut batch = Batch::default();
-            for &(from, to) in pairs {
-                push(&mut batch, Change::NewRoute(self.route(from, to)), CREATE | EXCL);
-            }
-            self.execute(batch)?;
-        }
+        self.change_routes(pairs, Change::NewRoute, CREATE | EXCL)?;
         let mut batch = Batch::default();
         for &(from, to) in pairs {
             let destinations = self.destinations.entry(from).or_default();
@@ -116,14 +112,29 @@ impl Routes {
             }
         }
         self.execute(rules)?;
-        for pairs in pairs.chunks(BATCH_MAX) {
+        self.change_routes(pairs, Change::DelRoute, 0)
+    }
+
+    /// Moves the routes to the new addresses of their destinations.
+    pub(super) fn set_addresses(&mut self, addresses: &AddressBook) -> Result<(), NetlinkError> {
+        let moved =
+            Vec::from_iter(self.users.keys().copied().filter(|(_, to)| self.addresses.of(*to) != addresses.of(*to)));
+        self.change_routes(&moved, Change::DelRoute, 0)?;
+        self.addresses = addresses.clone();
+        self.change_routes(&moved, Change::NewRoute, CREATE | EXCL)
+    }
+
+    fn change_routes(
+        &mut self,
+        pairs: &[(Endpoint, Endpoint)],
+        change: fn(RouteMessage) -> Change,
+        flags: u16,
+    ) -> Result<(), NetlinkError> {
+        pairs.chunks(BATCH_MAX).try_for_each(|pairs| {
             let mut batch = Batch::default();
-            for &(from, to) in pairs {
-                push(&mut batch, Change::DelRoute(self.route(from, to)), 0);
-            }
-            self.execute(batch)?;
-        }
-        Ok(())
+            pairs.iter().for_each(|&(from, to)| push(&mut batch, change(self.route(from, to)), flags));
+            self.execute(batch)
+        })
     }
 
     /// Returns whether the kernel has exactly the rules that the diverted pairs need.
@@ -146,7 +157,7 @@ impl Routes {
 
     fn route(&self, from: Endpoint, to: Endpoint) -> RouteMessage {
         RouteMessageBuilder::<Ipv4Addr>::new()
-            .destination_prefix(addresses::endpoint(to), 32)
+            .destination_prefix(self.addresses.of(to), 32)
             .output_interface(self.device)
             .scope(RouteScope::Link)
             .table_id(table_number(from))

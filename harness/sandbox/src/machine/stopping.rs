@@ -125,6 +125,7 @@ impl MachineTools<'_> {
         evidence: &mut Evidence,
         nodes: &[NodeId],
         torn: Option<u64>,
+        needs_files: bool,
     ) -> HarnessResult<bool> {
         let disks: Vec<(NodeId, Arc<Disk>)> =
             nodes.iter().filter_map(|&node| Some((node, served(self.nodes, node)?))).collect();
@@ -166,12 +167,12 @@ impl MachineTools<'_> {
         }
         // A node without any file may keep its data where no power cut reaches it.
         let has_files = had_unsynced || disks.iter().any(|(_, disk)| disk.contents().0 > 0);
-        if !has_files {
+        if needs_files && !has_files {
             evidence.say(
                 "The power cut does not count, because the nodes keep no files in `{data}`. If the system keeps its \
                  data in memory, set `storage: memory` in the subject file, or remove `power-cut` from the campaign.",
             );
         }
-        Ok(killed && has_files)
+        Ok(killed && (has_files || !needs_files))
     }
 }

@@ -251,7 +251,11 @@ impl<'a> Faults<'a> {
         };
         NodeState {
             name: node.to_string(),
-            address: addresses::node(node).to_string(),
+            address: self
+                .machine
+                .network()
+                .map_or(addresses::node(node), |network| network.node_address(node))
+                .to_string(),
             state: state.to_owned(),
             pid,
             exit_status: self.nodes.last_end(node).map(|status| status.to_string()),

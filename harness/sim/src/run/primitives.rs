@@ -24,6 +24,7 @@ use crate::run::environment::{Condition, Simulation, Sleep};
 use crate::settings::{ClockSettings, MILLISECOND};
 use crate::world::node::Process;
 use crate::world::{World, node_index};
+use hearsay_faults::internal::{LookupFailure, PacketFilter};
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
     ClockSkew, DiskMode, Evidence, HarnessResult, KillTime, Pair, PausedProcess, Primitives, Reading, Syncs,
@@ -245,6 +246,36 @@ impl Primitives for Simulation<'_> {
     async fn send_probes(&self, pairs: &[Pair]) -> HarnessResult<()> {
         self.world(|world| pairs.iter().for_each(|pair| world.wire.probe(*pair)));
         Ok(())
+    }
+
+    /// The filter of a valid plan blocks all packets of the nodes, and QUIC ignores a rejection.
+    async fn set_filter(&self, evidence: &mut Evidence, pairs: &[Pair], _filter: &PacketFilter) -> HarnessResult<()> {
+        self.world(|world| world.wire.set_partition(Some(evidence.fault.clone()), pairs.iter().copied().collect()));
+        Ok(())
+    }
+
+    async fn change_addresses(&self, evidence: &mut Evidence, nodes: &[NodeId], swap: bool) -> HarnessResult<bool> {
+        self.world(|world| world.change_addresses(nodes, swap));
+        evidence.say(format!("{} addresses changed.", nodes.len()));
+        Ok(true)
+    }
+
+    fn update_names(&self, nodes: &[NodeId]) {
+        self.world(|world| nodes.iter().for_each(|&node| world.addresses().publish(node)));
+    }
+
+    async fn set_lookups(
+        &self,
+        evidence: &mut Evidence,
+        nodes: &[NodeId],
+        failure: Option<LookupFailure>,
+    ) -> HarnessResult<bool> {
+        let count =
+            self.world(|world| nodes.iter().map(|&node| world.addresses().set_failing(node, failure.is_some())).sum());
+        if failure.is_none() {
+            evidence.number("lookups_failed", count);
+        }
+        Ok(true)
     }
 
     /// Degrades the links of `pairs` with the delay, loss and duplication in `conditions`.

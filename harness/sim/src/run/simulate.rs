@@ -16,6 +16,7 @@ use crate::observe::run_hash::Watch;
 use crate::observe::trace::Trace;
 use crate::run::environment::{Simulation, State};
 use crate::settings::{SECOND, Settings};
+use crate::world::addresses::Addresses;
 use crate::world::{LogLine, World};
 use hearsay_engine::facts::{Exit, Facts};
 use hearsay_engine::gossip::Observation;
@@ -162,6 +163,7 @@ fn run_plan(
     world.inspector = inspector;
     world.protocol = protocol;
     world.joining = join_configurations(plan);
+    world.addresses = plan.affects_names().then(|| Addresses::new(world.nodes.len(), plan.cluster.members.len()));
     for &node in &plan.cluster.members {
         let started = world.start(node);
         assert!(started, "nothing runs in a new world");

@@ -102,7 +102,7 @@ impl Connections {
     }
 }
 
-/// Returns a node's address. It never changes, so two processes never claim the same identity.
+/// Returns a node's address for the link state machine. It never changes, because no two processes share an identity.
 fn address(node: NodeId) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], node.0))
 }
@@ -168,6 +168,10 @@ impl World {
         let directions = [("link there", "loose there"), ("link back", "loose back")]
             .map(|(on_streams, off_streams)| Direction::new(noise(on_streams), noise(off_streams)));
 
+        let is_misdirected = match (dialler, &mut self.addresses) {
+            (Party::Node(node), Some(addresses)) => !addresses.on_dial(node, acceptor),
+            _ => false,
+        };
         let id = self.connections.add(|id| Connection {
             id,
             parties,
@@ -176,6 +180,7 @@ impl World {
             incarnations: [incarnation, 0],
             dialling: matches!(dialler, Party::Node(_)),
             answered: false,
+            is_misdirected,
             pings: 0,
             early: Vec::new(),
         });
@@ -258,6 +263,7 @@ impl World {
         let former = match node.peers.offered(offer) {
             Verdict::Link { former } => former,
             Verdict::Duplicate { probe } => {
+                self.addresses.iter_mut().for_each(|addresses| addresses.on_connected(own, dialler));
                 node.counters.duplicates += 1;
                 if let Some((link, side)) = probe {
                     self.send_frame(link, side, Lane::Control, Frame::Probe, PROBE_BYTES);
@@ -285,6 +291,7 @@ impl World {
 
     /// Reports a new link to a replica.
     fn report_link(&mut self, own: NodeId, peer: NodeId, incarnation: u64) {
+        self.addresses.iter_mut().for_each(|addresses| addresses.on_connected(own, peer));
         if let Some(replica) = &mut self.nodes[node_index(own)].replica {
             replica.on_hello(peer, incarnation, self.protocol);
             if self.protocol == PeerProtocol::Version1 {
@@ -399,6 +406,7 @@ impl World {
         } else {
             let down = node.peers.failed(Time(now), other, id);
             if down {
+                self.addresses.iter_mut().for_each(|addresses| addresses.on_failed(own, other, self.planted));
                 node.counters.dials_failed += 1;
                 let queues = node.unlinked.remove(&other).unwrap_or_default();
                 node.counters.dropped_unlinked += queues.len() as u64;

@@ -9,6 +9,7 @@
 //! prioritized streams of a connection. A *ticket* is the sequence number of a batch of disk
 //! writes. A *planted* bug is one that is enabled on purpose, to test that the checkers find it.
 
+pub(crate) mod addresses;
 mod degraded_links;
 mod event;
 pub(crate) mod event_queue;
@@ -73,6 +74,8 @@ pub(crate) struct World {
     pub(crate) protocol: PeerProtocol,
     /// The join configuration of each node that is not an initial member.
     pub(crate) joining: BTreeMap<NodeId, Joining>,
+    /// `None` if no fault affects addresses or names, so that every dial finds its peer.
+    pub(crate) addresses: Option<addresses::Addresses>,
     pub(crate) queue: EventQueue<Event>,
     pub(crate) nodes: Vec<CacheAligned<Node>>,
     pub(crate) connections: Connections,
@@ -151,6 +154,7 @@ impl World {
             planted: Planted::default(),
             protocol: PeerProtocol::LATEST,
             joining: BTreeMap::new(),
+            addresses: None,
             queue: EventQueue::new(),
             nodes: members.iter().map(node).map(CacheAligned::new).collect(),
             connections: Connections::new(members.len()),
@@ -414,8 +418,9 @@ impl World {
     /// durable.
     pub(crate) fn apply_output(&mut self, id: NodeId, mut output: Box<Output>) {
         let Output { durable, send, reply, hang_up, addresses, events } = &mut *output;
-        // Simulated links need no addresses.
-        addresses.clear();
+        for (peer, address) in addresses.drain(..) {
+            self.addresses.iter_mut().for_each(|known| known.on_announced(id, peer, &address));
+        }
 
         for event in events.drain(..) {
             self.hash.event(&event);

@@ -4,7 +4,7 @@
 //! writes, and it is *unsynced* until a sync has made it durable. A *planted* bug is one that is
 //! enabled on purpose, to test that the checkers find it.
 
-use hearsay_core::{NodeId, Replica};
+use hearsay_core::{Joining, NodeId, Replica};
 use rand::Rng;
 
 use crate::connection::{Party, Side};
@@ -51,9 +51,11 @@ impl World {
         let (recovered, clocks) = (node.disk.recover(), node.clock.now(now));
         self.hash.boot((now, self.sequence), id, incarnation, recovered.entries.len() as u64);
         let seed = sub_seed(seed, "node", &object);
-        let (cluster, planted, joining) = (&self.cluster, self.planted, self.joining.get(&id).cloned());
-        let booted =
-            catch_panic(|| Replica::start(cluster, joining, planted, id, incarnation, recovered, seed, clocks));
+        let address = self.addresses.as_mut().map(|addresses| addresses.on_boot(id)).unwrap_or_default();
+        let joining = self.joining.get(&id).map(|joining| Joining { address, ..*joining });
+        let booted = catch_panic(|| {
+            Replica::start(&self.cluster, joining, self.planted, id, incarnation, recovered, seed, clocks)
+        });
         let (mut replica, output) = match booted {
             Ok(booted) => booted.expect("the configuration was checked, and the store is this node's own"),
             Err(message) => return self.record_panic(id, message),

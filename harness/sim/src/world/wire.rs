@@ -59,6 +59,8 @@ pub(crate) struct Wire {
     pub(crate) degraded: DegradedLinks,
     /// The blocked pairs, encoded by [`pair_code`].
     blocked: BTreeSet<u32>,
+    /// The pairs of each filtered partition by its ID, and those of all other partitions under `None`.
+    partitions: BTreeMap<Option<String>, BTreeSet<Pair>>,
     /// The number of packets that partitions have dropped for each pair.
     dropped: BTreeMap<Pair, u64>,
 }
@@ -82,13 +84,21 @@ impl Wire {
             link,
             degraded: DegradedLinks::default(),
             blocked: BTreeSet::new(),
+            partitions: BTreeMap::new(),
             dropped: BTreeMap::new(),
         }
     }
 
     /// Replaces the set of blocked pairs.
     pub(crate) fn block(&mut self, pairs: BTreeSet<Pair>) {
-        self.blocked = pairs.iter().map(pair_code).collect();
+        self.set_partition(None, pairs);
+    }
+
+    /// Replaces the pairs of a filtered partition, or with `None` those of all other partitions.
+    pub(crate) fn set_partition(&mut self, fault: Option<String>, pairs: BTreeSet<Pair>) {
+        self.partitions.insert(fault, pairs);
+        self.partitions.retain(|_, pairs| !pairs.is_empty());
+        self.blocked = self.partitions.values().flatten().map(pair_code).collect();
     }
 
     /// Returns the number of packets dropped so far for each pair.
@@ -119,6 +129,7 @@ impl Wire {
         }
         match destination {
             Party::Node(node) if !nodes[node_index(node)].exists() => Route::Silent,
+            _ if connection.is_misdirected => Route::Silent,
             _ => Route::Open,
         }
     }

@@ -17,6 +17,7 @@ use hearsay_node::cli::parse_time;
 use hearsay_plan::campaign::internal::Campaign;
 use hearsay_plan::campaign::internal::load_with;
 use hearsay_plan::campaign::overrides::Override;
+use hearsay_plan::internal::LookupFailure;
 use hearsay_plan::internal::{Fault, Plan, PlannedFault, make_plan};
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::doctor::examine_requirements;
@@ -113,6 +114,9 @@ fn cluster_plan(campaign: &Campaign, seed: u64) -> Plan {
 
     let fault = Fault::Clock { clocks: Vec::new() };
     plan.faults.push(PlannedFault::new("clock".to_owned(), 0, 1, fault));
+    let fault = Fault::Dns { nodes: Vec::new(), failure: LookupFailure::Timeout, restart: false };
+    plan.faults.push(PlannedFault::new("names".to_owned(), 0, 1, fault));
+    plan.subject.iter_mut().for_each(|subject| subject.choose_silent_power_cuts(None));
     plan
 }
 

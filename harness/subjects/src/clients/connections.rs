@@ -6,6 +6,7 @@
 
 use std::fmt::Display;
 use std::future::Future;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -48,7 +49,8 @@ pub(super) trait Connection: Sized + Send + 'static {
 /// The open connections of one client.
 pub(super) struct Connections<C> {
     endpoints: Endpoints,
-    open: SortedMap<NodeId, C>,
+    /// Each connection with the address that it was opened to. A driver may reconnect there by itself.
+    open: SortedMap<NodeId, (Ipv4Addr, C)>,
 }
 
 impl<C: Connection> Connections<C> {
@@ -59,16 +61,18 @@ impl<C: Connection> Connections<C> {
     async fn answer(&mut self, node: NodeId, request: &Request) -> Answer {
         // This future owns the connection while the request is in flight. A timeout therefore closes
         // the connection, and a late response cannot be mistaken for the next request's.
-        let mut connection = match self.open.remove(&node).filter(|connection| !connection.is_closed()) {
-            Some(connection) => connection,
-            None => match C::open(&self.endpoints, node).await {
-                Ok(connection) => connection,
-                Err(reason) => return Answer::Fail(format!("could not connect: {reason}")),
-            },
-        };
+        let address = self.endpoints.address(node);
+        let mut connection =
+            match self.open.remove(&node).filter(|(at, connection)| *at == address && !connection.is_closed()) {
+                Some((_, connection)) => connection,
+                None => match C::open(&self.endpoints, node).await {
+                    Ok(connection) => connection,
+                    Err(reason) => return Answer::Fail(format!("could not connect: {reason}")),
+                },
+            };
         match connection.ask(request).await {
             Ok(answer) => {
-                self.open.insert(node, connection);
+                self.open.insert(node, (address, connection));
                 answer
             }
             Err(answer) => answer,

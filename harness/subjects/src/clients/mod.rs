@@ -14,15 +14,17 @@ mod redis;
 mod zookeeper;
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hearsay_plan::Subject;
-use hearsay_plan::subject::{Client, Place};
+use hearsay_plan::subject::Client;
 
 use self::connections::Connections;
 use self::redacted::RedactedSession;
+use crate::places::Places;
 use crate::request::Request;
 use crate::{Answer, Endpoints};
 
@@ -85,20 +87,25 @@ pub const CLIENTS: &[(&str, &str, Open)] = &[
 pub(crate) type Clients = Box<dyn Fn() -> Box<dyn Session> + Send + Sync>;
 
 /// Returns the clients of a subject. The placeholders in the command of a client program are filled
-/// in from `place`, and its standard error goes to `log`.
+/// in for the first node, and its standard error goes to `log`.
 ///
 /// # Errors
 /// Returns an error if the client does not exist or its password cannot be found.
-pub(crate) fn of(subject: &Subject, place: &Place<'_>, endpoints: Endpoints, log: PathBuf) -> Result<Clients, String> {
+pub(crate) fn of(places: &Arc<Places>, endpoints: Endpoints, log: PathBuf) -> Result<Clients, String> {
+    let subject = places.subject_of(places.members.initial()[0].0);
     match &subject.client {
         client if !client.exists() => Ok(Box::new(|| Box::new(NoClient))),
         Client::Maelstrom(_) => Err("this command does not support nodes that use Maelstrom's protocol\n\
                  help: test them with `hearsay maelstrom test`"
             .to_owned()),
-        Client::Program { command, shared } => {
-            let words = place.command(command);
-            Ok(program::Program { words, subject: subject.clone(), endpoints, log, shared: *shared }.clients())
+        Client::Program { shared, .. } => Ok(program::Program {
+            places: Arc::clone(places),
+            subject: subject.clone(),
+            endpoints,
+            log,
+            shared: *shared,
         }
+        .clients()),
         Client::BuiltIn(name) => {
             let open = built_in(name)?;
             Ok(Box::new(move || open(endpoints.clone())))

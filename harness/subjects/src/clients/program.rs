@@ -23,21 +23,21 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hearsay_plan::Subject;
-use hearsay_plan::subject::WriteOrder;
+use hearsay_plan::subject::{Place, WriteOrder};
 use serde_json::json;
 use tokio::sync::Mutex;
 
 use super::program_process::{Process, Response};
 use super::{Clients, Session};
 use crate::node_command::command;
+use crate::places::Places;
 use crate::replies::{excerpt, malformed};
 use crate::request::Request;
 use crate::{Answer, Endpoints};
 
 /// The configuration of a client program.
 pub(super) struct Program {
-    /// The program and its arguments.
-    pub(super) words: Vec<String>,
+    pub(super) places: Arc<Places>,
     pub(super) subject: Subject,
     pub(super) endpoints: Endpoints,
     /// The file that receives the standard error of all of its processes.
@@ -57,9 +57,18 @@ impl Program {
         })
     }
 
+    /// Returns the program and its arguments.
+    fn words(&self) -> Vec<String> {
+        let members = self.places.members.lasting();
+        let first = members[0].0;
+        let subject = self.places.filled_with(members);
+        let place = Place { members, ..self.places.of(first) };
+        place.command(subject.for_node(first).client.program().expect("the client is a program"))
+    }
+
     fn start(&self) -> io::Result<Process> {
         let log = hearsay_sandbox::logs::writer(&self.log)?;
-        let mut command = command(&self.subject, &self.words);
+        let mut command = command(&self.subject, &self.words());
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log).process_group(0);
         Process::new(self.endpoints.spawn(command)?, self.shared)
     }
@@ -107,7 +116,7 @@ impl ProgramClient {
             slot => match self.program.start() {
                 Ok(process) => slot.insert(process).ask(line),
                 Err(error) => {
-                    return Answer::Fail(format!("cannot start the client `{}`: {error}", self.program.words[0]));
+                    return Answer::Fail(format!("cannot start the client `{}`: {error}", self.program.words()[0]));
                 }
             },
         };

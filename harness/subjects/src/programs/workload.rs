@@ -12,7 +12,7 @@ use hearsay_engine::facts::{Ending, ProgramExit};
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::Subject;
 use hearsay_plan::internal::Plan;
-use hearsay_plan::subject::{Command, IN_IMAGE, RestartPolicy};
+use hearsay_plan::subject::{Command, IN_IMAGE, Place, RestartPolicy};
 use hearsay_workloads::internal::WorkloadSpec;
 use hearsay_workloads::{CommandSpec, DriverStop};
 use nix::sys::prctl::set_child_subreaper;
@@ -72,10 +72,14 @@ pub(crate) struct Programs {
 }
 
 struct Launcher {
-    /// The settings, with the placeholders of the commands filled in.
     spec: CommandSpec,
-    /// The top-level settings of the subject, with the programs' directory and variables.
-    subject: Subject,
+    /// The subject of the plan, whose placeholders are not filled in.
+    stored: Subject,
+    /// The values of `{seed}` and `{seconds}`.
+    seed_and_seconds: (u64, u64),
+    directory: PathBuf,
+    /// The environment variables that all programs get.
+    variables: Vec<(&'static str, String)>,
     /// The node whose placeholders and image the programs use.
     node: NodeId,
     operator: Arc<SubjectOperator>,
@@ -89,20 +93,15 @@ struct Launcher {
 }
 
 impl Programs {
-    /// Prepares the programs of a plan, if it has any. `scripts` is the value of `{scripts}`.
+    /// Prepares the programs of a plan, if it has any.
     pub(crate) fn new(
         (plan, run): (&Plan, &RunDirectory),
         operator: &Arc<SubjectOperator>,
         assertions: &Arc<AssertionFiles>,
-        scripts: &str,
     ) -> anyhow::Result<Option<Programs>> {
         let Some(((spec, directory), stored)) = programs_of(plan).zip(plan.subject.as_ref()) else { return Ok(None) };
         let node = stored.node_for_programs(spec).context("no node serves clients")?;
         let (place, seconds) = (operator.places.of(node), plan.phases.load_ms().div_ceil(1_000));
-        let mut spec = spec.clone();
-        for command in spec.run.iter_mut().chain(&mut spec.check) {
-            *command = stored.fill_in_program(command, (plan.seed, seconds), (&place, scripts))?;
-        }
 
         let stop_file = assertions.root().join("stop");
         let variables = [
@@ -112,12 +111,13 @@ impl Programs {
             ("HEARSAY_OUTPUT", output_directory(run).canonicalize()?.display().to_string()),
             ("HEARSAY_DATA", Path::new(place.data).parent().unwrap_or(Path::new("")).display().to_string()),
         ];
-        let mut subject = Subject { folder: directory.to_owned(), ..operator.places.subject.clone() };
-        subject.environment.extend(variables.map(|(name, value)| (name.to_owned(), value)));
 
         let launcher = Launcher {
-            spec,
-            subject,
+            spec: spec.clone(),
+            stored: stored.clone(),
+            seed_and_seconds: (plan.seed, seconds),
+            directory: directory.to_owned(),
+            variables: variables.into(),
             node,
             operator: Arc::clone(operator),
             assertions: Arc::clone(assertions),
@@ -212,7 +212,15 @@ impl Launcher {
 
     /// Returns the ending and the output of one process.
     async fn run_once(&self, program: &ProgramExit, number: usize, words: &[String]) -> io::Result<(Ending, String)> {
-        let (mut subject, places) = (self.subject.clone(), &self.operator.places);
+        let places = &self.operator.places;
+        let members = if program.is_check { places.members.initial() } else { places.members.lasting() };
+        let place = Place { members, ..places.of(self.node) };
+        let words = self
+            .stored
+            .fill_in_program(words, self.seed_and_seconds, (&place, &places.scripts))
+            .map_err(io::Error::other)?;
+        let mut subject = Subject { folder: self.directory.clone(), ..places.filled_with(members) };
+        subject.environment.extend(self.variables.iter().map(|(name, value)| (name.to_string(), value.clone())));
         let variables = [
             ("HEARSAY_DRIVER", number.to_string()),
             ("HEARSAY_START", program.starts.to_string()),
@@ -226,13 +234,15 @@ impl Launcher {
             *subject.environment.entry(PYTEST_OPTIONS.to_owned()).or_insert(inherited) += " --exitfirst";
         }
 
-        let (image, words) = match words {
+        let (image, words) = match &words[..] {
             [first, rest @ ..] if first == IN_IMAGE => {
                 (places.versions_of(self.node).current().mounted_clients_image()?, rest)
             }
-            _ => (None, words),
+            all => (None, all),
         };
-        let mut command = helper_command(&subject, image, &places.of(self.node), words);
+        // Unlike the arguments, the environment follows changes of the members, unless it must use names.
+        let place = if members == places.members.initial() { places.of(self.node) } else { place };
+        let mut command = helper_command(&subject, image, &place, words);
         let log = self.operator.log.with_file_name(format!("{}.log", program.name));
         let output = Output::append_to(&log, &format!("start {}", program.starts))?;
         output.capture(&mut command)?;

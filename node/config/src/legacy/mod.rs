@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use hearsay_core::{Cluster, ClusterConfig, ConfigError, Joining, NodeId};
 use serde::{Deserialize, Serialize};
 
+use crate::address::Address;
 use crate::file::zone_replication;
 use crate::keys::default_log;
-use crate::{CertificatePaths, JoinConfig, Member, NodeConfigError, ZoneConfig, internal as current, yaml_message};
+use crate::{CertificatePaths, Member, NodeConfigError, ZoneConfig, internal as current, yaml_message};
 
 /// The configuration of one node. A file with zones needs [`NodeFile`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,8 +83,11 @@ impl From<NodeConfig> for current::NodeConfig {
             listen,
             data,
             certificates,
-            members,
-            join,
+            members: members.into_iter().map(|(member, address)| (member, Address::Ip(address))).collect(),
+            join: join.map(|JoinConfig { address, replaces }| current::JoinConfig {
+                address: Address::Ip(address),
+                replaces,
+            }),
             settings: settings.into(),
             clock_correction,
             log,
@@ -114,7 +118,7 @@ impl NodeConfig {
     /// Returns the address at which other nodes reach this node.
     #[inline]
     pub fn address(&self) -> SocketAddr {
-        current::NodeConfig::from(self).address()
+        self.join.as_ref().map_or_else(|| self.members[&self.node], |join| join.address)
     }
 
     /// Returns the join configuration in the form that the replica takes.
@@ -213,6 +217,19 @@ impl NodeFile {
             zone: _,
             near_neighbors: _,
         } = file;
+        let ip = |address: Address| {
+            let reason = || format!("{address} has a host name, which this type cannot hold\nhelp: use an IP address");
+            address.ip().ok_or_else(|| NodeConfigError::Unfit(path.to_owned(), reason()))
+        };
+        let members = members
+            .into_iter()
+            .map(|(member, address)| ip(address).map(|address| (member, address)))
+            .collect::<Result<_, _>>()?;
+        let join = join
+            .map(|current::JoinConfig { address, replaces }| {
+                ip(address).map(|address| JoinConfig { address, replaces })
+            })
+            .transpose()?;
         let near_neighbors = std::mem::take(&mut settings.near_neighbors);
         let settings =
             ClusterConfig::try_from(settings).map_err(|error| NodeConfigError::Unfit(path.to_owned(), error.0))?;
@@ -233,4 +250,15 @@ impl NodeFile {
             near_neighbors,
         })
     }
+}
+
+/// The configuration of a node that joins a running cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct JoinConfig {
+    /// The address at which other nodes reach this node.
+    pub address: SocketAddr,
+    /// The dead node that this node replaces. By default, the node is added to the ring.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<Member>,
 }

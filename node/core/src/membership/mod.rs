@@ -25,6 +25,7 @@ mod admin;
 mod departure;
 pub(crate) mod failure_detector;
 pub(crate) mod links;
+pub(crate) mod moves;
 mod processes;
 mod removal;
 pub(crate) mod view_change;
@@ -34,6 +35,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use self::failure_detector::{FailureDetector, HeartbeatActions, Liveness, Traffic};
+use self::moves::Moves;
 use self::processes::PeerProcess;
 use self::removal::Removals;
 use self::view_change::{RingChange, view_fingerprint};
@@ -80,6 +82,7 @@ pub(crate) struct Membership {
     /// Whether this node leads a recovery of the fallback copies that were lost with a disk.
     lacks_copies: bool,
     removals: Removals,
+    moves: Moves,
 }
 
 impl Membership {
@@ -136,6 +139,7 @@ impl Membership {
             processes: NodeMap::new(),
             lacks_copies: false,
             removals: Removals::default(),
+            moves: Moves::default(),
             second_rounds: BTreeSet::new(),
             topology,
         }

@@ -263,14 +263,6 @@ impl Membership {
         self.warn_if_staying(cx);
     }
 
-    /// Gives the driver the addresses of members that are not in the configuration.
-    pub(crate) fn report_addresses(&mut self, cx: &mut NodeContext) {
-        let others = self.topology.members().iter().filter(|(node, member)| {
-            **node != self.identity && member.phase != Phase::Left && !member.address.is_empty()
-        });
-        cx.output.addresses.extend(others.map(|(node, member)| (*node, member.address.clone())));
-    }
-
     /// Returns a log message that lists the members whose phase differs from `former`.
     fn describe_change(&self, former: &Topology) -> String {
         let mut description = String::from("the ring changes:");
@@ -404,6 +396,7 @@ impl Membership {
 
     /// Repeats the messages of a ring change. Runs once per heartbeat interval.
     pub(crate) fn on_ring_tick(&mut self, cx: &mut NodeContext) {
+        self.announce_moves(cx);
         let own = self.own_phase();
         if self.topology.is_changing() {
             self.send_progress_to_changing(cx);
@@ -422,6 +415,7 @@ impl Membership {
 
     /// Reports the current view to a newly linked peer, unless it is the initial view.
     pub(crate) fn on_ring_link(&mut self, cx: &mut NodeContext, peer: NodeId) {
+        self.moves.on_linked(peer);
         if self.topology.view() != View::INITIAL {
             self.send_progress(cx, peer);
         }

@@ -4,7 +4,6 @@
 //! key range with it. A *planted bug* is a deliberate defect that test builds can enable.
 
 use alloc::format;
-use alloc::string::String;
 
 use rand::Rng;
 
@@ -22,6 +21,7 @@ use crate::context::timers::Timer;
 use crate::coordination::Coordinator;
 use crate::gossip::Gossip;
 use crate::membership::Membership;
+use crate::membership::moves::{MOVED_ADDRESS_MAX, decode_address};
 use crate::membership::view_change::view_fingerprint;
 use crate::planted;
 use crate::planted::Planted;
@@ -55,6 +55,7 @@ impl Replica {
     ) -> Result<(Replica, Output), ConfigError> {
         let config = &cluster.config;
         let mut content = recovery::decode(recovered, config.conflict)?;
+        let own_address = joining.as_ref().map(|joining| joining.address.clone()).unwrap_or_default();
         let topology = boot_topology(cluster, joining, identity, content.ring.as_ref())?;
         let is_initial_view = topology.view() == View::INITIAL;
         if planted!(planted, RestartForgetsTombstones) {
@@ -125,6 +126,7 @@ impl Replica {
             storage,
             coordinator,
         };
+        replica.membership.set_own_address(own_address);
         if !caught_up {
             replica.start_catching_up();
         }
@@ -222,14 +224,12 @@ fn boot_topology(
     Ok(Topology::in_zones(members, &config.members, config.vnodes, config.replication, founders.zones().clone()))
 }
 
-/// Refuses a `join` section that differs from the join that the other members know.
+/// Refuses a `join` section that the other members cannot accept.
 fn check_same_join(identity: NodeId, member: &RingMember, joining: &Joining) -> Result<(), ConfigError> {
-    if !member.address.is_empty() && member.address != joining.address {
-        let (old, new) = (String::from_utf8_lossy(&member.address), String::from_utf8_lossy(&joining.address));
+    if decode_address(member).1 != joining.address && joining.address.len() > MOVED_ADDRESS_MAX {
         return Err(ConfigError(format!(
-            "join.address is {new}, but the other members know {identity} at {old}\n\
-             help: restore the address, or start a node with a new name, an empty data directory and \
-             `replaces: {identity}` at the new address"
+            "the new join.address has {} bytes\nhelp: shorten it to at most {MOVED_ADDRESS_MAX} bytes",
+            joining.address.len()
         )));
     }
     match joining.replaces.filter(|replaced| member.replaces != Some(*replaced)) {

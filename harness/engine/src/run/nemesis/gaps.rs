@@ -66,16 +66,25 @@ impl Nemesis<'_> {
         let may_be_idle = (may_be_idle && injected.bit != Some(false)) || fault.backup_age_ms().is_some();
         let spared_connections =
             fault.disrupts_connections() && injected.bit != Some(false) && healed.healed == Some(true) && !report.bit;
+        let met_traffic = match fault {
+            Fault::FilteredPartition { .. } => Some(healed.get("probes").is_none()),
+            _ => healed.get("lookups_failed").or(healed.get("packets_too_large")).map(|count| count > 0),
+        };
         if matches!(fault, Fault::Partition { .. }) {
             self.partitions_probed.push(healed.get("probes").is_some());
         }
 
+        if let Some(met_traffic) = met_traffic {
+            *self.met_traffic.entry(report.name.clone()).or_default() |= met_traffic;
+        }
         // If the servers use only another protocol, a fault on TCP must not pass for a test of them.
         if spared_connections && healed.get("non_tcp_packets").is_none() {
             report.left_out = true;
             self.kinds_with_replies.extend((healed.get("replies") > Some(0)).then(|| report.name.clone()));
-            report.bit_evidence =
-                format!("skipped: too little traffic ({} replies, none affected)", healed.shown("replies"));
+            report.bit_evidence = match healed.get("connections_dropped") {
+                Some(_) => "skipped: no connection was established".to_owned(),
+                None => format!("skipped: too little traffic ({} replies, none affected)", healed.shown("replies")),
+            };
         } else if spared_connections || (may_be_idle && !report.bit && healed.met_no_activity()) {
             self.idle_faults.push(index);
         }
@@ -86,6 +95,12 @@ impl Nemesis<'_> {
         if !self.partitions_probed.is_empty() && !self.partitions_probed.contains(&false) {
             let note = "weaker evidence: the partitions dropped only probes, because no node used a blocked link";
             outcome.notes.push(note.to_owned());
+        }
+
+        for (name, _) in self.met_traffic.iter().filter(|(_, met_traffic)| !**met_traffic) {
+            outcome
+                .notes
+                .push(format!("weaker evidence: `{name}` affected only probes, because no node sent such traffic"));
         }
 
         let disruptions = self
@@ -100,9 +115,8 @@ impl Nemesis<'_> {
                 .collect()
         };
         for (name, links) in on_links(|report| report.left_out).difference(&on_links(|report| report.bit)) {
-            let message = format!(
-                "`{name}` affected no connection on {links}; check `target` and `from`, or raise `replies` or the load"
-            );
+            let help = if *name == "connection-drop" { "" } else { ", or raise `replies` or the load" };
+            let message = format!("`{name}` affected no connection on {links}; check `target` and `from`{help}");
             let saw_replies = self.kinds_with_replies.contains(*name);
             match self.reports.values().any(|report| report.bit && (saw_replies || report.name == **name)) {
                 true => outcome.notes.push(format!("weaker evidence: {message}")),

@@ -99,6 +99,8 @@ pub(super) struct Nemesis<'a> {
     obstacles: SortedMap<usize, Obstacle>,
     /// For each healed partition, whether it dropped only probes.
     partitions_probed: Vec<bool>,
+    /// For each name of a fault that affects only some traffic, whether it has met any.
+    met_traffic: SortedMap<String, bool>,
     /// The names of the faults on connections that saw replies but affected none.
     kinds_with_replies: Vec<String>,
     triggers: Triggers<'a>,
@@ -142,6 +144,7 @@ impl<'a> Nemesis<'a> {
             idle_faults: Vec::new(),
             obstacles: SortedMap::new(),
             partitions_probed: Vec::new(),
+            met_traffic: SortedMap::new(),
             kinds_with_replies: Vec::new(),
             triggers: Triggers::of(plan),
             has_restores: plan.faults.iter().any(|planned| planned.backup_ms().is_some()),
@@ -236,6 +239,10 @@ impl<'a> Nemesis<'a> {
     /// the cluster then makes no progress.
     async fn take_planned_step(&mut self, upcoming: &[(u64, FaultStep, usize)]) -> HarnessResult<bool> {
         let (environment, (_, step, index)) = (self.environment, upcoming[0]);
+        // The workload must continue while the heal waits for the names.
+        if let (FaultStep::Heal, &Fault::AddressChange { dns_delay_ms, .. }) = (step, self.fault(index)) {
+            self.extend_to(self.waits.extension + dns_delay_ms * NS_PER_MS);
+        }
         self.take_step(step, index, upcoming).await?;
         if step == FaultStep::Inject {
             self.disarm();

@@ -139,7 +139,8 @@ impl Nemesis<'_> {
         let fault = self.fault(index);
         let targets = fault.aimed_nodes();
         // A partition may separate all watched nodes from one other node, which must stay on its side.
-        let is_group = matches!(fault, Fault::Partition { shape: PartitionShape::Halves | PartitionShape::OneWay, .. })
+        let is_group = matches!(fault, Fault::Partition { shape, .. } | Fault::FilteredPartition { shape, .. }
+            if [PartitionShape::Halves, PartitionShape::OneWay].contains(shape))
             && trigger.nodes.len() > 1
             && !trigger.nodes.iter().any(|node| targets.contains(node));
         if let Some(&target) = targets.first().filter(|_| !targets.contains(&node) && !is_group) {

@@ -12,6 +12,8 @@ use super::dynamic::{Constants, DynKind, State};
 use crate::kind::{FaultContext, Kind, Pairs};
 use crate::kinds::*;
 use crate::link::{LinkConditions, LinkScope};
+use crate::lookups::LookupFailure;
+use crate::packets::{PacketChoice, PacketFilter};
 use crate::reading::{KeyDoc, KeySpec};
 use crate::targets::Targets;
 use crate::{
@@ -20,27 +22,34 @@ use crate::{
 
 /// Defines [`Fault`] from its variants, with the conversions to and from the struct of each kind.
 macro_rules! faults {
-    ($($Kind:ident { $targets:ident: $Targets:ty $(, $field:ident: $Field:ty)* } => $variants:tt,)*) => {
-        /// A fault in a plan.
-        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-        #[serde(from = "Stored", into = "Stored")]
-        #[expect(missing_docs, reason = "the struct of each kind documents its fields")]
-        #[non_exhaustive]
-        pub enum Fault {
-            $(#[doc = concat!("A [`", stringify!($Kind), "`].")] $Kind { $targets: $Targets $(, $field: $Field)* },)*
-        }
-
-        /// The serialized form of a fault, which the struct of each kind defines.
-        #[derive(Serialize, Deserialize)]
-        #[serde(rename = "Fault", rename_all = "kebab-case", expecting = "enum Fault")]
-        enum Stored { $($Kind($Kind),)* }
-
+    ($($(#[$attribute:meta])? $Kind:ident $fields:tt => $variants:tt,)* ; $($Derived:ident $derived:tt,)*) => {
         /// All kinds, in the order in which the documentation lists them.
         pub const KINDS: &[KindDoc] = &[$(KindDoc { name: $Kind::NAME, about: $Kind::ABOUT, keys: $Kind::KEYS },)*];
         /// The name and description of every kind.
         pub const FAULT_KINDS: &[KeyDoc] = &[$(($Kind::NAME, $Kind::ABOUT),)*];
         /// All kinds with the types and defaults of their parameters.
         pub const FAULT_SPECS: &[KeySpec] = &[$(KeySpec::alternative($Kind::NAME, $Kind::PARAMETERS, $Kind::ABOUT),)*];
+
+        faults! { @all $($(#[$attribute])? $Kind $fields,)* $(#[doc(hidden)] $Derived $derived,)* }
+    };
+    (@all $($(#[$attribute:meta])? $Kind:ident { $targets:ident: $Targets:ty $(, $field:ident: $Field:ty)* },)*) => {
+        /// A fault in a plan.
+        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[serde(from = "Stored", into = "Stored")]
+        #[expect(missing_docs, reason = "the struct of each kind documents its fields")]
+        #[non_exhaustive]
+        pub enum Fault {
+            $(
+                #[doc = concat!("A `", stringify!($Kind), "`.")]
+                $(#[$attribute])?
+                $Kind { $targets: $Targets $(, $field: $Field)* },
+            )*
+        }
+
+        /// The serialized form of a fault, which the struct of each kind defines.
+        #[derive(Serialize, Deserialize)]
+        #[serde(rename = "Fault", rename_all = "kebab-case", expecting = "enum Fault")]
+        enum Stored { $($Kind($Kind),)* }
 
         $(impl From<$Kind> for Fault {
             fn from($Kind { $targets $(, $field)* }: $Kind) -> Fault { Fault::$Kind { $targets $(, $field)* } }
@@ -103,9 +112,39 @@ impl Fault {
         if let Fault::Restore { age_ms, .. } = self { Some(*age_ms) } else { None }
     }
 
-    /// Whether healing the fault restarts processes.
+    /// Limits a partition or degraded links to the chosen packets.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn limited_to(self, packets: PacketChoice) -> Fault {
+        match (self, packets) {
+            (Fault::Partition { blocked, shape }, PacketChoice::Filter(filter)) => {
+                Fault::FilteredPartition { blocked, shape, filter }
+            }
+            (Fault::Links { impaired, scope, conditions }, PacketChoice::Mtu(mtu)) => {
+                Fault::NarrowLinks { impaired, scope, conditions, mtu }
+            }
+            (fault, _) => fault,
+        }
+    }
+
+    /// Whether the fault changes the results of name lookups.
+    #[doc(hidden)]
+    pub fn affects_names(&self) -> bool {
+        matches!(self, Fault::AddressChange { .. } | Fault::Dns { .. })
+    }
+
+    /// Whether the fault separates nodes only if they depend on certain names, ports or sizes of packets.
+    #[doc(hidden)]
+    pub fn may_separate_nodes(&self) -> bool {
+        match self {
+            Fault::FilteredPartition { filter, .. } => !filter.blocks_all(),
+            other => matches!(other, Fault::NarrowLinks { .. } | Fault::Dns { .. }),
+        }
+    }
+
+    /// Whether the fault restarts processes.
     pub fn restarts(&self) -> bool {
-        self.constants().takes_down
+        self.constants().takes_down || matches!(self, Fault::Dns { restart: true, .. })
     }
 
     /// Whether the fault may overlap with all others. Such a fault removes no process and no data,

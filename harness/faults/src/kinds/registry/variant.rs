@@ -8,21 +8,24 @@ use crate::Target;
 use crate::kind::{FAULT_MIN_MS, Kind};
 use crate::kinds::*;
 use crate::link::LinkScope;
+use crate::lookups::LookupFailure;
+use crate::packets::PacketChoice;
 use crate::reading::{Node, Reader, Span};
 use crate::{Disk, FaultName, PartitionShape, Size, When};
 
 /// Defines [`Variant`], and the functions that convert it to and from the [`Kind::Variant`] of each kind.
 macro_rules! variants {
-    ($($Kind:ident $fields:tt => [
-        $($Name:ident $(($($item:ident: $Item:ty),*))? $({ $($field:ident: $Field:ty),* })? = $value:tt),+
-    ],)*) => {
+    ($($(#[$of_kind:meta])? $Kind:ident $fields:tt => [
+        $($(#[$attribute:meta])? $Name:ident $(($($item:ident: $Item:ty),*))? $({ $($field:ident: $Field:ty),* })? = $value:tt),+
+    ],)* ; $($derived:tt)*) => {
         /// The parameters of a fault, before its targets are chosen.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[expect(missing_docs, reason = "the `Kind::Variant` of each kind documents its fields")]
         #[non_exhaustive]
         pub enum Variant {
             $($(
-                #[doc = concat!("A [`", stringify!($Kind), "`] with the variant `", stringify!($value), "`.")]
+                #[doc = concat!("A `", stringify!($Kind), "` with the variant `", stringify!($value), "`.")]
+                $(#[$attribute])?
                 $Name $(($($Item),*))? $({ $($field: $Field),* })?,
             )+)*
         }
@@ -103,6 +106,9 @@ pub struct FaultKind {
     pub callers: Option<Target>,
     /// Whether the entry is a partition without `shapes`, which separates its entire target from the other nodes.
     pub separates_target: bool,
+    /// The packets that a partition or degraded links affect.
+    #[doc(hidden)]
+    pub packets: PacketChoice,
 }
 
 impl FaultKind {
@@ -119,6 +125,7 @@ impl FaultKind {
             when: None,
             callers: None,
             separates_target: false,
+            packets: PacketChoice::All,
         }
     }
 
@@ -150,6 +157,7 @@ fn read<K: Kind>(
     let quiet_ms = quiet_ms.map(|quiet_ms| if when.is_some() { quiet_ms + FAULT_MIN_MS + 1 } else { quiet_ms });
 
     Some(FaultKind {
+        packets: PacketChoice::read(&fields, reader)?,
         variants: variants?.into_iter().map(variant).collect(),
         duration: duration?,
         quiet_ms: quiet_ms?,

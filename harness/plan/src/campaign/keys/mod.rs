@@ -133,6 +133,9 @@ pub(super) const FAULTS_KEYS: &[KeySpec] = &[
     key!("target", Shape::Word(&["any", "leader"]), default "any",
         "The node that single-node faults affect. `leader` requires a subject with a built-in client or a `leader` key. \
          A fault's own `target` takes precedence."),
+    key!("silent_power_cuts", Shape::Boolean, unset "the subject's value, or `true`",
+        "Whether a machine sends nothing after `power-cut` and `replace`. If false, it closes and refuses TCP \
+         connections as after a crash. Requires a subject."),
     key!(
         "kinds",
         Shape::List(&Shape::Choice(FAULT_SPECS)),

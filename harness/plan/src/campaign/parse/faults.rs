@@ -5,6 +5,7 @@
 use super::ring::check_spares;
 use super::target::Entry;
 use super::when::trigger_problem;
+use crate::Subject;
 use crate::bounds::FAULTS_MAX;
 use crate::campaign::keys::FAULTS_KEYS;
 use crate::campaign::types::FaultSchedule;
@@ -14,6 +15,7 @@ use hearsay_faults::internal::{FaultKind, Variant};
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Place, Reader, show_ms};
 use hearsay_faults::{PartitionShape, Target};
 
+const SILENT: &str = "silent_power_cuts";
 const KINDS_EXAMPLE: &str = "a list such as [{crash: {nodes: one, for: 2s}}, {wipe: {for: 2s}}]";
 
 /// Reads `faults`. `cluster` has no members if the `cluster` section is invalid. `phase` is the length and
@@ -39,6 +41,13 @@ pub(super) fn read_faults(
     let (between, at_once, spares, at_leader) = (between?, at_once?, spares?, at_leader?);
     let schedule = FaultSchedule { between, at_once, spares, at_leader, kinds };
     check_spares(&schedule, node, reader);
+    if let Some(choice) = fields.get(SILENT)
+        && reader.flag(choice, SILENT).is_some()
+        && cluster.subject.is_none_or(|subject| subject.maelstrom().is_some())
+    {
+        let error = Mistake::new(choice.place, format!("`{SILENT}` has no effect on nodes without TCP connections"));
+        reader.note(error.help("remove the key"));
+    }
 
     let changes_ring = |variant: &Variant| {
         matches!(variant, Variant::Join | Variant::Retire | Variant::Replace | Variant::ReplaceAndReturn)
@@ -107,6 +116,21 @@ pub(super) fn read_faults(
         return None;
     }
     Some(schedule)
+}
+
+/// Records in a subject whether its dead machines are silent, unless the valid `faults` section has no use for that.
+pub(super) fn with_power_cuts(mut subject: Subject, faults: Option<(&FaultSchedule, &Node)>) -> Subject {
+    let Some((schedule, node)) = faults else { return subject };
+    let reader = &mut Reader::default();
+    let choice =
+        reader.section(node, "faults", FAULTS_KEYS).and_then(|fields| reader.flag(fields.get(SILENT)?, SILENT));
+    let stops_machine =
+        |variant: &Variant| matches!(variant, Variant::PowerCut(_) | Variant::UntornPowerCut(_) | Variant::Replace);
+    let is_needed = choice.is_some() || schedule.kinds.iter().flat_map(|kind| &kind.variants).any(stops_machine);
+    if is_needed && subject.maelstrom().is_none() {
+        subject.choose_silent_power_cuts(choice);
+    }
+    subject
 }
 
 fn read_kind(item: &Node, cluster: &Cluster<'_>, reader: &mut Reader) -> Option<FaultKind> {

@@ -180,7 +180,9 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         name: name?,
         about: about?,
         subject: match subject {
-            Some(subject) => Some(subject?),
+            Some(subject) => {
+                Some(faults::with_power_cuts(subject?, faults.as_ref()?.as_ref().zip(fields.get("faults"))))
+            }
             None => None,
         },
         cluster: cluster?,

@@ -136,8 +136,9 @@ With real processes, the disk faults need access to `/dev/fuse`, and `links` nee
 so. A campaign with `slow-disk`, `failing-disk` or `full-disk`, or with only `links`, is rejected
 before it starts. `hearsay doctor` explains how to get access.
 
-`lost-replies` and `connection-reset` need the same device as `links`, and a subject that uses TCP.
-[Faults on connections](connection-faults.md) explains them.
+The [faults on connections](connection-faults.md) need the same device as `links`, and a subject that
+uses TCP. [Faults on machines, addresses and names](network-faults.md) explains `address-change`, `dns`,
+the silence after `power-cut`, and the faults that affect only some packets.
 
 [Test restores from a backup](../guides/restore-a-backup.md) explains the `restore` fault.
 `replace-and-return` works only with Hearsay's own node. `custom` and `upgrade` work only

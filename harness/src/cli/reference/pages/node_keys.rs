@@ -14,6 +14,7 @@ const POSITIVE_U32: Shape = Shape::Integer(1, u32::MAX as u64);
 const HOPS: Shape = Shape::Integer(0, u8::MAX as u64);
 const PATH: Shape = Shape::Text("path");
 const ADDRESS: Shape = Shape::Pattern { label: "IP:PORT", regex: ":[0-9]+$", example: "127.0.0.1:7200" };
+const HOST: Shape = Shape::Pattern { label: "HOST:PORT", regex: ":[0-9]+$", example: "db-1:7200" };
 const NODE: Shape = Shape::Pattern { label: "node name", regex: "^n?[0-9]+$", example: "n2" };
 const NODE_NUMBERS: Shape = Shape::List(&Shape::Integer(1, u16::MAX as u64));
 const DIRECTION: Shape = Shape::Word(&["push", "pull", "push-pull"]);
@@ -26,7 +27,8 @@ pub(super) const NODE_KEYS: &[KeySpec] = &[
         "The name of the cluster, as in its certificates: 1 to 40 lowercase letters, digits and hyphens."
     ),
     key!("node", NODE, required, "The name of this node, from `n1` to `n65535`."),
-    key!("listen", ADDRESS, unset "this node's address in `members` or `join`", "The UDP address to listen on."),
+    key!("listen", ADDRESS, unset "this node's address in `members` or `join`",
+        "The UDP address to listen on. If this node has a host name, the default is its port on all IPv4 addresses."),
     key!("data", PATH, required, "The directory of the store. It is created if it does not exist."),
     key!(
         "certificates",
@@ -36,7 +38,7 @@ pub(super) const NODE_KEYS: &[KeySpec] = &[
     ),
     key!(
         "members",
-        Shape::Dictionary("node name", &ADDRESS),
+        Shape::Dictionary("node name", &HOST),
         required,
         "The initial members of the cluster and their addresses. A joining node can add later members, \
          in case no initial member is alive; see `settings.members`."
@@ -71,7 +73,7 @@ const CERTIFICATE_KEYS: &[KeySpec] = &[
 ];
 
 const JOIN_KEYS: &[KeySpec] = &[
-    key!("address", ADDRESS, required, "The address at which other nodes reach this node."),
+    key!("address", HOST, required, "The address at which other nodes reach this node."),
     key!("replaces", NODE, unset "the node gets its own place on the ring",
         "A permanently failed node whose place on the ring this node takes."),
 ];

@@ -301,6 +301,7 @@ fn subject_fields(document: &Value) -> BTreeSet<String> {
         "restart",
         "repair_interval",
         "storage",
+        "silent_power_cuts",
     ];
     keys.chain(others).map(str::to_owned).collect()
 }
@@ -368,6 +369,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
                     {"links": {"between": ["nodes", "clients"], "latency": "5ms", "bandwidth": "1Mbit/s", "for": "1s"}},
                     {"join": {"for": "1s"}}, {"retire": {"for": "1s"}}, {"replace": {"for": "1s"}},
                     {"replace-and-return": {"for": "1s"}},
+                    {"address-change": {"nodes": [2, "all"], "for": "1s"}}, {"dns": sized},
                 ]),
                 8,
             ),
@@ -396,6 +398,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
             json!([
                 {"partition": aimed(&json!({"shapes": "isolate-one", "for": "1s"}))},
                 {"crash": one}, {"pause": one}, {"power-cut": one}, {"leave": one},
+                {"address-change": one}, {"dns": one},
                 {"slow-disk": one}, {"failing-disk": one}, {"full-disk": one},
                 {"wipe": aimed(&json!({"for": "1s"}))}, {"bit-rot": aimed(&json!({"for": "1s"}))},
                 {"restore": aimed(&json!({"for": "1s"}))},
@@ -415,15 +418,15 @@ fn the_campaign_and_fault_tables_match_the_parser() {
         let kinds = json!([
             {"crash": one}, {"pause": one}, {"power-cut": one}, {"failing-disk": one}, {"full-disk": one},
             {"partition": {"shapes": "isolate-one", "for": "1s", "when": when}},
-            {"lost-replies": one}, {"connection-reset": one},
+            {"lost-replies": one}, {"connection-reset": one}, {"connection-drop": one},
         ]);
         documents.push(changed(&on_subject, with_faults(kinds, 0)));
     }
 
     let disruption = json!({"nodes": ["one", "all"]});
     for fault in [changed(&disruption, json!({"target": ["n1", "n2"], "from": "n3"})), disruption] {
-        documents
-            .push(changed(&on_subject, with_faults(json!([{"lost-replies": fault}, {"connection-reset": fault}]), 0)));
+        let kinds = json!([{"lost-replies": fault}, {"connection-reset": fault}, {"connection-drop": fault}]);
+        documents.push(changed(&on_subject, with_faults(kinds, 0)));
     }
 
     let custom = json!({"name": "other", "nodes": ["one", "all"], "target": ["n1", "n2"], "for": "1s"});

@@ -35,6 +35,7 @@
 //!
 //! QUIC handles idle timeouts and keep-alives, using the times in [`limits`].
 
+pub(crate) mod addresses;
 pub mod duplicate_node;
 pub mod limits;
 #[cfg(test)]

@@ -6,6 +6,7 @@ mod dcc;
 mod hint_rerouting;
 mod lww;
 mod metadata;
+mod moves;
 mod near_neighbors;
 mod operations;
 #[cfg(feature = "planted-bugs")]

@@ -112,7 +112,7 @@ pub(super) struct TestCluster {
     /// The nodes for which incoming writes are dropped. `n0` stands for all nodes.
     pub(super) lost_writes: BTreeSet<NodeId>,
     /// The join parameters of the nodes that the configuration does not list.
-    joining: SortedMap<NodeId, Joining>,
+    pub(super) joining: SortedMap<NodeId, Joining>,
     /// A node to crash when its output count reaches this number, before that output is released.
     pub(super) crash_after: Option<(NodeId, u64)>,
     /// The number of crashes that `crash_after` has triggered.

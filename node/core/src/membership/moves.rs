@@ -1,0 +1,89 @@
+//! Spreads the new address of a member that joined later. The initial members are in every configuration file.
+//!
+//! Of two entries for a member, the one with the greater address bytes wins. A node whose entry differs from its
+//! `join.address` therefore prefixes that address with a marker and the number of its moves. Addresses are not
+//! part of a view, so each node passes a change on to its peers, and repeats it on every new link.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use super::Membership;
+use crate::common::types::NodeId;
+use crate::context::NodeContext;
+use crate::ring::topology::{Phase, RingMember};
+use crate::storage::disk_format;
+
+/// This byte exceeds every byte of a text.
+const MARKER: u8 = 0xff;
+/// The longest address to which a member can move.
+pub(crate) const MOVED_ADDRESS_MAX: usize = RingMember::ADDRESS_MAX - 5;
+
+#[derive(Debug, Default)]
+pub(super) struct Moves {
+    /// The `join.address` of this process, or nothing for an initial member.
+    own_address: Vec<u8>,
+    /// The encoded addresses of the members that have moved.
+    known: Vec<(NodeId, Vec<u8>)>,
+    /// The peers that may not know all of them.
+    unaware: BTreeSet<NodeId>,
+}
+
+impl Moves {
+    pub(super) fn on_linked(&mut self, peer: NodeId) {
+        if !self.known.is_empty() {
+            self.unaware.insert(peer);
+        }
+    }
+}
+
+/// Returns the number of a member's moves, and its address.
+pub(crate) fn decode_address(member: &RingMember) -> (u32, &[u8]) {
+    let numbered = member.address.strip_prefix(&[MARKER]).and_then(<[u8]>::split_first_chunk);
+    numbered.map_or((0, &member.address), |(moves, address)| (u32::from_be_bytes(*moves), address))
+}
+
+impl Membership {
+    pub(crate) fn set_own_address(&mut self, address: Vec<u8>) {
+        self.moves.own_address = address;
+    }
+
+    /// Gives the driver the addresses of members that are not in the configuration.
+    pub(crate) fn report_addresses(&mut self, cx: &mut NodeContext) {
+        let mut moved = Vec::new();
+        for (&node, member) in self.topology.members().iter().filter(|(_, member)| member.phase != Phase::Left) {
+            let (moves, address) = decode_address(member);
+            if node != self.identity && !address.is_empty() {
+                cx.output.addresses.push((node, address.to_vec()));
+            }
+            moved.extend((moves > 0).then(|| (node, member.address.clone())));
+        }
+
+        if moved != self.moves.known {
+            self.moves.known = moved;
+            self.moves.unaware.extend(self.detector.statuses().iter().map(|status| status.peer));
+            cx.output.durable.puts.push(disk_format::ring_entry(self.topology.members()));
+        }
+    }
+
+    /// Corrects this node's entry, and sends the members to the peers that may have missed a move. The entry can
+    /// become outdated after the start, because a node that has lost its disk learns it from its peers.
+    pub(super) fn announce_moves(&mut self, cx: &mut NodeContext) {
+        let own = &self.moves.own_address;
+        if (1..=MOVED_ADDRESS_MAX).contains(&own.len())
+            && let Some(member) =
+                self.topology.members().get(&self.identity).filter(|member| member.phase != Phase::Left)
+            && let (moves, known) = decode_address(member)
+            && known != own
+        {
+            let address = [&[MARKER][..], &moves.saturating_add(1).to_be_bytes(), own].concat();
+            self.topology.with_addresses_of(&[(self.identity, RingMember { address, ..member.clone() })].into());
+            self.report_addresses(cx);
+        }
+
+        for peer in core::mem::take(&mut self.moves.unaware) {
+            if !self.send_members(cx, peer) {
+                self.moves.unaware.insert(peer);
+            }
+        }
+    }
+}
