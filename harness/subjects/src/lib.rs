@@ -45,6 +45,7 @@ mod services;
 mod settle;
 mod setup;
 mod shared_check;
+mod upgrades;
 mod versions;
 
 pub use check::Trouble;
