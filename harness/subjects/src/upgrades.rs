@@ -46,7 +46,8 @@ impl SubjectOperator {
     }
 
     async fn version_output(&self, node: NodeId, version: &Version) -> Option<String> {
-        let (subject, place) = (&version.subject, self.places.of(node));
+        let subject = &version.subject;
+        let place = self.places.of(node);
         subject.version.first()?;
         let mut command = helper_command(subject, version.mounted_clients_image().ok()?, &place, &subject.version);
         let log = self.log.with_file_name("version.log");

@@ -56,7 +56,9 @@ impl<'a> Circumstances<'a> {
             let is_expected = (judged.expectation, judged.outcome) == (Expectation::Violated, Outcome::AsExpected);
             let is_early = || self.case.is_some_and(|case| timing::precedes_faults(case, &judged.verdict));
             let applies = |cause: Cause| {
-                self.explains(cause, failure) && if cause.loses_data() { !is_early() } else { !is_expected }
+                // A disk can overflow before the first fault.
+                let is_in_time = || cause == Cause::RefusedWriteExposed || !is_early();
+                self.explains(cause, failure) && if cause.loses_data() { is_in_time() } else { !is_expected }
             };
             let Some((cause, reason)) = causes.iter().find(|(cause, _)| applies(*cause)) else { continue };
             withhold_verdict(judged, *cause, reason);
@@ -94,7 +96,7 @@ impl<'a> Circumstances<'a> {
         use Failure::{Lease, MissingData, NotReady, NothingRan, ViolationNotFound, WrongResult};
         match (cause, failure) {
             (_, Failure::Exit(Severity::Bug)) => false,
-            (Cause::SyncNotHonored | Cause::KilledAtStop, _) => {
+            (Cause::SyncNotHonored | Cause::KilledAtStop | Cause::RefusedWriteExposed, _) => {
                 !matches!(failure, NotReady | NothingRan | ViolationNotFound)
             }
             (Cause::HarnessFailed, _) => {

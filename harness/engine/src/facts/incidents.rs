@@ -21,6 +21,9 @@ pub enum Fact {
     NotLaunched(String),
     /// A node's `sync` or `syncfs` calls may have had no effect. The text says why.
     SyncNotHonored(String),
+    /// The disk of this node refused a write whose bytes were already readable.
+    #[doc(hidden)]
+    RefusedWriteExposed(NodeId),
 }
 
 /// A cause of failures for which the system under test is not responsible.
@@ -29,6 +32,7 @@ pub enum Fact {
 pub(crate) enum Cause {
     SyncNotHonored,
     KilledAtStop,
+    RefusedWriteExposed,
     /// The store was full, or a node could not be launched.
     HarnessFailed,
     /// A signal or an error of the harness may have ended the run early.
@@ -37,10 +41,10 @@ pub(crate) enum Cause {
 }
 
 impl Cause {
-    /// Returns whether the harness may have destroyed data. That can only break a model, so it
+    /// Returns whether the harness may have damaged data. That can only break a model, so it
     /// casts doubt on expected violations too, and none on a pass.
     pub(crate) fn loses_data(self) -> bool {
-        matches!(self, Cause::SyncNotHonored | Cause::KilledAtStop)
+        matches!(self, Cause::SyncNotHonored | Cause::KilledAtStop | Cause::RefusedWriteExposed)
     }
 }
 
@@ -64,6 +68,14 @@ impl From<Fact> for Incident {
                     "Hearsay cut a shutdown short: it killed {node} after {:.1} s, which may have lost data; raise \
                      `stop_timeout` in the subject file",
                     timeout.as_secs_f64()
+                ),
+            ),
+            Fact::RefusedWriteExposed(node) => (
+                Cause::RefusedWriteExposed,
+                ProblemKind::DidNotEnd,
+                format!(
+                    "the disk of {node} overflowed: a refused write may have stayed readable in the page cache; raise \
+                     the disk's `size`"
                 ),
             ),
             Fact::StoreFull(details) => failed(format!("the store is full: {details}")),

@@ -260,6 +260,11 @@ impl Disk {
         self.shared.lock().volume.was_full()
     }
 
+    /// Returns whether the disk refused bytes that were already readable in the page cache.
+    pub(crate) fn exposed_refused_bytes(&self) -> bool {
+        self.shared.lock().volume.exposed_refused_bytes
+    }
+
     /// Copies all directories, regular files and symbolic links into an existing directory.
     ///
     /// # Errors

@@ -22,6 +22,11 @@ impl Nodes {
         self.served_disks().filter(|(_, disk)| disk.was_full()).map(|(node, _)| node).collect()
     }
 
+    /// Returns a node that could read the bytes of a write that its disk refused.
+    pub(super) fn node_with_exposed_write(&self) -> Option<NodeId> {
+        self.served_disks().find(|(_, disk)| disk.exposed_refused_bytes()).map(|(node, _)| node)
+    }
+
     /// Makes everything that the nodes have written to their disks durable.
     ///
     /// # Errors

@@ -44,6 +44,7 @@ pub(crate) fn record_problems(nodes: &Nodes, facts: &mut Facts, outcome: &mut Ru
             facts.incidents.push(Fact::NotLaunched(message).into());
         }
     }
+    facts.incidents.extend(nodes.node_with_exposed_write().map(|node| Fact::RefusedWriteExposed(node).into()));
     facts.exits.iter().for_each(|exit| outcome.problem(ProblemKind::NodeDied, &exit.message));
     outcome.problems.extend(facts.incidents.iter().map(|incident| incident.problem.clone()));
     outcome.notes.extend(nodes.restart_notes());

@@ -207,6 +207,7 @@ impl Volume {
             next_ino: self.next_ino,
             next_handle: self.next_handle,
             was_full: self.was_full,
+            exposed_refused_bytes: self.exposed_refused_bytes,
             is_forced_full: self.is_forced_full,
             refused: self.refused,
             ..Volume::new(self.options, self.owner)

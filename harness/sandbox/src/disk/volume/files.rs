@@ -66,7 +66,9 @@ impl Volume {
         let fits = self.file(ino)?.allocated().missing(pages_touched(&range)) <= space.free;
         self.was_full |= !fits;
         let accepted = if fits && !self.is_forbidden(ino, &range)? { bytes } else { &bytes[..visible] };
-        self.store(ino, offset, accepted, reserve)
+        let written = self.store(ino, offset, accepted, reserve);
+        self.exposed_refused_bytes |= written.unwrap_or(0) < visible;
+        written
     }
 
     /// Returns whether a `full-disk` fault forbids a write to these bytes.

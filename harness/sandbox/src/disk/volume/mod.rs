@@ -132,6 +132,8 @@ pub(super) struct Volume {
     has_unreported_error: bool,
     /// Whether a process ran out of space at a time when no `full-disk` fault was active.
     was_full: bool,
+    /// Whether the disk refused bytes that were already readable in the page cache.
+    pub(super) exposed_refused_bytes: bool,
     /// Whether a `full-disk` fault is active.
     is_forced_full: bool,
     /// The number of operations that failed with `ENOSPC` since `is_forced_full` was last set.
@@ -160,6 +162,7 @@ impl Volume {
             retained_pages: 0,
             has_unreported_error: false,
             was_full: false,
+            exposed_refused_bytes: false,
             is_forced_full: false,
             refused: 0,
         }
