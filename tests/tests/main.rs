@@ -47,6 +47,7 @@ mod released;
 mod report_page;
 mod restores;
 mod results_survive;
+mod runners;
 mod services;
 mod shell;
 mod signals;

@@ -54,7 +54,11 @@ fn the_example_passes_and_its_bug_is_found_from_a_rust_test() {
 #[test]
 fn drivers_learn_their_seed_and_end_before_the_check() {
     require!(python);
-    let place = workspace("", "run: [sh, drive.sh, '{seed}'], copies: 2, stop: wait, check: [sh, check.sh]", CRASH);
+    let place = workspace(
+        "",
+        "run: [sh, drive.sh, '{seed}'], copies: 2, stop: wait, requires_traffic: false, check: [sh, check.sh]",
+        CRASH,
+    );
     place.file(
         "drive.sh",
         "sleep 1000 &\nuntil [ -e $HEARSAY_STOP_FILE ]; do sleep 0.05; done\n\
@@ -74,10 +78,37 @@ fn a_program_that_does_not_finish_is_no_pass() {
         ("check: [sleep, 1000], timeout: 100ms", 2, "did not finish in time"),
         ("check: [python3, -c, import absent]", 2, "ModuleNotFoundError"),
         ("check: [sh, -c, 'echo >$HEARSAY_HISTORY']", 2, "no model checked it"),
+        ("check: [sh, -c, 'printf [ >$ANTITHESIS_SDK_LOCAL_OUTPUT']", 2, "ends inside a line"),
         ("check: [absent]", 64, "needs the program `absent`"),
         ("", 64, "nothing would be tested"),
     ] {
         run(&workspace("", workload, NO_FAULTS)).expect_code(code).expect_output(expected);
+    }
+}
+
+#[test]
+fn only_the_packets_of_the_drivers_count_as_traffic() {
+    require!(python);
+    for (address, code, expected) in [
+        ("n1/7000", 0, "1 check passed"),
+        ("localhost/7000", 2, "No driver sent a packet"),
+        ("n1/7001", 2, "No node accepted a connection"),
+    ] {
+        let driver = format!("for _ in $(seq 9999); do : </dev/tcp/{address}; sleep 0.05; done");
+        let place =
+            workspace("", &format!("run: [bash, -c, '{driver}'], check: [echo]"), &CRASH.replace("200ms", "2s"));
+        let subject = read(&place.path().join("subject.yaml"));
+        place.file("subject.yaml", &subject.replace("ready: {", "ready: {run: [bash, -c, ': </dev/tcp/n1/7000'], "));
+        run(&place).expect_code(code).expect_output(expected);
+    }
+}
+
+#[test]
+fn a_check_need_not_reach_a_node_without_a_readiness_check() {
+    let place = workspace("", "check: [bash, -c, ': </dev/tcp/n1/7000']", NO_FAULTS);
+    for (ready, code) in [("", 2), ("ready: {run: ['true']}", 1)] {
+        place.file("subject.yaml", &format!("subject: slow\nnodes: 1\nstart: [sleep, '1000']\n{ready}\n"));
+        run(&place).expect_code(code);
     }
 }
 
@@ -115,7 +146,7 @@ fn the_programs_use_the_placeholders_of_their_role() {
 #[test]
 fn a_wrapper_script_does_not_hide_the_result_of_its_child() {
     require!(python);
-    let place = workspace("", "run: [sh, -c, 'sh child.sh; echo done'], check: [echo]", CRASH);
+    let place = workspace("", "run: [sh, -c, 'sh child.sh; echo done'], requires_traffic: false, check: [echo]", CRASH);
     place.file("child.sh", "trap 'echo lost; exit 1' TERM\nsleep 1000 &\nwait\n");
     run(&place).expect_code(1).expect_output("`driver` exited with code 1");
 }
@@ -179,7 +210,8 @@ fn the_guides_driver_writes_a_history_that_a_model_checks() {
 
     // If each driver has its own file, the drivers do not see each other's writes.
     for (file, code) in [("shared", 0), ("$HEARSAY_DRIVER", 1)] {
-        let workload = format!("run: [python3, drive.py, $HEARSAY_OUTPUT/{file}], copies: 2, stop: wait");
+        let workload =
+            format!("run: [python3, drive.py, $HEARSAY_OUTPUT/{file}], copies: 2, stop: wait, requires_traffic: false");
         let place = workspace("", &workload, "phases: {warmup: 3s}\nexpect: {linearizable: holds}");
         place.file("drive.py", &format!("{store}{driver}"));
         run(&place).expect_code(code).expect_output("Operations");

@@ -55,12 +55,72 @@ pub struct CommandSpec {
     pub timeout_ms: u64,
     /// The exit codes with which a program reports a violation.
     pub violation_codes: Vec<u8>,
+    /// The source of the results of each driver. Without an entry, the command selects it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub run_results: Vec<ResultSource>,
+    /// The source of the results of each check.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub check_results: Vec<ResultSource>,
+    /// Whether a run can pass without packets from the drivers to the nodes.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allows_no_traffic: bool,
     /// The entries of the reading of the programs' history.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub assume: BTreeMap<String, String>,
     /// The options of the models that check that history.
     #[serde(default, skip_serializing_if = "Value::is_null", with = "crate::custom::json_text")]
     pub options: Value,
+}
+
+/// The name of the placeholder for the JUnit file of a process.
+pub const JUNIT_PARAMETER: &str = "junit";
+
+/// The source of a program's results.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ResultSource {
+    /// The command selects the source.
+    Auto,
+    /// Only the exit code counts.
+    ExitCode,
+    /// pytest.
+    Pytest,
+    /// Python's unittest.
+    Unittest,
+    /// `go test`.
+    Go,
+    /// `cargo test`.
+    Cargo,
+    /// Maven's Surefire and Failsafe plugins.
+    Maven,
+    /// Jest.
+    Jest,
+    /// `node --test`.
+    Node,
+    /// Locust.
+    Locust,
+    /// k6.
+    K6,
+    /// The program prints TAP.
+    Tap,
+    /// The program writes the JUnit files that match this pattern.
+    #[serde(untagged)]
+    Junit(String),
+}
+
+impl ResultSource {
+    /// The names of all sources other than JUnit files.
+    pub const NAMES: &[&str] =
+        &["auto", "exit-code", "pytest", "unittest", "go", "cargo", "maven", "jest", "node", "locust", "k6", "tap"];
+
+    /// Parses the name of a source, or the path of an XML file.
+    pub fn parse(text: &str) -> Option<ResultSource> {
+        let is_valid = Self::NAMES.contains(&text) || text.ends_with(".xml");
+        Self::deserialize(Value::from(text)).ok().filter(|_| is_valid)
+    }
 }
 
 /// The way in which the drivers are stopped.

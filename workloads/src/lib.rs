@@ -57,7 +57,7 @@ pub use workload::{DataKind, END_CHECKERS, GeneratedOperation, OPERATIONS_MAX};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::collections::{CounterSpec, SetSpec};
-    pub use crate::command::CommandWorkload;
+    pub use crate::command::{CommandWorkload, JUNIT_PARAMETER, ResultSource};
     pub use crate::custom::CustomSpec;
     pub use crate::data::DataSpec;
     pub use crate::level::{Level, ZoneLevel};

@@ -84,5 +84,6 @@ pub use system::{Client, System};
 pub mod internal {
     pub use crate::environment::{execute, execute_on};
     pub use crate::final_reads::read_final_state;
+    pub use crate::network::traffic::{HarnessRequest, SeenPackets};
     pub use crate::shell::server::serve;
 }

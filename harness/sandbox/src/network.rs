@@ -17,6 +17,7 @@
 //! process inside it does.
 
 mod machines;
+pub(crate) mod traffic;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -85,6 +86,7 @@ impl NetworkError {
 pub struct Network {
     state: Mutex<State>,
     pub(crate) names: NameServer,
+    traffic: traffic::TrafficWatch,
 }
 
 #[derive(Debug)]
@@ -158,7 +160,7 @@ impl Network {
         let names = names::configure_resolution(sandbox, nodes, host_names, has_name_faults)
             .map_err(|e| NetworkError::new("cannot set up name resolution", e))?;
         let state = State { spokes, addresses: AddressBook::default(), silenced: BTreeSet::new() };
-        Ok(Network { state: Mutex::new(state), names })
+        Ok(Network { state: Mutex::new(state), names, traffic: traffic::TrafficWatch::default() })
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -229,13 +231,13 @@ impl Network {
 
     /// Returns a UDP socket that is bound to the address of a node or of the clients.
     pub fn socket_at(&self, end: Endpoint, port: u16) -> io::Result<UdpSocket> {
-        self.in_namespace(end, || UdpSocket::bind((self.address_of(end), port)))
+        self.in_namespace(end, || UdpSocket::bind((self.address_of(end), port))).and_then(traffic::marked)
     }
 
     /// Returns an unconnected TCP socket in the namespace of a node or of the clients. Any thread
     /// can use it.
     pub fn connector_at(&self, end: Endpoint) -> io::Result<tokio::net::TcpSocket> {
-        self.in_namespace(end, tokio::net::TcpSocket::new_v4)
+        self.in_namespace(end, tokio::net::TcpSocket::new_v4).and_then(traffic::marked)
     }
 
     /// Runs `work` in a thread inside an endpoint's namespace. Sockets and processes that it

@@ -45,7 +45,7 @@ pub trait Operator: Send + Sync {
 
     /// Updates the placeholders and files after some nodes have changed their addresses.
     #[doc(hidden)]
-    fn follow_addresses(&self) -> Result<(), String> {
+    fn follow_addresses(&self) -> anyhow::Result<()> {
         Ok(())
     }
 

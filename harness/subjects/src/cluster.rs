@@ -386,6 +386,7 @@ impl System for Cluster {
 
     fn add_facts(&self, facts: &mut Facts) {
         facts.programs = self.programs.iter().flat_map(Programs::exits).collect();
+        facts.driver_traffic = self.programs.as_ref().map(Programs::traffic);
         facts.assertions = self.assertions.finish();
     }
 
@@ -397,6 +398,7 @@ impl System for Cluster {
     }
 
     async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {
+        let _request = self.network.harness_request();
         self.inspector.inspect(&self.operator, node, (topic, keys), timeout).await
     }
 

@@ -55,6 +55,7 @@ impl SubjectOperator {
     ) -> io::Result<Option<ExitStatus>> {
         let arguments = with_pid(arguments, self.nodes.pid(node))
             .ok_or_else(|| io::Error::other(format!("it uses `{{pid}}`, but {node} is not running")))?;
+        let _request = (fault.run_on != RunOn::Node).then(|| self.endpoints.network.harness_request());
         let child = if fault.run_on == RunOn::Node {
             let (version, place) = (self.places.versions_of(node).current(), self.places.of(node));
             // A command on the node runs in the node's image anyway.

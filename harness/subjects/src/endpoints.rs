@@ -30,7 +30,7 @@ const DRIVER_CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The nodes as the clients see them. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct Endpoints {
-    network: Arc<Network>,
+    pub(crate) network: Arc<Network>,
     nodes: Arc<[NodeId]>,
     /// The number of nodes that are members at the start. The others are spares.
     initial_members: usize,

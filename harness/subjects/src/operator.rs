@@ -117,8 +117,8 @@ impl Operator for SubjectOperator {
         self.switch_to_upgrade(node)
     }
 
-    fn follow_addresses(&self) -> Result<(), String> {
-        self.places.set_addresses(|node| self.endpoints.address(node).to_string()).map_err(|error| format!("{error:#}"))
+    fn follow_addresses(&self) -> anyhow::Result<()> {
+        self.places.set_addresses(|node| self.endpoints.address(node).to_string())
     }
 
     fn repeat_upgrade(&self, node: NodeId) {
@@ -145,6 +145,7 @@ impl SubjectOperator {
     /// Runs some checks for a node. The error describes the first one that failed.
     pub(crate) async fn passes(&self, node: NodeId, ready: &Ready) -> Result<(), String> {
         let place = self.places.of(node);
+        let _request = self.endpoints.network.harness_request();
         if let Some(address) = &ready.tcp {
             self.connect(node, &place.fill(address)).await?;
         }
@@ -163,6 +164,7 @@ impl SubjectOperator {
         if !self.places.subject.serves_clients(node) || !self.workload.has_reads() {
             return Ok(());
         }
+        let _request = self.endpoints.network.harness_request();
         let startup_time = self.places.subject.client.program().map_or(Duration::ZERO, |_| START_WITHIN);
         let (mut session, read) = (self.probe_session(), Request::probe(&self.workload, PROBED_KEY, None));
         match within(startup_time + ANSWER_WITHIN, session.ask(node, &read)).await.unwrap_or_else(Answer::Unknown) {
@@ -201,6 +203,7 @@ impl SubjectOperator {
         }
         let request =
             Request { f: "leader", data: "cluster", key: String::new(), value: Value::Null, level: Level::One };
+        let _request = self.endpoints.network.harness_request();
         match within(LEADER_QUERY_TIMEOUT, (self.clients)().ask(node, &request)).await {
             Ok(Answer::Ok(leader)) => Some(leader.to_string()),
             _ => None,
@@ -258,6 +261,7 @@ impl SubjectOperator {
         let log = hearsay_sandbox::logs::writer(&self.log).map_err(failed)?;
         let mut command = self.clients_command(node, arguments).map_err(failed)?;
         command.stdin(Stdio::null()).stdout(stdout).stderr(log).process_group(0);
+        let _request = self.endpoints.network.harness_request();
         let mut process = Group::of(self.endpoints.spawn(command).map_err(failed)?);
         match process.wait(within).await.map_err(failed)? {
             Some(status) if status.success() => Ok(()),

@@ -77,6 +77,28 @@ pub fn antithesis() -> Result<(), String> {
     python_package("antithesis")
 }
 
+/// Checks for pytest.
+pub fn pytest() -> Result<(), String> {
+    python_package("pytest")
+}
+
+/// Checks for Locust.
+pub fn locust() -> Result<(), String> {
+    python_package("locust")
+}
+
+/// Checks for Go.
+pub fn go() -> Result<(), String> {
+    tool("go", "golang-go")
+}
+
+/// Checks for Maven, and for Debian's repository with the plugin that runs tests.
+pub fn maven() -> Result<(), String> {
+    tool("mvn", "maven")?;
+    let plugin = "/usr/share/maven-repo/org/apache/maven/plugins/maven-surefire-plugin";
+    succeeds("test", &["-d", plugin], "the package libsurefire-java")
+}
+
 fn python_package(name: &str) -> Result<(), String> {
     succeeds("python3", &["-c", &format!("import {name}")], name)
         .map_err(|_| format!("needs the Python package {name}"))

@@ -8,7 +8,7 @@ use hearsay_engine::facts::Facts;
 use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::ProblemKind;
 use hearsay_support::internal::OrderBy;
-use hearsay_workloads::{Expectation, RESTARTS};
+use hearsay_workloads::{COMMAND, Expectation, RESTARTS};
 use serde::Serialize;
 
 /// A failure that a run exhibited.
@@ -38,6 +38,11 @@ impl Anomaly {
     pub fn is_found_in(&self, report: &RunReport, facts: &Facts) -> bool {
         anomalies_of(report, facts).iter().any(|found| match self {
             Anomaly::NodeDied { words } => found.anomaly.is_exit() && has_crash(facts, words),
+            // Earlier releases named a failure after its program instead of its test.
+            Anomaly::Violation { checker, kind } if checker == COMMAND && found.anomaly != *self => {
+                matches!(&found.anomaly, Anomaly::Violation { checker, .. } if checker == COMMAND)
+                    && facts.programs.iter().any(|exit| exit.failure_kind() == *kind && !exit.failed_tests().is_empty())
+            }
             _ => found.anomaly == *self,
         })
     }

@@ -170,6 +170,7 @@ fn a_failure_of_the_harness_explains_only_its_consequences() {
 
     for (fact, expected) in [
         (Fact::KilledAtStop(NodeId(1), Duration::from_secs(6)), [AsExpected, Unknown, Unknown]),
+        (Fact::RefusedWriteExposed(NodeId(1)), [AsExpected, Unknown, Unknown]),
         (Fact::NotLaunched("n1".to_owned()), [HarnessFailed, Violation, HarnessFailed]),
     ] {
         let with_fact = |verdict| outcome("etcd", &Delays::default(), Some(verdict), vec![fact.clone().into()]);

@@ -1,8 +1,11 @@
 //! Reads the local JSON output of the Antithesis SDKs.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
 use hearsay_plan::subject::Password;
+use regex::{Captures, Regex};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -48,7 +51,8 @@ struct Report {
     must_hit: bool,
     assert_type: AssertType,
     message: String,
-    condition: bool,
+    /// The Python SDK writes any value that the caller gives it.
+    condition: Value,
     #[serde(default)]
     location: Value,
     #[serde(default)]
@@ -72,7 +76,7 @@ impl Assertions {
     /// Adds a line that the node or program `source` wrote `time` nanoseconds after the start of the workload.
     pub fn add_line(&mut self, source: &str, time: u64, line: &str) {
         // The line ends of concurrent writers can come late, and a truncation leaves zeros.
-        for parsed in serde_json::Deserializer::from_str(line.trim_start_matches('\0')).into_iter() {
+        for parsed in serde_json::Deserializer::from_str(&standard_json(line.trim_start_matches('\0'))).into_iter() {
             match parsed {
                 Ok(Line { antithesis_assert: Some(report) }) => self.add(source, time, report),
                 Ok(_) => {}
@@ -95,6 +99,7 @@ impl Assertions {
             return self.add_error(format!("the assertions have more than {ASSERTIONS_MAX} different messages"));
         }
 
+        let condition = is_truthy(&condition);
         let (fails, reaches) = match assert_type {
             AssertType::Always => (!condition, true),
             AssertType::Sometimes => (false, condition),
@@ -115,6 +120,36 @@ impl Assertions {
             });
         }
     }
+}
+
+/// Returns whether Python takes a value for true.
+fn is_truthy(value: &Value) -> bool {
+    match value {
+        Value::Null => false,
+        Value::Bool(flag) => *flag,
+        Value::Number(number) => number.as_f64() != Some(0.0),
+        Value::String(text) => !text.is_empty(),
+        Value::Array(items) => !items.is_empty(),
+        Value::Object(fields) => !fields.is_empty(),
+    }
+}
+
+/// Replaces the unpaired surrogates and the special numbers that Python writes in JSON.
+fn standard_json(line: &str) -> Cow<'_, str> {
+    static TOKEN: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r#""(?:[^"\\]|\\.)*"|NaN|-?Infinity"#).expect("the pattern is valid"));
+    static ESCAPE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"\\ud[89ab]..\\ud[c-f]..|(?<unpaired>\\ud[89a-f]..)|\\.").expect("the pattern is valid")
+    });
+    if !["\\ud", "NaN", "Infinity"].iter().any(|part| line.contains(part)) {
+        return line.into();
+    }
+
+    let repair = |escape: &Captures<'_>| escape.name("unpaired").map_or(&escape[0], |_| "\u{fffd}").to_owned();
+    TOKEN.replace_all(line, |token: &Captures<'_>| match &token[0] {
+        text if text.starts_with('"') => ESCAPE.replace_all(text, repair).into_owned(),
+        number => format!("\"{number}\""),
+    })
 }
 
 fn storable(text: &str) -> String {

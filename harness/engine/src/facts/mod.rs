@@ -6,6 +6,7 @@
 //!   runtimes.rs   the crash reports of language runtimes, which can decide a verdict
 //!   crash_log.rs  the other lines that explain an exit, which only describe it
 //! program_exits.rs, assertions.rs  the results that the user's own programs report
+//! traffic.rs      the times at which those programs contacted the nodes
 //! incidents.rs    the failures of the harness
 //! legacy.rs       the facts of a run that recorded only sentences
 //! ```
@@ -18,6 +19,7 @@ pub(crate) mod legacy;
 mod markers;
 mod program_exits;
 pub(crate) mod runtimes;
+mod traffic;
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -34,6 +36,11 @@ pub use exits::Exit;
 pub use incidents::Incident;
 pub use markers::{CRASH_MARKERS, FATAL_WORDS};
 pub use program_exits::{Ending, ProgramExit};
+#[doc(hidden)]
+pub use {
+    program_exits::{FailedTest, TestResults},
+    traffic::{DriverTraffic, Periods},
+};
 
 /// The contents of `facts.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,6 +59,10 @@ pub struct Facts {
     /// The assertions that the nodes and those programs reported.
     #[serde(skip_serializing_if = "Assertions::is_empty")]
     pub assertions: Assertions,
+    /// The packets of the drivers. Earlier releases did not record them.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub driver_traffic: Option<DriverTraffic>,
 }
 
 impl Facts {

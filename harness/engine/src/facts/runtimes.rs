@@ -23,9 +23,9 @@ const PYTHON_CHAINS: [&str; 2] = [
     "During handling of the above exception, another exception occurred:",
     "The above exception was the direct cause of the following exception:",
 ];
-const PYTHON_GROUP: &str = "  + Exception Group Traceback (most recent call last):\n";
 const JAVA_LAUNCH_ERRORS: [&str; 3] =
     ["Error: Could not find or load main class", "Error: Unable to access jarfile", "Error: LinkageError"];
+const THREAD_HEADING: &str = "Exception in thread ";
 const JAVA_CAUSE: &str = "Caused by: ";
 /// Parts of the stack frames in standard libraries, which many different crashes share.
 const LIBRARY_FRAMES: [&str; 6] = ["/src/runtime/", "\truntime/", "/src/log/", "java.base/", "node:", "/lib/python3"];
@@ -97,85 +97,42 @@ fn uncaught_exception(log: &str) -> Option<&str> {
     java().or_else(node).or_else(python)
 }
 
-/// Returns the error that ended a test program, if its runtime reports one other than a failed assertion.
-pub(crate) fn test_error(log: &str) -> Option<&str> {
-    // Python prints no traceback if it cannot compile or find the main module.
-    let last = log.lines().next_back()?;
-    let is_syntax_error = ["SyntaxError: ", "IndentationError: ", "TabError: "].iter().any(|it| last.starts_with(it));
-    let is_missing = log.lines().count() == 1 && last.contains(": No module named ");
-    if is_missing || last == "error: compilation failed" || (is_syntax_error && log.starts_with("  File ")) {
-        return Some(last);
-    }
-
-    if last.starts_with("FAILED (errors=") && log.contains("(unittest.loader._FailedTest") {
-        return Some("unittest could not import a test");
-    }
-    if JAVA_LAUNCH_ERRORS.iter().any(|start| log.starts_with(start)) {
+/// Returns the error that a runtime reports at the very end of a program's output, unless it is a failed assertion.
+pub(super) fn fatal_error(log: &str) -> Option<&str> {
+    let last = log.trim_end().lines().next_back()?;
+    if JAVA_LAUNCH_ERRORS.iter().any(|start| log.starts_with(start)) || last == "error: compilation failed" {
         return log.lines().next();
     }
-    if let Some((_, group)) = log.rsplit_once(PYTHON_GROUP).filter(|_| last.trim_start().starts_with("+--")) {
-        return (!group.contains("| AssertionError")).then_some("ExceptionGroup");
-    }
 
+    let exception = uncaught_exception(log)?;
+    let is_at_end = last == exception || last.starts_with('\t') || last.starts_with("Node.js v");
     // Node.js prints the compared values between the name of the error and its stack frames.
-    uncaught_exception(log).filter(|error| !is_assertion(error) && !log.contains("code: 'ERR_ASSERTION'"))
+    let has_assertion = is_assertion(exception)
+        || root_cause(log, exception).is_some_and(is_assertion)
+        || log.contains("code: 'ERR_ASSERTION'");
+    (is_at_end && !has_assertion).then_some(exception)
 }
 
 /// Returns whether the first line of an exception names the exception of a failed assertion.
-pub(crate) fn is_assertion(exception: &str) -> bool {
+fn is_assertion(exception: &str) -> bool {
     exception.split(':').next().is_some_and(|name| name.contains("Assertion"))
 }
 
-/// Returns the uncaught exceptions that ended only a thread, a child process or a task, in Python or Java.
-pub(crate) fn worker_exceptions(log: &str) -> Vec<&str> {
-    let lines = Vec::from_iter(log.lines());
-    let exceptions = lines.iter().enumerate().filter_map(|(index, &line)| {
-        let rest = &lines[index + 1..lines.len().min(index + WORKER_REPORT_LINES)];
-        if let Some(java) = line.strip_prefix("Exception in thread \"") {
-            Some(java.split_once("\" ").map_or(line, |(_, exception)| exception))
-        } else if line.starts_with("Exception in thread ") || line.contains("Warning: Exception in thread ") {
-            // The reports of several threads can be interleaved.
-            Some(python_exception(rest, "threading.py").unwrap_or(line))
-        } else if line.starts_with("Process ") && line.ends_with(':') {
-            python_exception(rest, "multiprocessing/process.py")
-        } else if line.ends_with("Task exception was never retrieved") {
-            // Client libraries abandon tasks with connection errors, and continue to work.
-            python_exception(rest, "").filter(|exception| is_assertion(exception))
+/// Returns the exceptions that ended a thread of Java or Python, and whether each is a failed assertion.
+pub(super) fn thread_exceptions(log: &str) -> Vec<(String, bool)> {
+    let starts = log.match_indices(THREAD_HEADING).filter(|(start, _)| *start == 0 || log[..*start].ends_with('\n'));
+    let exceptions = starts.filter_map(|(start, _)| {
+        let mut report = log[start..].lines().take(WORKER_REPORT_LINES);
+        let heading = report.next()?;
+        let exception = if let Some((_, java)) = heading.split_once("\" ") {
+            let trace = report.take_while(|line| line.starts_with('\t') || line.starts_with(JAVA_CAUSE));
+            trace.filter_map(|line| line.strip_prefix(JAVA_CAUSE)).find(|cause| is_assertion(cause)).unwrap_or(java)
         } else {
-            None
-        }
+            report.skip(1).find(|line| !line.starts_with(' ')).unwrap_or(heading)
+        };
+        Some((exception.to_owned(), is_assertion(exception)))
     });
     exceptions.collect()
-}
-
-/// Returns the exception that follows the first stack frame in `file`. pytest indents the entire traceback.
-fn python_exception<'a>(lines: &[&'a str], file: &str) -> Option<&'a str> {
-    let indentation = |line: &str| line.len() - line.trim_start().len();
-    let mut lines = lines.iter().skip_while(|line| !(line.trim_start().starts_with("File \"") && line.contains(file)));
-    let frame = lines.next()?;
-    lines.find(|line| indentation(line) < indentation(frame)).map(|line| line.trim_start())
-}
-
-/// Returns the line in which `cargo test` or `go test` reports a failed test before it runs the others.
-pub(crate) fn failed_test(log: &str) -> Option<&str> {
-    log.lines()
-        .find(|line| line.starts_with("--- FAIL: ") || (line.starts_with("test ") && line.ends_with(" ... FAILED")))
-}
-
-/// Returns whether the summary of pytest, unittest, `cargo test` or `go test` shows that no test ran.
-pub(crate) fn ran_no_test(log: &str) -> bool {
-    let is_empty = |line: &str| match Vec::from_iter(line.trim_matches('=').split_whitespace())[..] {
-        [count, outcome @ ("passed" | "passed," | "skipped" | "skipped,"), ref rest @ ..] => {
-            (count.parse::<u32>().is_ok() && rest.contains(&"in")).then(|| outcome.starts_with("skipped"))
-        }
-        ["Ran", count, "test" | "tests", "in", _] => {
-            Some(count == "0" || log.trim_end().ends_with(&format!("OK (skipped={count})")))
-        }
-        ["test", "result:", "ok.", count, "passed;", ..] => Some(count == "0"),
-        ["ok", _, _, ..] => Some(line.ends_with("[no tests to run]")),
-        _ => None,
-    };
-    log.lines().filter_map(is_empty).reduce(|all, next| all && next).unwrap_or(false)
 }
 
 /// Returns the exception in the text from the heading of a traceback to the next, unless it was handled.

@@ -1,14 +1,15 @@
 //! Decides what the exits of the drivers and the checks mean.
 //!
-//! A program reports a violation only with one of the campaign's exit codes. Every other failure
-//! means that the test did not finish. A pass needs load during the faults and a program that
-//! examined the result.
+//! A program reports a violation only with a failed test or with one of the campaign's exit codes.
+//! Every other failure means that the test did not finish. A pass needs load during and after the
+//! faults, and a program that examined the result.
 
 use hearsay_checkers::{Case, Verdict};
 use hearsay_plan::internal::Plan;
 use hearsay_support::counted;
 use hearsay_workloads::{ASSERTIONS, COMMAND, CommandSpec, Expectation};
 
+use super::traffic::{missing_traffic, no_contact};
 use super::{Failure, holds, seconds, unknown, violated};
 use crate::facts::{Ending, Facts, ProgramExit};
 use crate::spans::spans;
@@ -20,57 +21,99 @@ pub(crate) fn judge_exits(
     facts: &Facts,
     has_history: bool,
 ) -> Verdict {
-    let (mut failures, mut reasons) = (Vec::new(), Vec::new());
     let first_fault = case.faults.iter().map(|fault| fault.from).min();
+    let no_contact = no_contact(spec, facts);
+    let mut failures = Vec::new();
+    let mut withheld = Vec::new();
+    let mut reasons = Vec::new();
+    // A check can fail only because a driver did not do its part. The drivers end before the checks.
+    let mut has_broken_driver = false;
     for exit in &facts.programs {
-        let (name, time) = (&exit.name, seconds(exit.ended));
-        let kind = if exit.is_check { format!("{name}-failed") } else { "driver-failed".to_owned() };
-        let reason = match &exit.ending {
-            Ending::Exited(0) | Ending::Stopped | Ending::Cancelled => continue,
-            Ending::Exited(code) if !spec.violation_codes.iter().any(|listed| i32::from(*listed) == *code) => format!(
-                "`{name}` exited with code {code} at {time}. If that code reports a violation, add it to `violation_codes`."
-            ),
-            Ending::Exited(code) if exit.succeeded.is_none() && Some(exit.ended) < first_fault => format!(
-                "`{name}` exited with code {code} at {time}, before the first fault. Make it pass without faults first."
-            ),
-            Ending::Exited(code) => {
-                // Short reports show only the first line. Most programs except pytest print their reason last.
-                let mut explanation = format!("`{name}` exited with code {code} at {time}");
-                let reason = exit.output.lines().rfind(|line| line.starts_with("FAILED ") && line.contains("::"));
-                explanation +=
-                    &reason.or(exit.output.lines().next_back()).map_or(".".to_owned(), |line| format!(": {line}"));
-                explanation.extend(exit.output.contains('\n').then(|| format!("\n{}", exit.quote())));
-                failures.push(Failure { kind, time: exit.ended, explanation });
-                continue;
-            }
-            Ending::WorkerFailed(error) => {
-                let explanation = format!("A worker of `{name}` failed before {time}: {error}\nSee logs/{name}.log.");
-                failures.push(Failure { kind, time: exit.ended, explanation });
-                continue;
-            }
-            Ending::TimedOut if exit.is_check => {
-                format!("`{name}` did not finish in time. Raise `timeout` if it is slow.")
-            }
-            Ending::TimedOut => {
-                format!("`{name}` did not stop in time. Check `stop`, or raise `timeout` if it is slow.")
-            }
-            Ending::Error(error) => format!(
-                "`{name}` did not finish its test at {time}: {error}. Fix or handle this error. If it is a violation, \
-                 report it with `assert` or with the exit code."
-            ),
+        let mut reported = failures_of(spec, exit);
+        let is_early = |failure: &mut Failure| exit.succeeded.is_none() && Some(failure.time) < first_fault;
+        let early = Vec::from_iter(reported.extract_if(.., is_early));
+        let reason = match early.first() {
+            _ if !reported.is_empty() => None,
+            Some(failure) => Some(format!(
+                "A program failed before the first fault, so make it pass without faults first. {}",
+                failure.explanation.lines().next().unwrap_or_default()
+            )),
+            None => unfinished(exit),
         };
+
+        if no_contact.is_some() || (exit.is_check && has_broken_driver) {
+            withheld.extend(reported);
+        } else {
+            failures.extend(reported);
+        }
+        has_broken_driver |= !exit.is_check && reason.is_some() && exit.ending != Ending::TimedOut;
         // Copies of a driver tend to fail in the same way, and a table shows only the last paragraph.
-        if reasons.is_empty() {
+        if let Some(reason) = reason.filter(|_| reasons.is_empty()) {
             reasons = vec![exit.quote(), reason];
         }
     }
 
-    if reasons.is_empty() {
-        reasons.extend(missing_evidence((plan, spec), case, facts, has_history));
+    if let Some(failure) = withheld.first() {
+        let mut reason = reasons.pop().or(no_contact).unwrap_or_default();
+        reason +=
+            &format!("\nThat may explain another failure. {}", failure.explanation.lines().next().unwrap_or_default());
+        reasons.push(reason);
+    } else if reasons.is_empty() {
+        let reason = missing_evidence((plan, spec), case, facts, has_history).or(no_contact);
+        reasons.extend(reason.or_else(|| missing_traffic((plan, spec), case, facts)));
     }
     violated(COMMAND, failures).unwrap_or_else(|| match reasons.is_empty() {
         true => holds(COMMAND, vec![summary(&facts.programs)]),
         false => unknown(COMMAND, reasons),
+    })
+}
+
+/// Returns the violations that a program reported. Short reports show only the first line of an explanation.
+fn failures_of(spec: &CommandSpec, exit: &ProgramExit) -> Vec<Failure> {
+    let name = &exit.name;
+    let tests = Vec::from_iter(exit.failed_tests().iter().map(|test| Failure {
+        kind: test.name.clone(),
+        time: test.time.unwrap_or(exit.ended),
+        explanation: format!("`{}` failed: {}\nSee logs/{name}.log.", test.name, test.message),
+    }));
+
+    let time = seconds(exit.ended);
+    let explanation = match &exit.ending {
+        _ if !tests.is_empty() => return tests,
+        Ending::Exited(code) if spec.violation_codes.iter().any(|listed| i32::from(*listed) == *code) => {
+            let mut explanation = format!("`{name}` exited with code {code} at {time}");
+            explanation += &exit.output.lines().next_back().map_or(".".to_owned(), |line| format!(": {line}"));
+            explanation.extend(exit.output.contains('\n').then(|| format!("\n{}", exit.quote())));
+            explanation
+        }
+        Ending::WorkerFailed(error) => {
+            format!("A worker of `{name}` failed before {time}: {error}\nSee logs/{name}.log.")
+        }
+        _ => return Vec::new(),
+    };
+    vec![Failure { kind: exit.failure_kind(), time: exit.ended, explanation }]
+}
+
+/// Returns the reason why a program that reported no violation did not finish its test.
+fn unfinished(exit: &ProgramExit) -> Option<String> {
+    let name = &exit.name;
+    let time = seconds(exit.ended);
+    Some(match &exit.ending {
+        Ending::Exited(0) => {
+            let tests = exit.tests.as_ref().filter(|it| it.passed == 0 && (exit.is_check || !it.generates_load))?;
+            format!("`{name}` ran no test, and skipped {}. Check its filters and its environment.", tests.skipped)
+        }
+        Ending::Stopped | Ending::Cancelled | Ending::WorkerFailed(_) => return None,
+        Ending::Exited(code) => format!(
+            "`{name}` exited with code {code} at {time}. If that code reports a violation, add it to `violation_codes`."
+        ),
+        Ending::TimedOut if exit.is_check => format!("`{name}` did not finish in time. Raise `timeout` if it is slow."),
+        Ending::TimedOut => format!("`{name}` did not stop in time. Check `stop`, or raise `timeout` if it is slow."),
+        Ending::Error(error) if exit.tests.is_some() => format!("`{name}` has no complete result at {time}: {error}."),
+        Ending::Error(error) => format!(
+            "`{name}` did not finish its test at {time}: {error}. Fix or handle this error. If it is a violation, \
+             report it with `assert` or with the exit code."
+        ),
     })
 }
 
@@ -122,11 +165,16 @@ fn missing_evidence(
     let has_assertions = (relies_on_assertions && !facts.assertions.evaluated_by.is_empty())
         || drivers.clone().any(|exit| facts.assertions.has_invariant_of(&exit.name));
     let has_other_judge = !spec.check.is_empty() || has_assertions || models.any(|(_, it)| *it != Expectation::Any);
-    let unfinished = drivers.find(|exit| exit.ending == Ending::Stopped && exit.succeeded < Some(last_fault));
-    unfinished.filter(|_| !has_other_judge).map(|exit| {
+    let has_passed = |exit: &ProgramExit| exit.succeeded >= Some(last_fault);
+    let stopped = drivers.clone().find(|exit| exit.ending == Ending::Stopped && !has_passed(exit));
+    let undecided = stopped.or(drivers.clone().next_back().filter(|_| !drivers.any(has_passed)));
+    undecided.filter(|_| !has_other_judge).map(|exit| {
         if let Some(time) = exit.succeeded {
             let advice = "If it is slow, set `stop: wait` or raise `phases.healed`.";
             return format!("`{}` last passed at {}, before the last fault. {advice}", exit.name, seconds(time));
+        }
+        if exit.ending != Ending::Stopped {
+            return format!("`{}` only generated load, and nothing checked the system. Add a `check`.", exit.name);
         }
         format!(
             "SIGTERM ended `{}` before it reported a result, and nothing else checked the system. Add a `check` or an \
@@ -148,5 +196,9 @@ fn summary(programs: &[ProgramExit]) -> String {
     });
     let repeats: u64 = programs.iter().map(|exit| exit.starts.saturating_sub(1)).sum();
     let repeats = (repeats > 0).then(|| format!("{} of the drivers passed.", counted(repeats, "earlier start")));
-    sentences.chain(repeats).collect::<Vec<_>>().join(" ")
+    let results = programs.iter().filter_map(|exit| exit.tests.as_ref());
+    let passed: u64 = results.clone().map(|tests| tests.passed).sum();
+    let skipped: u64 = results.map(|tests| tests.skipped).sum();
+    let tests = (passed > 0).then(|| format!("Tests: {passed} passed, {skipped} skipped."));
+    sentences.chain(repeats).chain(tests).collect::<Vec<_>>().join(" ")
 }

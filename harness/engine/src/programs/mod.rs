@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! exits.rs       the verdict `command`
+//!   traffic.rs   the packets that a pass needs
 //! assertions.rs  the verdict `assertions`, and the untested assertions
 //! history.rs     the histories that the programs wrote, and the verdicts of the built-in models
 //! ```
@@ -12,6 +13,7 @@ mod exits;
 pub(crate) mod history;
 #[cfg(test)]
 mod tests;
+mod traffic;
 
 use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
 use hearsay_support::internal::OrderBy;

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::history::WrittenHistory;
 use super::*;
 use crate::facts::Ending::{Cancelled, Exited, Stopped, TimedOut};
-use crate::facts::{Assertions, Ending, Facts, ProgramExit};
+use crate::facts::{Assertions, DriverTraffic, Ending, Facts, FailedTest, ProgramExit, TestResults};
 
 fn exit(name: &str, ending: Ending, time: u64, output: &str) -> ProgramExit {
     let mut exit = ProgramExit::new(name.to_owned(), name == "check");
@@ -20,13 +20,17 @@ fn exit(name: &str, ending: Ending, time: u64, output: &str) -> ProgramExit {
 
 /// Returns the judgement on one driver and some checks in a run with faults at the times 10 and 20.
 fn judgement_of(checks: usize, programs: Vec<ProgramExit>) -> Judgement {
+    verdict_of(checks, &Facts { programs, ..Facts::default() }).judgement
+}
+
+fn verdict_of(checks: usize, facts: &Facts) -> Verdict {
     let mut spec = CommandSpec::default();
     (spec.run, spec.check, spec.copies, spec.violation_codes) =
         (vec![Vec::new()], vec![Vec::new(); checks], 1, vec![1]);
     let plan = make_plan(&load("quickstart").unwrap(), 1).changed(|plan| plan.expect.clear());
     let faults = [10, 20].map(|from| FaultWindow { id: String::new(), name: String::new(), from, to: from + 5 });
     let case = Case { faults: faults.into(), ..Case::default() };
-    judge_exits((&plan, &spec), &case, &Facts { programs, ..Facts::default() }, false).judgement
+    judge_exits((&plan, &spec), &case, facts, false)
 }
 
 #[test]
@@ -64,27 +68,86 @@ fn a_check_that_did_not_finish_is_neither_a_pass_nor_a_violation() {
         (Exited(1), traceback("AssertionError: twice"), Violated),
         (Exited(1), "1 failed".to_owned(), Violated),
         (Exited(1), traceback("ModuleNotFoundError: No module named 'x'"), Unknown),
-        (Exited(1), "  File \"a\", line 1\n    (\nSyntaxError: never closed".to_owned(), Unknown),
-        (Exited(1), "/usr/bin/python3: No module named pytest".to_owned(), Unknown),
         (Exited(1), "Error: Unable to access jarfile a.jar".to_owned(), Unknown),
         (Exited(0), "Exception in thread Thread-1 (verify):\nTraceback".to_owned(), Unknown),
         (Exited(0), "Exception in thread \"a\" java.lang.AssertionError\n\tat A.b(A.java:1)".to_owned(), Violated),
         (Exited(0), format!("Task exception was never retrieved\nfuture: <Task>\n{}", traceback("OSError")), Holds),
         (Exited(0), format!("Process order:\n{}", traceback("OSError")), Holds),
-        (Stopped, "test pays_once ... FAILED".to_owned(), Unknown),
         (Exited(1), "1 error\nerror: compilation failed".to_owned(), Unknown),
-        (Exited(1), "ERROR: a (unittest.loader._FailedTest.a)\n\nFAILED (errors=1)".to_owned(), Unknown),
-        (Exited(0), "=== 2 skipped in 0.01s ===".to_owned(), Unknown),
-        (Exited(0), "1 passed, 2 skipped in 0.01s".to_owned(), Holds),
-        (Exited(0), "Ran 1 test in 0.0s\n\nOK (skipped=1)\n".to_owned(), Unknown),
-        (Exited(0), "ok  \tshop\t0.002s [no tests to run]".to_owned(), Unknown),
-        (Exited(0), "test result: ok. 0 passed; 0 failed".to_owned(), Unknown),
-        (Exited(0), "test result: ok. 1 passed; 0 failed\ntest result: ok. 0 passed; 0 failed".to_owned(), Holds),
+        (Exited(0), "3 skipped duplicates in 40 orders".to_owned(), Holds),
+        (Exited(1), traceback("OSError") + "3 orders were lost", Violated),
+        (
+            Exited(1),
+            "Exception in thread \"main\" a.Wrapper\n\tat A\nCaused by: java.lang.AssertionError\n\tat A".to_owned(),
+            Violated,
+        ),
         (Exited(5), "no tests ran".to_owned(), Unknown),
         (TimedOut, String::new(), Unknown),
         (Cancelled, String::new(), Unknown),
     ] {
         assert_eq!(judgement_of(1, vec![driver.clone(), exit("check", ending, 40, &output)]), expected, "{output}");
+    }
+}
+
+#[test]
+fn a_pass_needs_traffic_during_and_after_the_faults() {
+    let cases: [(&[u64], &[u64], _, _); 6] = [
+        (&[5, 30], &[5, 30], Holds, Violated),
+        (&[], &[], Unknown, Unknown),
+        (&[5, 30], &[], Unknown, Unknown),
+        (&[5, 30], &[5], Unknown, Violated),
+        (&[30], &[30], Unknown, Violated),
+        (&[15, 30], &[30], Holds, Violated),
+    ];
+    for (attempts, exchanges, if_passed, if_failed) in cases {
+        let mut traffic = DriverTraffic::default();
+        attempts.iter().for_each(|time| traffic.attempts.add(*time));
+        exchanges.iter().for_each(|time| traffic.exchanges.add(*time));
+        for (code, expected) in [(0, if_passed), (1, if_failed)] {
+            let programs = vec![exit("driver", Stopped, 30, ""), exit("check", Exited(code), 40, "")];
+            let facts = Facts { programs, driver_traffic: Some(traffic.clone()), ..Facts::default() };
+            assert_eq!(verdict_of(1, &facts).judgement, expected, "{traffic:?}, {code}");
+        }
+    }
+}
+
+#[test]
+fn a_broken_driver_can_explain_the_failure_of_a_check() {
+    for (ending, time, expected) in [(Exited(1), 5, Unknown), (Exited(127), 15, Unknown), (TimedOut, 30, Violated)] {
+        assert_eq!(judgement_of(1, vec![exit("driver", ending, time, ""), exit("check", Exited(1), 40, "")]), expected);
+    }
+}
+
+#[test]
+fn a_repeated_suite_must_pass_a_test_after_the_last_fault() {
+    for (passed, expected) in [([0, 0], Unknown), ([1, 0], Unknown), ([0, 1], Holds)] {
+        let mut driver = ProgramExit::new("driver".to_owned(), false);
+        for (passed, time) in passed.into_iter().zip([5, 30]) {
+            driver.record_results(Exited(0), Some(TestResults { passed, ..TestResults::default() }), time, "");
+        }
+        assert_eq!(judgement_of(0, vec![driver]), expected, "{passed:?}");
+    }
+}
+
+#[test]
+fn a_stopped_suite_violates_with_the_tests_that_failed_after_the_first_fault() {
+    let mut driver = ProgramExit::new("driver".to_owned(), false);
+    let failed = vec![FailedTest::new("early", "", Some(5)), FailedTest::new("pays", "charged twice", Some(15))];
+    driver.record_results(Stopped, Some(TestResults { failed, ..TestResults::default() }), 30, "");
+    let verdict = verdict_of(0, &Facts { programs: vec![driver], ..Facts::default() });
+    assert_eq!(verdict.kinds, [KindCount { kind: "pays".to_owned(), count: 1 }]);
+    assert!(verdict.explanation[0].starts_with("`pays` failed: charged twice"));
+}
+
+#[test]
+fn an_assertion_can_contain_any_value_that_python_writes() {
+    for (condition, expected) in [("[]", Violated), ("null", Violated), ("0", Violated), ("[0]", Holds), ("NaN", Holds)]
+    {
+        let fields = r#""assert_type": "always", "must_hit": true, "hit": true, "details": [-Infinity], "message": "NaN \udcff \ud83e\udd80 \\udcff""#;
+        let mut assertions = Assertions::default();
+        assertions.add_line("n1", 0, &format!(r#"{{"antithesis_assert": {{{fields}, "condition": {condition}}}}}"#));
+        assert_eq!(assertions.verdict().judgement, expected, "{assertions:?}");
+        assert!(assertions.by_message.contains_key("NaN \u{fffd} 🦀 \\udcff"));
     }
 }
 

@@ -309,8 +309,17 @@ impl Audit<'_> {
             let help = "add a `ready` check that passes only if the service works";
             self.warnings.extend(self.diagnostic(&["subject"], &message, help));
         }
-        for key in ["copies", "repeat", "stop"].into_iter().filter(|_| spec.run.is_empty()) {
+        for key in
+            ["copies", "repeat", "stop", "run_results", "requires_traffic"].into_iter().filter(|_| spec.run.is_empty())
+        {
             self.refuse(&["workload", "*", key], &format!("`{key}` has no effect without a driver"), "add `run`");
+        }
+        if spec.check.is_empty() {
+            self.refuse(
+                &["workload", "*", "check_results"],
+                "`check_results` has no effect without a check",
+                "add `check`",
+            );
         }
         let has_model = self.campaign.expect.keys().any(|name| hearsay_checkers::find(name).is_some());
         for key in ["assume", "options"].into_iter().filter(|_| !has_model) {

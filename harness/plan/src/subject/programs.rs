@@ -5,7 +5,7 @@
 
 use hearsay_core::NodeId;
 use hearsay_workloads::CommandSpec;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::internal::{JUNIT_PARAMETER, WorkloadSpec};
 
 use super::{Command, IN_IMAGE, PasswordError, Place, Subject};
 
@@ -36,7 +36,8 @@ impl Subject {
 
     /// Returns one message for each problem with a program. `key` is its key in the campaign.
     pub(crate) fn program_problems(&self, spec: &CommandSpec, key: &str, program: &[String]) -> Vec<String> {
-        let subject = self.with_program(program, 0, 0);
+        let mut subject = self.with_program(program, 0, 0);
+        subject.parameters.entry(JUNIT_PARAMETER.to_owned()).or_default();
         let used = subject.with_parameters_filled_in().placeholders().into_iter().filter(|(key, _)| key == "setup");
         let mut problems: Vec<String> = used.filter_map(|(_, name)| subject.placeholder_problem(key, &name)).collect();
 
@@ -67,7 +68,8 @@ impl Subject {
     }
 
     /// Returns a node that has no readiness check.
-    pub(crate) fn unchecked_node(&self) -> Option<NodeId> {
+    #[doc(hidden)]
+    pub fn unchecked_node(&self) -> Option<NodeId> {
         let has_health_check = |node| self.role_of(node).is_some_and(|(_, role)| role.health_check.is_some());
         (1..=self.nodes).map(NodeId).find(|&node| self.for_node(node).ready.is_empty() && !has_health_check(node))
     }

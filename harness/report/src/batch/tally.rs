@@ -12,6 +12,7 @@ use hearsay_engine::internal::{FAULT_INJECTION, RunReport};
 use hearsay_engine::programs::{GOAL_PREFIX, goals};
 use hearsay_engine::report::ProblemKind;
 use hearsay_support::internal::OrderBy;
+use hearsay_workloads::{ASSERTIONS, COMMAND};
 use serde::{Deserialize, Serialize};
 
 use super::coverage::CoverageTally;
@@ -248,8 +249,14 @@ impl CampaignTally {
                 Judgement::Unknown => vec!["unknown"],
                 Judgement::Holds => vec!["not violated, though expected"],
             };
-            for kind in kinds {
-                check.record_finding(kind, judged.outcome, example(&said));
+            // Each failed test and each failed assertion has its own paragraph.
+            let has_paragraphs = [COMMAND, ASSERTIONS].contains(&verdict.checker.as_str()) && kinds.len() > 1;
+            for (index, kind) in kinds.into_iter().enumerate() {
+                let explanation = match has_paragraphs {
+                    true => verdict.explanation.get(index).map_or("The message is in facts.json.", String::as_str),
+                    false => &said,
+                };
+                check.record_finding(kind, judged.outcome, example(explanation));
             }
         }
 

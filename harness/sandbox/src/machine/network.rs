@@ -66,7 +66,10 @@ impl Machine {
         let has_moved = self
             .run_blocking(evidence, move |machine, evidence| machine.move_nodes(evidence, &network, &nodes, swap))
             .await?;
-        self.operator.iter().try_for_each(|operator| operator.follow_addresses()).map_err(HarnessError)?;
+        self.operator
+            .iter()
+            .try_for_each(|operator| operator.follow_addresses())
+            .map_err(|error| HarnessError(format!("{error:#}")))?;
         Ok(has_moved)
     }
 

@@ -153,10 +153,13 @@ impl State {
             if line.len() as u64 == LINE_BYTES_MAX {
                 return Err(io::Error::other(format!("a line exceeds {} MiB", LINE_BYTES_MAX >> 20)));
             }
-            // A line is incomplete while it is being written, or if a fault has killed its writer.
+            // A line is incomplete while it is being written.
             let is_json = || serde_json::from_slice::<serde::de::IgnoredAny>(&line).is_ok();
             if (is_final && line.ends_with(b"\n")) || is_json() {
                 self.assertions.add_line(source, time, &String::from_utf8_lossy(&line));
+            } else if is_final && !line.trim_ascii().is_empty() {
+                let reason = format!("the file of {source} ends inside a line. Flush the file after each assertion.");
+                self.assertions.add_error(reason);
             }
             *offset += if line.ends_with(b"\n") { line.len() as u64 } else { 0 };
             line.clear();

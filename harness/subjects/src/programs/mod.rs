@@ -3,6 +3,8 @@
 
 mod assertions;
 mod process;
+mod runners;
+mod traffic;
 mod workload;
 
 pub(crate) use assertions::AssertionFiles;

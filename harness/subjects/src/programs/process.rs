@@ -31,8 +31,8 @@ pub(super) enum Order {
 }
 
 /// Waits for a process that leads its own group, and follows the changing `order`. No process of the
-/// group survives.
-pub(super) async fn supervise(child: Child, order: impl Fn() -> Order) -> io::Result<Ending> {
+/// group survives. Returns the ending, and whether the group got SIGTERM.
+pub(super) async fn supervise(child: Child, order: impl Fn() -> Order) -> io::Result<(Ending, bool)> {
     let (id, mut group) = (Pid::from_raw(child.id().cast_signed()), Group::of(child));
     let (members, mut ending, mut is_signalled) = (Pid::from_raw(-id.as_raw()), None, false);
     let ending = loop {
@@ -60,7 +60,7 @@ pub(super) async fn supervise(child: Child, order: impl Fn() -> Order) -> io::Re
         tokio::time::sleep(POLL_INTERVAL).await;
     };
     let _ = killpg(id, Signal::SIGKILL);
-    Ok(ending)
+    Ok((ending, is_signalled))
 }
 
 /// Sends SIGTERM to a group, which may have just ended.

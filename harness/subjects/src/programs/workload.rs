@@ -8,12 +8,12 @@ use std::{fs, io};
 
 use anyhow::Context;
 use hearsay_core::NodeId;
-use hearsay_engine::facts::{Ending, ProgramExit};
+use hearsay_engine::facts::{DriverTraffic, Ending, ProgramExit};
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::Subject;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Command, IN_IMAGE, Place, RestartPolicy};
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::internal::{JUNIT_PARAMETER, ResultSource, WorkloadSpec};
 use hearsay_workloads::{CommandSpec, DriverStop};
 use nix::sys::prctl::set_child_subreaper;
 use tokio::sync::watch;
@@ -21,6 +21,8 @@ use tokio::task::JoinSet;
 
 use super::AssertionFiles;
 use super::process::{Order, supervise};
+use super::runners::{Collector, Directories, Ended, install_hooks, without_colors};
+use super::traffic::TrafficLog;
 use crate::installed::is_installed;
 use crate::node_command::helper_command;
 use crate::operator::{READY_INTERVAL, SubjectOperator};
@@ -85,6 +87,11 @@ struct Launcher {
     operator: Arc<SubjectOperator>,
     assertions: Arc<AssertionFiles>,
     histories: PathBuf,
+    output: PathBuf,
+    hooks: PathBuf,
+    traffic: TrafficLog,
+    /// The time without faults at the end of the workload, if the drivers must reach a node during that time.
+    quiet_end: Option<Duration>,
     stop_file: PathBuf,
     planned_length: Duration,
     /// The instruction for the drivers. Only a cancellation also applies to the checks.
@@ -104,11 +111,18 @@ impl Programs {
         let (place, seconds) = (operator.places.of(node), plan.phases.load_ms().div_ceil(1_000));
 
         let stop_file = assertions.root().join("stop");
+        let output = output_directory(run).canonicalize()?;
+        let hooks = assertions.root().join("hooks");
+        install_hooks(&hooks).context("could not write the hooks for test runners")?;
+        let requires_traffic = !spec.run.is_empty() && !spec.allows_no_traffic;
+        let traffic = TrafficLog::open(&operator.endpoints.network, requires_traffic).context(
+            "could not observe the drivers' packets (try `modprobe af_packet`, or set `requires_traffic: false`)",
+        )?;
         let variables = [
             ("HEARSAY_SEED", plan.seed.to_string()),
             ("HEARSAY_SECONDS", seconds.to_string()),
             ("HEARSAY_STOP_FILE", stop_file.display().to_string()),
-            ("HEARSAY_OUTPUT", output_directory(run).canonicalize()?.display().to_string()),
+            ("HEARSAY_OUTPUT", output.display().to_string()),
             ("HEARSAY_DATA", Path::new(place.data).parent().unwrap_or(Path::new("")).display().to_string()),
         ];
 
@@ -122,6 +136,11 @@ impl Programs {
             operator: Arc::clone(operator),
             assertions: Arc::clone(assertions),
             histories: run.program_histories().canonicalize()?,
+            output,
+            hooks,
+            traffic,
+            quiet_end: (requires_traffic && !plan.faults.is_empty())
+                .then(|| Duration::from_millis(plan.phases.healed_ms / 2)),
             stop_file,
             planned_length: Duration::from_secs(seconds),
             order: watch::Sender::new(Order::Run),
@@ -137,7 +156,12 @@ impl Programs {
 
     /// Stops the drivers and runs the checks.
     pub(crate) async fn finish(&self, began: Instant) -> anyhow::Result<()> {
-        let Launcher { spec, stop_file, planned_length, order, .. } = &*self.launcher;
+        let Launcher { spec, stop_file, planned_length, order, traffic, quiet_end, .. } = &*self.launcher;
+        if let Some(quiet_end) = quiet_end {
+            traffic
+                .await_exchange(began.elapsed().saturating_sub(*quiet_end), Duration::from_millis(spec.timeout_ms))
+                .await;
+        }
         fs::write(stop_file, "").context("could not create the stop file of the drivers")?;
 
         // A plan of `explore` can end long before a driver that runs for the planned time.
@@ -156,28 +180,40 @@ impl Programs {
         self.task.lock().await.join_next().await;
     }
 
+    pub(crate) fn traffic(&self) -> DriverTraffic {
+        self.launcher.traffic.traffic()
+    }
+
     /// Returns the programs that have ended, in that order.
     pub(crate) fn exits(&self) -> Vec<ProgramExit> {
         self.launcher.exits.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
+/// A command, and the source of its results.
+type Program<'a> = (&'a Command, &'a ResultSource);
+
+fn with_sources<'a>(commands: &'a [Command], sources: &'a [ResultSource]) -> impl Iterator<Item = Program<'a>> {
+    commands.iter().zip(sources.iter().chain(std::iter::repeat(&ResultSource::Auto)))
+}
+
 impl Launcher {
     async fn run_all(self: Arc<Self>, began: Instant) {
         let name = |kind: &str, number, count| if count == 1 { kind.to_owned() } else { format!("{kind}-{number}") };
-        let drivers = Vec::from_iter(self.spec.run.iter().flat_map(|command| vec![command; self.spec.copies.into()]));
+        let drivers = with_sources(&self.spec.run, &self.spec.run_results);
+        let drivers = Vec::from_iter(drivers.flat_map(|driver| vec![driver; self.spec.copies.into()]));
         let running = Vec::from_iter((1..).zip(&drivers).map(|(number, command)| {
-            self.run(ProgramExit::new(name("driver", number, drivers.len()), false), (number, command), began)
+            self.run(ProgramExit::new(name("driver", number, drivers.len()), false), number, *command, began)
         }));
-        futures::future::join_all(running).await;
+        self.traffic.record(futures::future::join_all(running), began).await;
 
         let _ = self.order.subscribe().wait_for(|order| *order != Order::Run).await;
         let _ = set_child_subreaper(false);
-        for (number, command) in (1..).zip(&self.spec.check) {
+        for (number, command) in (1..).zip(with_sources(&self.spec.check, &self.spec.check_results)) {
             self.await_restarts().await;
             if *self.order.borrow() != Order::Cancel {
                 let check = ProgramExit::new(name("check", number, self.spec.check.len()), true);
-                self.run(check, (0, command), began).await;
+                self.run(check, 0, command, began).await;
             }
         }
     }
@@ -197,28 +233,111 @@ impl Launcher {
     }
 
     /// Runs a check once, or a driver until it fails or is stopped. `number` is 0 for a check.
-    async fn run(&self, mut program: ProgramExit, (number, command): (usize, &Command), began: Instant) {
+    async fn run(&self, mut program: ProgramExit, number: usize, command: Program<'_>, began: Instant) {
         loop {
             program.starts += 1;
-            let result = self.run_once(&program, number, command).await;
-            let (ending, output) = result.unwrap_or_else(|error| (Ending::Error(error.to_string()), String::new()));
-            program.record(ending, began.elapsed().as_nanos() as u64, &output);
-            if !(self.spec.repeat && program.ending == Ending::Exited(0) && *self.order.borrow() == Order::Run) {
+            if let Err(error) = self.run_once(&mut program, number, command, began).await {
+                program.record(Ending::Error(error.to_string()), began.elapsed().as_nanos() as u64, "");
+            }
+            let has_passed = program.ending == Ending::Exited(0) && program.failed_tests().is_empty();
+            if !(self.spec.repeat && has_passed && *self.order.borrow() == Order::Run) {
                 break;
             }
         }
         self.exits.lock().unwrap_or_else(PoisonError::into_inner).push(program);
     }
 
-    /// Returns the ending and the output of one process.
-    async fn run_once(&self, program: &ProgramExit, number: usize, words: &[String]) -> io::Result<(Ending, String)> {
+    /// Runs one process, and records its end.
+    async fn run_once(
+        &self,
+        program: &mut ProgramExit,
+        number: usize,
+        command: Program<'_>,
+        began: Instant,
+    ) -> io::Result<()> {
+        let (mut command, collector) = self.prepare(program, number, command)?;
+        let log = self.operator.log.with_file_name(format!("{}.log", program.name));
+        let output = Output::append_to(&log, &format!("start {}", program.starts))?;
+        output.capture(&mut command)?;
+
+        let is_check = program.is_check;
+        let timeout = Duration::from_millis(self.spec.timeout_ms);
+        let deadline = Instant::now() + timeout;
+        let needs_time = collector.as_ref().is_some_and(Collector::loses_results_on_signal);
+        let order = || match *self.order.borrow() {
+            Order::Finish { .. } if is_check => Order::Finish { deadline, sends_signal: false },
+            Order::Finish { deadline, .. } if needs_time && Instant::now() + timeout / 2 < deadline => Order::Run,
+            order => order,
+        };
+        let excuse = is_check.then(|| self.watch_check());
+        let (ending, is_signalled) = supervise(self.operator.endpoints.spawn(command)?, order).await?;
+
+        let time = began.elapsed().as_nanos() as u64;
+        let output = without_colors(&output.full_text()?);
+        let violation_codes = &self.spec.violation_codes;
+        let ended = Ended { ending, is_signalled, is_check, output: &output, violation_codes, load_began: began };
+        let (ending, tests) = collector.map_or((ended.ending.clone(), None), |collector| collector.finish(&ended));
+
+        let has_failed =
+            matches!(ending, Ending::Exited(1..)) || tests.as_ref().is_some_and(|it| !it.failed.is_empty());
+        match excuse.filter(|_| has_failed).and_then(|excuse| excuse()) {
+            Some(reason) => program.record_results(Ending::Error(reason), None, time, &output),
+            None => program.record_results(ending, tests, time, &output),
+        }
+        Ok(())
+    }
+
+    /// Returns a function that names an event since this call which a check need not tolerate.
+    fn watch_check(&self) -> impl FnOnce() -> Option<String> {
+        let nodes = &self.operator.nodes;
+        let network = &self.operator.endpoints.network;
+        let processes = Vec::from_iter(nodes.running().into_iter().map(|node| (node, nodes.pid(node))));
+        network.take_client_packets();
+        move || {
+            // A restart policy allows one late exit.
+            if let Some((node, _)) = processes.into_iter().find(|(node, pid)| nodes.pid(*node) != *pid) {
+                return Some(format!("{node} exited during the check"));
+            }
+            let node = self.stored.unchecked_node().filter(|_| network.take_client_packets().refusal)?;
+            Some(format!(
+                "a connection was refused, and {node} may still have been starting, because it has no `ready` check"
+            ))
+        }
+    }
+
+    /// Returns the command of the program's next process, and a collector unless only its exit code counts.
+    fn prepare(
+        &self,
+        program: &ProgramExit,
+        number: usize,
+        (words, source): Program<'_>,
+    ) -> io::Result<(std::process::Command, Option<Collector<'_>>)> {
         let places = &self.operator.places;
         let members = if program.is_check { places.members.initial() } else { places.members.lasting() };
         let place = Place { members, ..places.of(self.node) };
-        let words = self
-            .stored
-            .fill_in_program(words, self.seed_and_seconds, (&place, &places.scripts))
-            .map_err(io::Error::other)?;
+        let junit = self.output.join(format!("{}.xml", program.history_name())).display().to_string();
+        let mut stored = self.stored.clone();
+        stored.parameters.entry(JUNIT_PARAMETER.to_owned()).or_insert_with(|| junit.clone());
+        let fill_in = |words| {
+            stored.fill_in_program(words, self.seed_and_seconds, (&place, &places.scripts)).map_err(io::Error::other)
+        };
+        let mut words = fill_in(words)?;
+        let source = match source {
+            ResultSource::Auto if words.iter().any(|word| word.contains(&junit)) => ResultSource::Junit(junit),
+            ResultSource::Junit(pattern) => ResultSource::Junit(fill_in(std::slice::from_ref(pattern))?.concat()),
+            other => other.clone(),
+        };
+
+        let mut image = None;
+        if words[0] == IN_IMAGE {
+            words.remove(0);
+            image = places.versions_of(self.node).current().mounted_clients_image()?;
+        }
+        let inherited = |name: &str| match image {
+            Some(root) => root.image().environment().remove(name).map(str::to_owned),
+            None => std::env::var(name).ok(),
+        };
+
         let mut subject = Subject { folder: self.directory.clone(), ..places.filled_with(members) };
         subject.environment.extend(self.variables.iter().map(|(name, value)| (name.to_string(), value.clone())));
         let variables = [
@@ -229,39 +348,22 @@ impl Launcher {
         subject.environment.extend(variables.map(|(name, value)| (name.to_owned(), value)));
         self.assertions.configure(&program.name, &mut subject.environment);
         if !program.is_check && self.spec.stop == DriverStop::Signal {
-            // pytest would otherwise continue after a failed test, and SIGTERM would discard that failure.
-            let inherited = std::env::var(PYTEST_OPTIONS).unwrap_or_default();
-            *subject.environment.entry(PYTEST_OPTIONS.to_owned()).or_insert(inherited) += " --exitfirst";
+            // pytest prints its tracebacks only at the end, and without the hook SIGTERM would discard a failure.
+            let options = inherited(PYTEST_OPTIONS).unwrap_or_default();
+            *subject.environment.entry(PYTEST_OPTIONS.to_owned()).or_insert(options) += " --exitfirst";
         }
 
-        let (image, words) = match &words[..] {
-            [first, rest @ ..] if first == IN_IMAGE => {
-                (places.versions_of(self.node).current().mounted_clients_image()?, rest)
-            }
-            all => (None, all),
-        };
+        let mut collector = None;
+        if source != ResultSource::ExitCode {
+            let results = self.assertions.root().join("results").join(program.history_name());
+            let directories =
+                Directories { working: &self.directory, hooks: &self.hooks, results, output: &self.output };
+            let created = Collector::new(&source, &words, image.is_some(), directories)?;
+            collector.insert(created).configure(&mut words, &mut subject.environment, inherited);
+        }
+
         // Unlike the arguments, the environment follows changes of the members, unless it must use names.
         let place = if members == places.members.initial() { places.of(self.node) } else { place };
-        let mut command = helper_command(&subject, image, &place, words);
-        let log = self.operator.log.with_file_name(format!("{}.log", program.name));
-        let output = Output::append_to(&log, &format!("start {}", program.starts))?;
-        output.capture(&mut command)?;
-
-        let deadline = Instant::now() + Duration::from_millis(self.spec.timeout_ms);
-        let order = || match *self.order.borrow() {
-            Order::Finish { .. } if program.is_check => Order::Finish { deadline, sends_signal: false },
-            order => order,
-        };
-        let nodes = &self.operator.nodes;
-        let processes = Vec::from_iter(nodes.running().into_iter().map(|node| (node, nodes.pid(node))));
-        let mut ending = supervise(self.operator.endpoints.spawn(command)?, order).await?;
-
-        // A restart policy allows one late exit, which a check need not tolerate.
-        if let (true, Ending::Exited(1..)) = (program.is_check, &ending)
-            && let Some((node, _)) = processes.into_iter().find(|(node, pid)| nodes.pid(*node) != *pid)
-        {
-            ending = Ending::Error(format!("{node} exited during the check"));
-        }
-        Ok((ending, output.full_text()?))
+        Ok((helper_command(&subject, image, &place, &words), collector))
     }
 }

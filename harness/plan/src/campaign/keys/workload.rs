@@ -199,6 +199,12 @@ pub(in crate::campaign) const MEMBERSHIP_KEYS: &[KeySpec] = &[
 
 const PROGRAMS: Shape = Shape::Either(&[Shape::List(&Shape::Scalar), Shape::List(&Shape::List(&Shape::Scalar))]);
 
+const RESULTS: Shape = Shape::OneOrMore(&Shape::Pattern {
+    label: "runner or file",
+    regex: r"^(auto|exit-code|pytest|unittest|go|cargo|maven|jest|node|locust|k6|tap|.*\.xml)$",
+    example: "pytest",
+});
+
 /// The keys under `workload.command`.
 pub(in crate::campaign) const COMMAND_KEYS: &[KeySpec] = &[
     key!("run", PROGRAMS, unset "no load",
@@ -217,6 +223,13 @@ pub(in crate::campaign) const COMMAND_KEYS: &[KeySpec] = &[
         "The time that a driver has to stop, and that each check has to finish."),
     key!("violation_codes", Shape::OneOrMore(&Shape::Integer(1, 255)), default "[1, 101]",
         "The exit codes with which a driver or a check reports a violation. Any other failure is `unknown`."),
+    key!("run_results", RESULTS, default "auto",
+        "The source of the driver's results, or a list with a source for each driver. A source is `auto`, \
+         `exit-code`, `pytest`, `unittest`, `go`, `cargo`, `maven`, `jest`, `node`, `locust`, `k6`, `tap`, or the path \
+         of a JUnit file, which can contain `*`."),
+    key!("check_results", RESULTS, default "auto", "Like `run_results`, for the checks."),
+    key!("requires_traffic", Shape::Boolean, default "true",
+        "Whether a pass needs packets from the drivers to the nodes, during and after the faults."),
     key!("assume", Shape::Dictionary("entry", &Shape::Scalar), unset "Hearsay infers the reading",
         "The reading of the programs' history, as for `hearsay check --assume`, such as `{initial: preloaded}`."),
     key!("options", Shape::Any("options"), unset "the default options",

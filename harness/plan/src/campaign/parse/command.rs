@@ -4,7 +4,7 @@ use std::path::Path;
 use std::slice;
 
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value};
-use hearsay_workloads::internal::{CommandWorkload, WorkloadSpec};
+use hearsay_workloads::internal::{CommandWorkload, ResultSource, WorkloadSpec};
 use hearsay_workloads::{COMMAND, CommandSpec, DriverStop};
 
 use super::custom::{read_all, read_command, read_constant, working_directory};
@@ -25,6 +25,9 @@ pub(super) fn read_command_workload(node: &Node, directory: &Path, reader: &mut 
     spec.role = fields.get("role").and_then(|node| reader.text(node, "role", "the name of a role")).map(str::to_owned);
     spec.timeout_ms = fields.number("timeout", reader).unwrap_or_default();
     spec.violation_codes = read_codes(&fields, reader).unwrap_or_default();
+    spec.run_results = read_sources(&fields, "run_results", spec.run.len(), reader).unwrap_or_default();
+    spec.check_results = read_sources(&fields, "check_results", spec.check.len(), reader).unwrap_or_default();
+    spec.allows_no_traffic = fields.flag("requires_traffic", reader) == Some(false);
 
     if let Some(node) = fields.get("assume") {
         read_assumptions(node, &mut spec, reader);
@@ -48,6 +51,32 @@ fn read_commands(fields: &Fields<'_>, key: &str, reader: &mut Reader) -> Option<
         _ => slice::from_ref(node),
     };
     read_all(commands, |command| read_command(command, key, reader))
+}
+
+/// Reads one source of results for all `programs`, or a list with a source for each program.
+fn read_sources(fields: &Fields<'_>, key: &str, programs: usize, reader: &mut Reader) -> Option<Vec<ResultSource>> {
+    let node = fields.get(key)?;
+    let items = if let Value::List(items) = &node.value { items } else { slice::from_ref(node) };
+    if items.len() != 1 && items.len() != programs {
+        let message = format!("`{key}` has {} entries instead of {programs}", items.len());
+        reader.note(Mistake::new(node.place, message).help("give an entry for each program, or one entry for all"));
+        return None;
+    }
+
+    let sources = read_all(items, |item| {
+        let text = reader.text(item, key, "a test runner or a JUnit file")?;
+        let source = ResultSource::parse(text);
+        if source.is_none() {
+            let help = format!(
+                "give the path of a JUnit file that ends in .xml, or one of {}",
+                ResultSource::NAMES.join(", ")
+            );
+            reader.note(Mistake::new(item.place, format!("unknown source of results `{text}`")).help(help));
+        }
+        source
+    })?;
+    let is_default = sources.iter().all(|source| *source == ResultSource::Auto);
+    (!is_default).then(|| sources.into_iter().cycle().take(programs).collect())
 }
 
 fn read_codes(fields: &Fields<'_>, reader: &mut Reader) -> Option<Vec<u8>> {
@@ -92,6 +121,7 @@ mod tests {
     #[test]
     fn a_stored_plan_has_the_same_programs() {
         let workload = "{command: {run: [[a, 1, '{seed}'], [b, '{addresses.app}']], check: [c], copies: 2, \
+            run_results: [k6, a/*.xml], check_results: exit-code, requires_traffic: false, \
             assume: {initial: preloaded}, options: {data: {bank_total: 7}}}}\nexpect: {bank: holds}";
         let plan = make_plan(&campaign(workload).unwrap(), 1);
         assert_eq!(Plan::from_yaml(Path::new("plan.yaml"), &plan.to_yaml()).unwrap(), plan);
@@ -111,6 +141,9 @@ mod tests {
             ("{command: {check: ['']}}", "empty command"),
             ("{command: {check: ['{in_image}', a]}}", "has no `image`"),
             ("{command: {check: [a], copies: 2}}", "`copies` has no effect"),
+            ("{command: {run: [a], check_results: go}}", "`check_results` has no effect"),
+            ("{command: {run: [a], run_results: mocha}}", "ends in .xml"),
+            ("{command: {run: [a], run_results: [go, k6]}}", "2 entries instead of 1"),
             ("{command: {run: [a], violation_codes: [0]}}", "from 1 to 255"),
             ("{command: {run: [a], options: {total: 1}}}", "invalid `options`"),
             ("{command: {run: [a], assume: {initial: preloaded}}}", "`assume` has no effect"),

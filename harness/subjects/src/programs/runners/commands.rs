@@ -1,0 +1,128 @@
+//! Finds the commands behind wrappers such as `env`, `sh -c`, `python -m` and `npm test`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use super::table::Runner;
+
+/// The programs that run their remaining arguments.
+const WRAPPERS: [&str; 9] = ["env", "exec", "nice", "nohup", "stdbuf", "time", "timeout", "npx", "cross-env"];
+/// The programs that do so after `run`.
+const PYTHON_TOOLS: [&str; 6] = ["uv", "poetry", "pipenv", "pdm", "hatch", "coverage"];
+const DIRECTORY_OPTIONS: [&str; 6] = ["-C", "--chdir", "--prefix", "--cwd", "--dir", "--directory"];
+/// The other options before a subcommand whose value is the next argument.
+const VALUE_OPTIONS: [&str; 8] = ["--config", "--color", "--with", "--project", "--unset", "--signal", "-W", "-X"];
+/// The scripts of a package can call each other.
+const EXPANSIONS_MAX: usize = 200;
+
+/// A command that is not a wrapper.
+#[derive(Debug)]
+pub(super) struct Invocation {
+    pub(super) program: String,
+    pub(super) arguments: Vec<String>,
+    pub(super) directory: PathBuf,
+}
+
+impl Invocation {
+    pub(super) fn runs(&self, runner: &Runner) -> bool {
+        let operands = skip_options(&self.arguments, &mut PathBuf::new());
+        let candidates = match self.program.as_str() {
+            // Maven accepts several goals.
+            "mvn" | "mvnw" => &self.arguments[..],
+            // The arguments after a script belong to the script.
+            "node" | "nodejs" | "tsx" => {
+                let follows_option = |index: usize| index > 0 && self.arguments[index - 1].starts_with('-');
+                let script =
+                    (0..).zip(&self.arguments).position(|(index, it)| !it.starts_with('-') && !follows_option(index));
+                &self.arguments[..script.unwrap_or(self.arguments.len())]
+            }
+            _ => operands.get(..1).unwrap_or_default(),
+        };
+        let has_action = runner.actions.is_empty() || candidates.iter().any(|it| runner.actions.contains(&it.as_str()));
+        runner.programs.contains(&self.program.as_str()) && has_action
+    }
+
+    /// Returns the values of an option, in the form `--option value` or `--option=value`.
+    pub(super) fn values<'a>(&'a self, option: &'a str) -> impl Iterator<Item = &'a str> {
+        self.arguments.iter().enumerate().filter_map(move |(index, argument)| match argument.strip_prefix(option)? {
+            "" => self.arguments.get(index + 1).map(String::as_str),
+            rest => rest.strip_prefix('='),
+        })
+    }
+}
+
+/// Returns the commands that `words` run in `directory`. Script files are not examined.
+pub(super) fn invocations(words: &[String], directory: &Path) -> Vec<Invocation> {
+    let mut found = Vec::new();
+    let mut pending = vec![(words.to_vec(), directory.to_owned())];
+    for _ in 0..EXPANSIONS_MAX {
+        let Some((words, directory)) = pending.pop() else { break };
+        let is_assignment = |word: &&String| word.contains('=');
+        let [path, arguments @ ..] = &words[words.iter().take_while(is_assignment).count()..] else { continue };
+        let program = path.rsplit('/').next().unwrap_or_default();
+
+        let mut inner = directory.clone();
+        let operands = skip_options(arguments, &mut inner);
+        let last_option = arguments[..arguments.len() - operands.len()].last().map_or("", String::as_str);
+        match (program, operands) {
+            ("sh" | "bash" | "dash" | "zsh", [script, ..]) if last_option.ends_with('c') => {
+                pending.extend(shell_commands(script, inner));
+            }
+            ("npm" | "yarn" | "pnpm", [action, rest @ ..]) => {
+                let is_explicit = ["run", "run-script", "exec"].contains(&action.as_str());
+                let rest = skip_options(rest, &mut inner);
+                let command = if is_explicit { rest } else { operands };
+                match command.first().and_then(|name| package_script(&inner, name)) {
+                    Some(script) => pending.extend(shell_commands(&script, inner)),
+                    None => pending.push((command.to_vec(), inner)),
+                }
+            }
+            (_, [action, rest @ ..]) if PYTHON_TOOLS.contains(&program) && action == "run" => {
+                pending.push((skip_options(rest, &mut inner).to_vec(), inner));
+            }
+            _ if WRAPPERS.contains(&program) || (program.starts_with("python") && last_option == "-m") => {
+                pending.push((operands.to_vec(), inner));
+            }
+            _ => found.push(Invocation { program: program.to_owned(), arguments: arguments.to_vec(), directory }),
+        }
+    }
+    found
+}
+
+/// Returns the arguments from the first subcommand or program, and applies the options that change the directory.
+fn skip_options<'a>(mut arguments: &'a [String], directory: &mut PathBuf) -> &'a [String] {
+    // A toolchain starts with `+`, and a duration or a priority starts with a digit.
+    while let [option, rest @ ..] = arguments
+        && option.starts_with(|letter: char| matches!(letter, '-' | '+' | '0'..='9'))
+    {
+        arguments = rest;
+        let name = option.split('=').next().unwrap_or_default();
+        if DIRECTORY_OPTIONS.contains(&name) || VALUE_OPTIONS.contains(&name) {
+            let value = option.get(name.len() + 1..).or_else(|| arguments.split_off_first().map(String::as_str));
+            directory.extend(value.filter(|_| DIRECTORY_OPTIONS.contains(&name)));
+        }
+    }
+    arguments
+}
+
+/// Splits a line of shell code into its commands, each with its directory.
+fn shell_commands(script: &str, mut directory: PathBuf) -> Vec<(Vec<String>, PathBuf)> {
+    let spaced = script.replace("\\\n", "").replace('\n', "\n;").replace([';', '|', '&'], " ; ");
+    let words = shlex::split(&spaced).unwrap_or_default();
+    let mut commands = Vec::new();
+    for command in words.split(|word| word == ";") {
+        match command {
+            [] => {}
+            [program, target] if program == "cd" => directory.push(target),
+            _ => commands.push((command.to_vec(), directory.clone())),
+        }
+    }
+    commands
+}
+
+fn package_script(directory: &Path, name: &str) -> Option<String> {
+    let manifest = directory.ancestors().find_map(|directory| fs::read(directory.join("package.json")).ok())?;
+    Some(serde_json::from_slice::<Value>(&manifest).ok()?["scripts"][name].as_str()?.to_owned())
+}

@@ -1,0 +1,109 @@
+//! Reads the reports that a runner writes at its end: JUnit XML and the summary of k6.
+
+use quick_xml::errors::IllFormedError;
+use quick_xml::escape::unescape;
+use quick_xml::events::{BytesStart, Event};
+use quick_xml::{Reader, XmlVersion};
+use serde_json::Value;
+
+use super::events::{Events, Kind};
+
+/// Reads a JUnit document. Dialects differ in their attributes, so only the test cases are read.
+pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<()> {
+    let mut reader = Reader::from_str(text);
+    reader.config_mut().expand_empty_elements = true;
+    let mut open = Vec::new();
+    let mut test = String::new();
+    let mut result = None;
+    loop {
+        match reader.read_event()? {
+            Event::Start(element) if matches!(element.local_name().as_ref(), b"failure" | b"error") => {
+                let body = reader.read_text(element.name())?.decode()?;
+                let details = match body.trim().strip_prefix("<![CDATA[") {
+                    Some(literal) => literal.trim_end_matches("]]>").into(),
+                    None => unescape(body.trim()).unwrap_or(body.trim().into()),
+                };
+                let kind = if element.local_name().as_ref() == b"failure" { Kind::Failed } else { Kind::Error };
+                events.add(kind, &test, &format!("{}\n{details}", attribute(&element, "message")?));
+                result = None;
+            }
+            Event::Start(element) => {
+                match element.local_name().as_ref() {
+                    b"testsuites" | b"testsuite" => {
+                        events.add(Kind::Suite, "", "");
+                        test = attribute(&element, "name")?;
+                    }
+                    b"testcase" => {
+                        let class = attribute(&element, "classname")?;
+                        let name = attribute(&element, "name")?;
+                        let is_qualified = class.is_empty() || class == name;
+                        test = if is_qualified { name } else { format!("{class}.{name}") };
+                        let is_disabled = ["notrun", "disabled", "skipped"].contains(&&*attribute(&element, "status")?);
+                        result = Some(if is_disabled { Kind::Skipped } else { Kind::Passed });
+                    }
+                    b"skipped" => result = Some(Kind::Skipped),
+                    _ => {}
+                }
+                open.push(String::from_utf8_lossy(element.local_name().as_ref()).into_owned());
+            }
+            Event::End(_) => {
+                if open.pop().as_deref() == Some("testcase")
+                    && let Some(kind) = result.take()
+                {
+                    events.add(kind, &test, "");
+                }
+            }
+            Event::Eof => return open.pop().map_or(Ok(()), |name| Err(IllFormedError::MissingEndTag(name).into())),
+            _ => {}
+        }
+    }
+}
+
+fn attribute(element: &BytesStart<'_>, name: &str) -> quick_xml::Result<String> {
+    let Some(attribute) = element.try_get_attribute(name)? else { return Ok(String::new()) };
+    Ok(attribute.normalized_value(XmlVersion::Implicit1_0)?.into_owned())
+}
+
+/// Reads the file of `--summary-export`. Each threshold is a test, and so is each check that no threshold covers.
+pub(super) fn read_k6(summary: &Value, is_check: bool, events: &mut Events) {
+    events.add(Kind::Load, "", "");
+    let mut has_threshold_on_checks = false;
+    for (metric, values) in entries(&summary["metrics"]) {
+        for (threshold, is_crossed) in entries(&values["thresholds"]) {
+            has_threshold_on_checks |= metric.split('{').next() == Some("checks");
+            let numbers = entries(values).filter(|(_, value)| value.is_number());
+            let numbers = Vec::from_iter(numbers.map(|(name, value)| format!("{name}={value}"))).join(", ");
+            let kind = if *is_crossed == true { Kind::Failed } else { Kind::Passed };
+            events.add(kind, &format!("{metric}: {threshold}"), &format!("the threshold was crossed ({numbers})"));
+        }
+    }
+
+    // A rate counts its true samples as passes.
+    let failed_requests = summary["metrics"]["http_req_failed"]["passes"].as_u64().unwrap_or(0);
+    if summary["metrics"]["http_req_failed"]["value"] == 1 {
+        events.add(Kind::RequestFailed, "", "");
+    }
+    let mut groups = Vec::from_iter((!has_threshold_on_checks).then_some(&summary["root_group"]));
+    while let Some(group) = groups.pop() {
+        groups.extend(entries(&group["groups"]).map(|(_, group)| group));
+        for (name, check) in entries(&group["checks"]) {
+            match check["fails"].as_u64().unwrap_or(0) {
+                0 => events.add(Kind::Passed, name, ""),
+                fails if is_check => events.add(Kind::Failed, name, &format!("{fails} of its evaluations were false")),
+                fails if fails <= failed_requests => {}
+                fails => {
+                    let counts = format!("it failed {fails} times, but only {failed_requests} HTTP requests did");
+                    events.add(
+                        Kind::Error,
+                        name,
+                        &format!("{counts}. Add a threshold on `checks` to decide the result"),
+                    );
+                }
+            }
+        }
+    }
+}
+
+fn entries(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    object.as_object().into_iter().flatten()
+}

@@ -1,0 +1,81 @@
+//! The events of one process of a program. The hooks write them as JSON lines, and the other reports are
+//! converted to them.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Kind {
+    /// A test runner started.
+    Suite,
+    /// A load generator started.
+    Load,
+    Passed,
+    Skipped,
+    Failed,
+    /// A test could not run, or its result is unknown.
+    Error,
+    /// The runner repeats a test, and ignores its earlier failure.
+    Retried,
+    RequestPassed,
+    RequestFailed,
+    /// A Python process loaded the hook.
+    Hooked,
+    /// A process with a hook exited on purpose, or because of a failed assertion.
+    Exited,
+    /// A process died of another exception.
+    Crashed,
+    /// A thread, a child process or a task died of a failed assertion.
+    WorkerFailed,
+    WorkerCrashed,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct Event {
+    #[serde(rename = "event")]
+    pub(super) kind: Kind,
+    pub(super) name: String,
+    pub(super) message: String,
+    /// The seconds since the Unix epoch.
+    pub(super) time: Option<f64>,
+}
+
+/// The first event of each kind for each test.
+#[derive(Debug, Default)]
+pub(super) struct Events {
+    by_kind: BTreeMap<Kind, BTreeMap<String, Event>>,
+    /// The end of the last process that had a hook.
+    pub(super) last_exit: Option<Event>,
+}
+
+impl Events {
+    pub(super) fn add(&mut self, kind: Kind, name: &str, message: &str) {
+        self.insert(Event { kind, name: name.to_owned(), message: message.to_owned(), time: None });
+    }
+
+    pub(super) fn insert(&mut self, mut event: Event) {
+        event.message = without_colors(&event.message);
+        match event.kind {
+            Kind::Retried => drop(self.by_kind.entry(Kind::Failed).or_default().remove(&event.name)),
+            Kind::Exited | Kind::Crashed => self.last_exit = Some(event.clone()),
+            _ => {}
+        }
+        self.by_kind.entry(event.kind).or_default().entry(event.name.clone()).or_insert(event);
+    }
+
+    pub(super) fn of(&self, kind: Kind) -> impl Iterator<Item = &Event> {
+        self.by_kind.get(&kind).into_iter().flat_map(BTreeMap::values)
+    }
+
+    pub(super) fn has(&self, kind: Kind) -> bool {
+        self.of(kind).next().is_some()
+    }
+}
+
+/// Removes the escape sequences of terminals.
+pub(in crate::programs) fn without_colors(text: &str) -> String {
+    // The library would also remove tabs.
+    if text.contains('\x1b') { strip_ansi_escapes::strip_str(text.replace('\t', "    ")) } else { text.to_owned() }
+}

@@ -1,0 +1,50 @@
+// @ts-check
+// Observes the events that a test file sends to `node --test`. A reporter would miss failures at SIGTERM, because
+// the runner holds back the events of a file until all earlier files have ended.
+const { relative } = require("path");
+const { DefaultSerializer, deserialize } = require("v8");
+const report = require("./report.cjs");
+
+const file = relative("", process.argv[1] ?? "");
+let hasFailure = false;
+
+/** @type {(bytes: Uint8Array) => {failureType?: string, message?: string}} */
+function decodeError(bytes) {
+  try {
+    // The first byte is the type of the encoding.
+    const { failureType, message } = deserialize(bytes.subarray(1)).properties;
+    return { failureType: failureType?.value, message: message?.value };
+  } catch {
+    return {};
+  }
+}
+
+/** @type {(type: string, data: any) => void} */
+function observe(type, { name, skip, todo, details }) {
+  const test = `${file} > ${name}`;
+  const isTest = details?.type !== "suite";
+  report("suite");
+  if (type === "test:dequeue") return;
+
+  if (skip || todo) {
+    report("skipped", test);
+  } else if (details?.error) {
+    const { failureType = "", message } = decodeError(details.error);
+    const isFailure = isTest && !["hookFailed", "cancelledByParent", "testAborted"].includes(failureType);
+    if (failureType !== "subtestsFailed") report(isFailure ? "failed" : "error", test, message);
+    hasFailure = true;
+  } else if (isTest) {
+    report("passed", test);
+  }
+}
+
+const writeValue = DefaultSerializer.prototype.writeValue;
+DefaultSerializer.prototype.writeValue = function (/** @type {any} */ event) {
+  if (["test:dequeue", "test:complete", "test:pass", "test:fail"].includes(event?.type)) observe(event.type, event.data);
+  return writeValue.call(this, event);
+};
+
+/** @type {(code: number, crash: string) => void} Reports the exit of the test file. */
+module.exports = (code, crash) => {
+  if (code !== 0 && !hasFailure) report("error", file, crash || `it exited with code ${code}`);
+};

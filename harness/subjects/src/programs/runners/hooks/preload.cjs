@@ -1,0 +1,62 @@
+// @ts-check
+// Node.js loads this file before every program. It reports uncaught exceptions and the results of tests.
+const { basename } = require("path");
+const report = require("./report.cjs");
+
+/** @type {(error: any, depth?: number) => boolean} */
+const hasAssertion = (error, depth = 10) =>
+  Boolean(error) &&
+  depth > 0 &&
+  (/AssertionError$/.test(error.constructor?.name) || [error.cause].concat(error.errors).some((it) => hasAssertion(it, depth - 1)));
+
+const program = basename(process.argv[1] ?? "");
+const isPackageManager = /^(npm|npx|yarn|pnpm)(-cli)?(\.c?js)?$/.test(program);
+let hasChild = false;
+let crash = "";
+
+process.on("uncaughtExceptionMonitor", (error) => {
+  if (process.listenerCount("uncaughtException") === 0 && !hasAssertion(error)) {
+    crash = error instanceof Error ? `${error.name}: ${error.message}` : require("util").inspect(error);
+  }
+});
+
+process.on("exit", (code) => {
+  if (!require("worker_threads").isMainThread) return;
+  if (!isPackageManager) report(crash ? "crashed" : "exited", "", crash);
+  else if (code !== 0 && !hasChild) report("crashed", "", `${program} failed before it started a script`);
+});
+
+// The processes that a test starts inherit its context.
+if (process.env.NODE_TEST_CONTEXT && !process.env.HEARSAY_IN_TEST) {
+  process.env.HEARSAY_IN_TEST = "1";
+  const reportExit = require("./node-test.cjs");
+  process.on("exit", (code) => reportExit(code, crash));
+}
+
+if (isPackageManager) {
+  /** @type {any} */
+  const prototype = require("child_process").ChildProcess.prototype;
+  const spawn = prototype.spawn;
+  prototype.spawn = function (/** @type {unknown} */ options) {
+    hasChild = true;
+    return spawn.call(this, options);
+  };
+}
+
+// The option --reporters would replace the reporters of the project, and a script would have to pass it on.
+/** @type {any} */
+const modules = require("module").prototype;
+const load = modules.require;
+modules.require = function (/** @type {string} */ name) {
+  const loaded = load.call(this, name);
+  if (name !== "jest-config") return loaded;
+
+  /** @type {(...parameters: unknown[]) => Promise<unknown>} */
+  const readConfigs = async (...parameters) => {
+    report("suite");
+    const configs = await loaded.readConfigs(...parameters);
+    const reporters = [...(configs.globalConfig.reporters ?? [["default", {}]]), [`${__dirname}/jest.cjs`, {}]];
+    return { ...configs, globalConfig: Object.freeze({ ...configs.globalConfig, reporters }) };
+  };
+  return { __esModule: true, ...loaded, readConfigs };
+};

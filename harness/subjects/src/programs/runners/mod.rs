@@ -1,0 +1,285 @@
+//! Obtains the results of a program as data.
+//!
+//! ```text
+//! table.rs      the known runners: their options, their reports and their response to SIGTERM
+//! commands.rs   finds the runner in a command
+//! hooks/        the files that Python, Node.js and Go load in order to report events
+//! streams.rs, documents.rs  convert the other reports to events
+//! ending.rs     classifies a process by its events and its exit code
+//! ```
+
+mod commands;
+mod documents;
+mod ending;
+mod events;
+mod streams;
+mod table;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::fs::{self, File, Permissions};
+use std::io::{self, Read};
+use std::mem::discriminant;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use hearsay_engine::facts::{Ending, TestResults};
+use hearsay_workloads::internal::ResultSource;
+
+use commands::{Invocation, invocations};
+pub(super) use ending::Ended;
+pub(super) use events::without_colors;
+use events::{Events, Kind};
+use table::{HOOK_OPTIONS, OnSignal, Report, Runner, runners};
+
+const HOOKS: [(&str, &str); 6] = [
+    ("sitecustomize.py", include_str!("hooks/sitecustomize.py")),
+    ("preload.cjs", include_str!("hooks/preload.cjs")),
+    ("report.cjs", include_str!("hooks/report.cjs")),
+    ("jest.cjs", include_str!("hooks/jest.cjs")),
+    ("node-test.cjs", include_str!("hooks/node-test.cjs")),
+    ("go-exec.sh", include_str!("hooks/go-exec.sh")),
+];
+const K6_SUMMARY: &str = "K6_SUMMARY_EXPORT";
+/// The depth to which the modules of a Maven project are searched.
+const MODULE_DEPTH_MAX: usize = 4;
+const REPORT_BYTES_MAX: u64 = 1 << 30;
+const SCRIPT_BYTES_MAX: u64 = 64 << 10;
+
+/// The reason why a report cannot be read.
+#[derive(Debug, thiserror::Error)]
+enum ReportError {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error(transparent)]
+    Xml(#[from] quick_xml::Error),
+}
+
+/// Writes the hooks to a new directory.
+pub(super) fn install_hooks(directory: &Path) -> io::Result<()> {
+    fs::create_dir_all(directory)?;
+    HOOKS.iter().try_for_each(|(name, text)| {
+        fs::write(directory.join(name), text)?;
+        fs::set_permissions(directory.join(name), Permissions::from_mode(0o755))
+    })
+}
+
+/// The directories of one process.
+pub(super) struct Directories<'a> {
+    pub(super) working: &'a Path,
+    pub(super) hooks: &'a Path,
+    /// The directory to which the hooks write. It exists as long as the [`Collector`].
+    pub(super) results: PathBuf,
+    /// The directory in the stored run that receives Maven's reports.
+    pub(super) output: &'a Path,
+}
+
+/// Configures one process of a program, and reads its results.
+pub(super) struct Collector<'a> {
+    directories: Directories<'a>,
+    commands: Vec<Invocation>,
+    /// The runners that must report results.
+    runners: Vec<Runner>,
+    id: String,
+    /// The patterns of the JUnit files.
+    patterns: Vec<String>,
+    k6_summary: PathBuf,
+    /// The reports that existed before the process, with their modification times.
+    old_reports: BTreeMap<PathBuf, Option<SystemTime>>,
+    /// The command, and the text of the shell scripts that it names.
+    code: String,
+}
+
+impl<'a> Collector<'a> {
+    pub(super) fn new(
+        source: &ResultSource,
+        words: &[String],
+        is_in_image: bool,
+        directories: Directories<'a>,
+    ) -> io::Result<Self> {
+        fs::create_dir_all(&directories.results)?;
+        let commands = invocations(words, directories.working);
+        let runners = Vec::from_iter(runners().into_iter().filter(|runner| match source {
+            // The build directories of an image are not visible here.
+            ResultSource::Auto if is_in_image && runner.report == Report::Surefire => false,
+            ResultSource::Auto => commands.iter().any(|command| command.runs(runner)),
+            named => discriminant(named) == discriminant(&runner.source),
+        }));
+
+        let id = format!("hearsay{}", UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos());
+        let literal = |path: &Path| glob::Pattern::escape(&path.to_string_lossy());
+        let mut patterns = Vec::new();
+        if let ResultSource::Junit(pattern) = source {
+            let pattern = literal(Path::new(pattern)).replace("[*]", "*");
+            patterns.push(Path::new(&literal(directories.working)).join(pattern).display().to_string());
+        }
+        for command in commands.iter().filter(|_| runners.iter().any(|runner| runner.report == Report::Surefire)) {
+            let mut project =
+                command.directory.join(command.values("-f").chain(command.values("--file")).next().unwrap_or("."));
+            if project.is_file() {
+                project.pop();
+            }
+            let at_depth = |depth| format!("{}/{}*/*-reports/*{id}*", literal(&project), "*/".repeat(depth));
+            patterns.extend((0..=MODULE_DEPTH_MAX).map(at_depth));
+        }
+
+        let paths = words.iter().flat_map(|word| word.split([' ', ';'])).map(|word| directories.working.join(word));
+        let code = Vec::from_iter(words.iter().cloned().chain(paths.filter_map(|path| shell_script(&path)))).join("\n");
+        let k6_summary = directories.results.join("k6.json");
+        Ok(Collector { directories, commands, runners, id, patterns, k6_summary, old_reports: BTreeMap::new(), code })
+    }
+
+    /// Returns whether SIGTERM could discard the failure of a test.
+    pub(super) fn loses_results_on_signal(&self) -> bool {
+        self.runners.iter().any(|runner| runner.on_signal == OnSignal::LosesResults)
+    }
+
+    /// Adds the options of the hooks and the runners to the variables that the process sets or has `inherited`.
+    pub(super) fn configure(
+        &mut self,
+        words: &mut [String],
+        environment: &mut BTreeMap<String, String>,
+        inherited: impl Fn(&str) -> Option<String>,
+    ) {
+        let value_of =
+            |name: &str| environment.get(name).cloned().or_else(|| inherited(name)).filter(|it| !it.is_empty());
+        let own_summary =
+            self.commands.iter().find_map(|it| Some(it.directory.join(it.values("--summary-export").next()?)));
+        if let Some(path) = own_summary.or_else(|| Some(self.directories.working.join(value_of(K6_SUMMARY)?))) {
+            self.k6_summary = path;
+        }
+        let reports = self.junit_files().into_iter().chain([self.k6_summary.clone()]);
+        self.old_reports = reports.map(|path| (path.clone(), modified(&path))).collect();
+
+        let mut variables = vec![
+            ("HEARSAY_RESULTS", self.directories.results.display().to_string()),
+            (K6_SUMMARY, self.k6_summary.display().to_string()),
+        ];
+        for (name, options) in HOOK_OPTIONS.into_iter().chain(self.runners.iter().filter_map(|runner| runner.options)) {
+            let mut addition =
+                options.replace("{hooks}", &self.directories.hooks.to_string_lossy()).replace("{id}", &self.id);
+            addition.push(if name.ends_with("PATH") { ':' } else { ' ' });
+            let earlier = value_of(name).or_else(|| stored_go_flags(&value_of).filter(|_| name == "GOFLAGS"));
+            variables
+                .push((name, earlier.map_or(addition[..addition.len() - 1].to_owned(), |it| addition.clone() + &it)));
+            extend_assignments(words, name, &addition);
+        }
+        environment.extend(variables.into_iter().map(|(name, value)| (name.to_owned(), value)));
+    }
+
+    /// Reads the results of the process, and classifies its end.
+    pub(super) fn finish(self, ended: &Ended<'_>) -> (Ending, Option<TestResults>) {
+        let mut events = Events::default();
+        let is_new = |path: &PathBuf| self.old_reports.get(path) != Some(&modified(path));
+        let mut reports = self.junit_files();
+        reports.push(self.k6_summary.clone());
+        reports.retain(is_new);
+        reports.extend(fs::read_dir(&self.directories.results).into_iter().flatten().flatten().map(|it| it.path()));
+        reports.sort();
+        reports.dedup();
+
+        // The hooks come first, because a JUnit file would repeat their tests under other names.
+        reports.sort_by_key(|path| !path.starts_with(&self.directories.results));
+        let mut has_hooked_suite = false;
+        for path in reports {
+            let name = path.file_name().unwrap_or_default();
+            let is_from_hook = path.starts_with(&self.directories.results);
+            let is_repeated = has_hooked_suite && !is_from_hook && events.has(Kind::Failed);
+            if !is_repeated && let Err(error) = self.read_report(&path, ended.is_check, &mut events) {
+                events.add(Kind::Error, "", &format!("the report {} cannot be read: {error}", name.display()));
+            }
+            has_hooked_suite |= is_from_hook && events.has(Kind::Suite);
+            // Reports with unique names would accumulate in the project.
+            if name.to_string_lossy().contains(&self.id) {
+                let _ = fs::copy(&path, self.directories.output.join(name)).and_then(|_| fs::remove_file(&path));
+            }
+        }
+        for runner in &self.runners {
+            match runner.report {
+                Report::Libtest => streams::read_libtest(ended.output, &mut events),
+                Report::Tap => streams::read_tap(ended.output, !ended.is_signalled, &mut events),
+                Report::Hook | Report::Surefire | Report::Junit => {}
+            }
+        }
+
+        // Java has no hook, and a script can replace `PYTHONPATH`.
+        let lacks_hook = self.code.contains("java") || (self.code.contains("python") && !events.has(Kind::Hooked));
+        ended.classify(&self.runners, &events, lacks_hook)
+    }
+
+    fn read_report(&self, path: &Path, is_check: bool, events: &mut Events) -> Result<(), ReportError> {
+        let text = || read_text(path, REPORT_BYTES_MAX);
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        match Vec::from_iter(name.rsplitn(3, '.'))[..] {
+            _ if path == self.k6_summary => documents::read_k6(&serde_json::from_str(&text()?)?, is_check, events),
+            ["xml", ..] => documents::read_junit(&text()?.replace(&format!("({})", self.id), ""), events)?,
+            ["go", _process, package] => {
+                let status = fs::read_to_string(path.with_extension("status")).unwrap_or_default();
+                streams::read_go(package, &text()?, status.trim().parse().ok(), events);
+            }
+            ["events"] => {
+                for line in text()?.lines() {
+                    events.insert(serde_json::from_str(line)?);
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn junit_files(&self) -> Vec<PathBuf> {
+        self.patterns.iter().filter_map(|pattern| glob::glob(pattern).ok()).flatten().flatten().collect()
+    }
+}
+
+impl Drop for Collector<'_> {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.directories.results);
+    }
+}
+
+/// Inserts `addition` where a command sets the variable `name` itself, as an argument of `env` or in shell code.
+fn extend_assignments(words: &mut [String], name: &str, addition: &str) {
+    let assignment = format!("{name}=");
+    for index in 1..words.len() {
+        let has_program = |suffix: &str| words[..index].iter().any(|word| word.ends_with(suffix));
+        let is_code = has_program("sh") && words[index - 1].starts_with('-') && words[index - 1].ends_with('c');
+        let word = &words[index];
+        if is_code && !word.contains(&format!("${name}")) && !word.contains(&format!("${{{name}")) {
+            words[index] = word.replace(&assignment, &format!("{assignment}{}", addition.replace(' ', "\\ ")));
+        } else if !is_code && has_program("env") && word.starts_with(&assignment) {
+            words[index].insert_str(assignment.len(), addition);
+        }
+    }
+}
+
+/// Returns the flags that `go env -w` has stored, which the variable `GOFLAGS` would replace.
+fn stored_go_flags(value_of: &impl Fn(&str) -> Option<String>) -> Option<String> {
+    let directory = value_of("XDG_CONFIG_HOME").or_else(|| Some(value_of("HOME")? + "/.config"));
+    let settings = fs::read_to_string(value_of("GOENV").or_else(|| Some(directory? + "/go/env"))?).ok()?;
+    settings.lines().find_map(|line| line.strip_prefix("GOFLAGS=")).map(str::to_owned)
+}
+
+fn shell_script(path: &Path) -> Option<String> {
+    let text = read_text(path, SCRIPT_BYTES_MAX).ok()?;
+    let has_shell = text.starts_with("#!") && text.lines().next()?.contains("sh");
+    (has_shell || path.extension()? == "sh").then_some(text)
+}
+
+fn read_text(path: &Path, bytes_max: u64) -> io::Result<String> {
+    let metadata = fs::metadata(path)?;
+    if !metadata.is_file() || metadata.len() > bytes_max {
+        return Err(io::Error::other(format!("it is not a file of at most {bytes_max} bytes")));
+    }
+    let mut bytes = Vec::new();
+    File::open(path)?.take(bytes_max).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+fn modified(path: &Path) -> Option<SystemTime> {
+    fs::metadata(path).and_then(|metadata| metadata.modified()).ok()
+}

@@ -1,0 +1,77 @@
+//! The test runners that Hearsay knows.
+
+use hearsay_workloads::internal::ResultSource;
+
+/// The place in which a runner reports its results.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Report {
+    /// The directory of results, which is read for every program.
+    Hook,
+    Libtest,
+    Tap,
+    /// JUnit files with a unique suffix in the project's build directories.
+    Surefire,
+    Junit,
+}
+
+/// The effect of SIGTERM on a runner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum OnSignal {
+    /// The runner has reported the tests that ended.
+    Dies,
+    /// The runner reports its results, and exits with this code.
+    Exits(i32),
+    /// The runner loses results, so it gets time to finish first.
+    LosesResults,
+}
+
+#[derive(Debug)]
+pub(super) struct Runner {
+    pub(super) source: ResultSource,
+    /// The names of the runner's programs.
+    pub(super) programs: &'static [&'static str],
+    /// The arguments that make the program run tests, if it needs any.
+    pub(super) actions: &'static [&'static str],
+    /// A variable, and the options that enable the report and disable caching. `{hooks}` is the directory of the
+    /// hooks, and `{id}` identifies the process.
+    pub(super) options: Option<(&'static str, &'static str)>,
+    pub(super) report: Report,
+    pub(super) on_signal: OnSignal,
+}
+
+/// The options that every program gets, so that a runner also reports from inside a script.
+pub(super) const HOOK_OPTIONS: [(&str, &str); 3] = [
+    ("PYTHONPATH", "{hooks}"),
+    ("NODE_OPTIONS", "--require={hooks}/preload.cjs"),
+    ("GOFLAGS", "-count=1 -exec={hooks}/go-exec.sh"),
+];
+
+const fn runner(source: ResultSource, programs: &'static [&'static str], actions: &'static [&'static str]) -> Runner {
+    Runner { source, programs, actions, options: None, report: Report::Hook, on_signal: OnSignal::Dies }
+}
+
+pub(super) fn runners() -> [Runner; 11] {
+    use ResultSource::{Cargo, Go, Jest, Junit, K6, Locust, Maven, Node, Pytest, Tap, Unittest};
+    [
+        runner(Pytest, &["pytest", "py.test", "pytest-3"], &[]),
+        runner(Unittest, &["unittest"], &[]),
+        runner(Go, &["go"], &["test"]),
+        Runner { report: Report::Libtest, ..runner(Cargo, &["cargo"], &["test", "t"]) },
+        Runner {
+            options: Some(("MAVEN_OPTS", "-Dsurefire.reportNameSuffix={id} -Dmaven.build.cache.enabled=false")),
+            report: Report::Surefire,
+            on_signal: OnSignal::LosesResults,
+            ..runner(
+                Maven,
+                &["mvn", "mvnw"],
+                &["test", "verify", "integration-test", "surefire:test", "failsafe:verify"],
+            )
+        },
+        runner(Jest, &["jest", "jest.js"], &[]),
+        Runner { on_signal: OnSignal::Exits(1), ..runner(Node, &["node", "nodejs", "tsx"], &["--test"]) },
+        runner(Locust, &["locust"], &[]),
+        Runner { on_signal: OnSignal::Exits(105), ..runner(K6, &["k6"], &["run"]) },
+        Runner { report: Report::Tap, ..runner(Tap, &[], &[]) },
+        Runner { report: Report::Junit, on_signal: OnSignal::LosesResults, ..runner(Junit(String::new()), &[], &[]) },
+    ]
+}

@@ -1,0 +1,113 @@
+//! Tests of the selection of runners and of the report formats. `tests/tests/runners.rs` uses the real runners.
+
+use super::*;
+
+fn words(line: &str) -> Vec<String> {
+    shlex::split(line).unwrap()
+}
+
+/// Returns the numbers of passed and skipped tests, and then the failures and the errors.
+fn summary(read: impl FnOnce(&mut Events)) -> String {
+    let mut events = Events::default();
+    read(&mut events);
+    let counts = [Kind::Passed, Kind::Skipped].map(|kind| events.of(kind).count().to_string());
+    let problems = events.of(Kind::Failed).chain(events.of(Kind::Error));
+    let problems =
+        problems.map(|it| format!("{:?} {}: {}", it.kind, it.name, it.message.trim().lines().next().unwrap_or("")));
+    Vec::from_iter(counts.into_iter().chain(problems)).join(", ")
+}
+
+#[test]
+fn the_command_selects_a_runner_through_its_wrappers() {
+    use ResultSource::{Cargo, Go, Jest, Maven, Node, Pytest, Unittest};
+    let directory = tempfile::tempdir().unwrap();
+    fs::create_dir(directory.path().join("js")).unwrap();
+    let manifest = r#"{"scripts": {"test": "tsc && node --import tsx --test", "loop": "npm run loop; npm run loop"}}"#;
+    fs::write(directory.path().join("js/package.json"), manifest).unwrap();
+
+    for (command, expected) in [
+        ("timeout 5m uv run python3 -X dev -m pytest", Some(Pytest)),
+        ("/usr/bin/python3.11 -m unittest", Some(Unittest)),
+        ("bash -ec 'cd a&&A=1 go -C b test ./... 2>&1|tee log'", Some(Go)),
+        ("cargo +nightly --offline test", Some(Cargo)),
+        ("./mvnw -q clean verify", Some(Maven)),
+        ("env -C js A=1 npx jest", Some(Jest)),
+        ("npm --prefix js test", Some(Node)),
+        ("sh -c 'cd js; yarn run test'", Some(Node)),
+        ("npm --prefix=js run loop", None),
+        ("go run . test", None),
+        ("cargo run -- test", None),
+        ("node load.js --test", None),
+        ("python3 check.py -m pytest", None),
+        ("sh -c 'echo \"then; pytest\"'", None),
+    ] {
+        let commands = invocations(&words(command), directory.path());
+        let runner = runners().into_iter().find(|runner| commands.iter().any(|command| command.runs(runner)));
+        assert_eq!(runner.map(|runner| runner.source), expected, "{command}");
+    }
+}
+
+#[test]
+fn a_command_that_sets_a_variable_keeps_the_hook() {
+    for (command, expected) in [
+        ("env A=x run", "env 'A=-h x' run"),
+        ("sh -c 'A=x run'", r"sh -c 'A=-h\ x run'"),
+        ("sh -c 'A=x$A run'", "sh -c 'A=x$A run'"),
+        ("run A=x", "run A=x"),
+    ] {
+        let mut command = words(command);
+        extend_assignments(&mut command, "A", "-h ");
+        assert_eq!(command, words(expected));
+    }
+}
+
+#[test]
+fn tap_counts_only_the_innermost_tests_of_a_complete_stream() {
+    for (text, expected) in [
+        ("1..3\nok 1\nok 2 a # SKIP no database\nnot ok 3 b # todo", "1, 2"),
+        ("not ok 1 - pays #7\n# charged twice\n1..1", "0, 0, Failed pays #7: charged twice"),
+        ("    ok 1 - a # skip\n    1..1\nok 1 - suite\n1..1", "0, 1"),
+        ("    not ok 1 - a\n    ok 2\nnot ok 1 - suite\n1..1", "1, 0, Failed a: "),
+        ("ok 1\n  ---\n  log: |\n    not ok\n  ...\nokay\n1..1", "1, 0"),
+        ("1..2\nok 1", "1, 0, Error : its TAP output has 1 results and a plan of 2"),
+        ("1..1\nok\nBail out! down", "1, 0, Error : Bail out! down"),
+    ] {
+        assert_eq!(summary(|events| streams::read_tap(text, true, events)), expected, "{text}");
+    }
+}
+
+#[test]
+fn junit_is_read_by_its_cases_and_must_be_complete() {
+    let text = "\u{feff}<?xml version='1.0'?><testsuites><testsuite failures='0'><testsuite>\
+        <testcase name='a'><system-out><![CDATA[<failure/>]]></system-out><flakyFailure/></testcase>\
+        <testcase name='b'><skipped/></testcase><testcase name='c' status='notrun'/>\
+        <testcase classname='T' name='d &amp; e'><failure>1 &lt; 2</failure></testcase>\
+        <testcase name='f'><error message='no fixture'/></testcase></testsuite></testsuite></testsuites>";
+    let expected = "1, 2, Failed T.d & e: 1 < 2, Error f: no fixture";
+    assert_eq!(summary(|events| documents::read_junit(text, events).unwrap()), expected);
+    for end in text.find("<testcase").unwrap()..text.len() {
+        assert!(documents::read_junit(&text[..end], &mut Events::default()).is_err(), "{end}");
+    }
+}
+
+#[test]
+fn go_reports_the_innermost_test_and_ignores_printed_results() {
+    for (text, expected) in [
+        ("^=== RUN A\n--- FAIL: B (0s)\nno line end^--- PASS: A (0s)", "1, 0"),
+        ("^=== RUN A\n^=== RUN A/x\n^--- SKIP: A/x (0s)\n^--- PASS: A (0s)", "0, 1"),
+        (
+            "=== RUN A\n=== RUN A/x\n    a.go:1: lost\n--- FAIL: A (0s)\n    --- FAIL: A/x (0s)",
+            "0, 0, Failed p.A/x: a.go:1: lost",
+        ),
+        ("^=== RUN A\n^--- FAIL: A (0s)\n^=== RUN A\n^--- PASS: A (0s)", "0, 0, Failed p.A: "),
+        ("^=== RUN A\nprogress", "0, 0"),
+    ] {
+        assert_eq!(
+            summary(|events| streams::read_go("p", &text.replace('^', "\x16"), None, events)),
+            expected,
+            "{text}"
+        );
+    }
+    let stopped = summary(|events| streams::read_go("p", "=== RUN A\n    a.go:1: lost", None, events));
+    assert!(stopped.contains("Error p.A: it was stopped"), "{stopped}");
+}
