@@ -111,17 +111,18 @@ fn unittest_reports_its_tests() {
 #[test]
 fn pytest_reports_its_tests() {
     require!(pytest);
-    let own = "def test_bad(): assert 1 == 2, 'charged twice'\ndef test_fixture(absent): pass\n";
+    let own = "def test_bad(): assert 1 == 2, 'charged twice'\ndef test_fixture(absent): pass\ndef test_exit(): import os; os._exit(0)\n";
     let failure = "own.py::test_bad failed: AssertionError: charged twice";
     expect_results(
         &[("suite.py", PYTHON_SUITE), ("own.py", own), ("broken.py", "import absent")],
         Some(("python3 -m pytest --maxfail 9 own.py::test_bad suite.py::T::test_long", failure)),
         &[
             ("python3 -m pytest suite.py -k good", "1 passed"),
-            ("python3 -m pytest own.py --junitxml {junit}", failure),
+            ("python3 -m pytest own.py -k bad --junitxml {junit}", failure),
             ("python3 -m pytest suite.py -k skip", "0 passed"),
             ("python3 -m pytest suite.py -k thread", "worker-failed:AssertionError: lost"),
             ("python3 -m pytest own.py -k fixture", "error: `own.py::test_fixture`: fixture 'absent' not found"),
+            ("python3 -m pytest own.py -k exit", "error: it exited before its tests had finished"),
             ("python3 -m pytest broken.py", "error: `broken.py`: ModuleNotFoundError"),
         ],
     );
@@ -140,6 +141,8 @@ fn the_text_of_a_plain_program_does_not_override_its_exit_code() {
             ("cat server.log", "exited:0"),
             ("cat server.log; false", "exited:1"),
             ("python3 -c '('", "error: SyntaxError"),
+            ("python3 -c 'assert 0' | cat", "error: it exited with code 0, but"),
+            ("python3 -c 'assert 0' || exit 2", "worker-failed:AssertionError"),
             ("python3 -m absent", "error: Python did not find the module"),
             ("python3 -E -c 'import absent'", "error: ModuleNotFoundError"),
             ("python3 -c 'raise OSError from AssertionError()'", "exited:1"),
@@ -171,7 +174,8 @@ fn go_reports_its_tests_and_caches_nothing() {
             ("sh once.sh", "shop.TestOnce failed"),
             ("go test -vet=off -json -run Bad .", failure),
             ("go test -vet=off -run Skip", "0 passed"),
-            ("go test -vet=off ./broken", "error: it exited with code"),
+            ("go test -vet=off ./broken | cat", "error: `shop/broken`: build failed"),
+            ("go run ./broken", "error: `go run` failed"),
             ("go test -vet=off ./tool", "error: it reported no test"),
             ("go run ./tool", "exited:0"),
         ],
@@ -222,6 +226,7 @@ fn maven_reports_its_tests() {
 const JS_SUITE: &str = "test('bad', () => { throw new Error('charged twice') });
     test('good', () => {});
     test.skip('skip', () => {});
+    describe('fixture', () => { beforeEach(async () => { await 0; throw new Error('no database') }); test('pays', () => {}) });
     test('long', () => { require('fs').writeFileSync('waiting', ''); return new Promise((done) => setTimeout(done, 6e5)) });";
 
 #[test]
@@ -240,6 +245,7 @@ fn jest_reports_its_tests() {
             ("jest suite -t bad", failure),
             ("jest suite -t skip", "0 passed"),
             ("jest broken", "error: `broken.test.js`: Cannot find module"),
+            ("jest suite -t fixture", "error: `suite.test.js > fixture pays`: Error: no database"),
             ("jest absent", "error: it exited with code 1, but no test failed"),
             ("npm --offline run absent", "error: npm failed before it started a script"),
         ],
@@ -252,7 +258,7 @@ fn node_reports_its_tests() {
     if !skip::require_tool("node", "nodejs") {
         return;
     }
-    let suite = format!("const test = require('node:test'); {JS_SUITE}");
+    let suite = format!("const {{ test, describe, beforeEach }} = require('node:test'); {JS_SUITE}");
     let failure = "suite.js > bad failed: charged twice";
     expect_results(
         &[
@@ -266,6 +272,7 @@ fn node_reports_its_tests() {
         &[
             ("node --test --test-name-pattern=good suite.js", "1 passed"),
             ("node --test --test-name-pattern=bad --test-reporter=tap suite.js", failure),
+            ("node --test --test-name-pattern=pays suite.js", "error: `suite.js > fixture > pays`"),
             ("node --test empty.js", "error: it reported no test"),
             ("node --test broken.js", "error: `broken.js`: Error: Cannot find module"),
             ("node broken.js", "error: Error: Cannot find module"),
@@ -316,7 +323,7 @@ fn k6_reports_thresholds_and_checks() {
     }
     let script = "import { check, sleep } from 'k6';
         export const options = { noUsageReport: true, thresholds: __ENV.LIMIT ? { checks: ['rate==1'] } : {} };
-        export default () => { check(0, { 'pays once': () => !__ENV.BAD }); console.log('ran'); sleep(0.1) };";
+        export default () => { check(0, { 'pays once': () => !__ENV.BAD }); console.log('ran'); sleep(0.1); if (__ENV.THROW) absent() };";
     expect_results(
         &[("a.js", script)],
         Some((
@@ -327,6 +334,7 @@ fn k6_reports_thresholds_and_checks() {
             ("LIMIT=1 k6 run --summary-export own.json a.js", "1 passed"),
             ("BAD=1 k6 run a.js", "pays once failed"),
             ("BAD=1 LIMIT=1 k6 run a.js", "checks: rate==1 failed"),
+            ("THROW=1 k6 run a.js", "error: `iteration`"),
             ("k6 run ./absent.js", "error"),
         ],
     );

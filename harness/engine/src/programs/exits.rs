@@ -7,6 +7,7 @@
 use hearsay_checkers::{Case, Verdict};
 use hearsay_plan::internal::Plan;
 use hearsay_support::counted;
+use hearsay_support::internal::NS_PER_MS;
 use hearsay_workloads::{ASSERTIONS, COMMAND, CommandSpec, Expectation};
 
 use super::traffic::{missing_traffic, no_contact};
@@ -21,7 +22,9 @@ pub(crate) fn judge_exits(
     facts: &Facts,
     has_history: bool,
 ) -> Verdict {
-    let first_fault = case.faults.iter().map(|fault| fault.from).min();
+    // A test can notice a crash before the harness has confirmed and recorded it.
+    let planned = plan.faults.iter().map(|fault| fault.at_ms * NS_PER_MS).min().unwrap_or(u64::MAX);
+    let first_fault = case.faults.iter().map(|fault| fault.from.min(planned)).min();
     let no_contact = no_contact(spec, facts);
     let mut failures = Vec::new();
     let mut withheld = Vec::new();
@@ -82,7 +85,10 @@ fn failures_of(spec: &CommandSpec, exit: &ProgramExit) -> Vec<Failure> {
         _ if !tests.is_empty() => return tests,
         Ending::Exited(code) if spec.violation_codes.iter().any(|listed| i32::from(*listed) == *code) => {
             let mut explanation = format!("`{name}` exited with code {code} at {time}");
-            explanation += &exit.output.lines().next_back().map_or(".".to_owned(), |line| format!(": {line}"));
+            // Most programs print their reason last, but Node.js ends a crash report with its version.
+            let last = exit.output.lines().next_back().filter(|line| !line.starts_with("Node.js v"));
+            let reason = last.or_else(|| exit.output.lines().find(|line| line.starts_with("AssertionError")));
+            explanation += &reason.map_or(".".to_owned(), |line| format!(": {line}"));
             explanation.extend(exit.output.contains('\n').then(|| format!("\n{}", exit.quote())));
             explanation
         }

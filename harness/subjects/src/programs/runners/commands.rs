@@ -26,8 +26,12 @@ pub(super) struct Invocation {
 }
 
 impl Invocation {
+    /// Returns the subcommand and its arguments.
+    pub(super) fn operands(&self) -> &[String] {
+        skip_options(&self.arguments, &mut PathBuf::new())
+    }
+
     pub(super) fn runs(&self, runner: &Runner) -> bool {
-        let operands = skip_options(&self.arguments, &mut PathBuf::new());
         let candidates = match self.program.as_str() {
             // Maven accepts several goals.
             "mvn" | "mvnw" => &self.arguments[..],
@@ -38,7 +42,7 @@ impl Invocation {
                     (0..).zip(&self.arguments).position(|(index, it)| !it.starts_with('-') && !follows_option(index));
                 &self.arguments[..script.unwrap_or(self.arguments.len())]
             }
-            _ => operands.get(..1).unwrap_or_default(),
+            _ => self.operands().get(..1).unwrap_or_default(),
         };
         let has_action = runner.actions.is_empty() || candidates.iter().any(|it| runner.actions.contains(&it.as_str()));
         runner.programs.contains(&self.program.as_str()) && has_action

@@ -14,6 +14,8 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
     reader.config_mut().expand_empty_elements = true;
     let mut open = Vec::new();
     let mut test = String::new();
+    let mut suite = String::new();
+    let mut is_file = false;
     let mut result = None;
     loop {
         match reader.read_event()? {
@@ -23,7 +25,8 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                     Some(literal) => literal.trim_end_matches("]]>").into(),
                     None => unescape(body.trim()).unwrap_or(body.trim().into()),
                 };
-                let kind = if element.local_name().as_ref() == b"failure" { Kind::Failed } else { Kind::Error };
+                let kind =
+                    if element.local_name().as_ref() == b"failure" && !is_file { Kind::Failed } else { Kind::Error };
                 events.add(kind, &test, &format!("{}\n{details}", attribute(&element, "message")?));
                 result = None;
             }
@@ -31,11 +34,14 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                 match element.local_name().as_ref() {
                     b"testsuites" | b"testsuite" => {
                         events.add(Kind::Suite, "", "");
-                        test = attribute(&element, "name")?;
+                        suite = attribute(&element, "name")?;
+                        test.clone_from(&suite);
                     }
                     b"testcase" => {
                         let class = attribute(&element, "classname")?;
                         let name = attribute(&element, "name")?;
+                        // Vitest reports a file that it cannot load as a test with the name of that file.
+                        is_file = class == name && name == suite && name.contains('.');
                         let is_qualified = class.is_empty() || class == name;
                         test = if is_qualified { name } else { format!("{class}.{name}") };
                         let is_disabled = ["notrun", "disabled", "skipped"].contains(&&*attribute(&element, "status")?);
@@ -65,7 +71,7 @@ fn attribute(element: &BytesStart<'_>, name: &str) -> quick_xml::Result<String> 
 }
 
 /// Reads the file of `--summary-export`. Each threshold is a test, and so is each check that no threshold covers.
-pub(super) fn read_k6(summary: &Value, is_check: bool, events: &mut Events) {
+pub(super) fn read_k6(summary: &Value, log: &str, is_check: bool, events: &mut Events) {
     events.add(Kind::Load, "", "");
     let mut has_threshold_on_checks = false;
     for (metric, values) in entries(&summary["metrics"]) {
@@ -83,6 +89,7 @@ pub(super) fn read_k6(summary: &Value, is_check: bool, events: &mut Events) {
     if summary["metrics"]["http_req_failed"]["value"] == 1 {
         events.add(Kind::RequestFailed, "", "");
     }
+    let mut failures = Vec::new();
     let mut groups = Vec::from_iter((!has_threshold_on_checks).then_some(&summary["root_group"]));
     while let Some(group) = groups.pop() {
         groups.extend(entries(&group["groups"]).map(|(_, group)| group));
@@ -90,16 +97,26 @@ pub(super) fn read_k6(summary: &Value, is_check: bool, events: &mut Events) {
             match check["fails"].as_u64().unwrap_or(0) {
                 0 => events.add(Kind::Passed, name, ""),
                 fails if is_check => events.add(Kind::Failed, name, &format!("{fails} of its evaluations were false")),
-                fails if fails <= failed_requests => {}
-                fails => {
-                    let counts = format!("it failed {fails} times, but only {failed_requests} HTTP requests did");
-                    events.add(
-                        Kind::Error,
-                        name,
-                        &format!("{counts}. Add a threshold on `checks` to decide the result"),
-                    );
-                }
+                fails => failures.push((name.as_str(), fails, "Add a threshold on `checks` to decide the result")),
             }
+        }
+    }
+
+    // The summary omits the exceptions that ended iterations. k6 marks their records in its log.
+    let exceptions =
+        log.lines().filter(|line| line.ends_with(" source=stacktrace") || line.contains(r#""source":"stacktrace""#));
+    let count = exceptions.count() as u64;
+    failures.extend((count > 0).then_some(("iteration", count, "Catch the exception, or replace it with a threshold")));
+
+    // The failed requests explain the failures only if each request can have caused the same number of them.
+    let total: u64 = failures.iter().map(|(_, fails, _)| fails).sum();
+    for (name, fails, help) in failures {
+        if is_check || fails > failed_requests || (fails < failed_requests && !total.is_multiple_of(failed_requests)) {
+            events.add(
+                Kind::Error,
+                name,
+                &format!("its failures ({fails}) do not match the failed requests ({failed_requests}). {help}"),
+            );
         }
     }
 }

@@ -4,8 +4,9 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use hearsay_engine::facts::{Ending, FailedTest, TestResults};
 
+use super::commands::Invocation;
 use super::events::{Event, Events, Kind};
-use super::table::{OnSignal, Runner};
+use super::table::{OnSignal, Report, Runner};
 
 /// The exit codes that runners use both for a failed test and for their own errors.
 const AMBIGUOUS_CODES: [i32; 2] = [1, 101];
@@ -31,7 +32,10 @@ impl Ended<'_> {
         lacks_hook: bool,
     ) -> (Ending, Option<TestResults>) {
         let has_results = events.has(Kind::Suite) || events.has(Kind::Load);
-        let tests = (has_results || !runners.is_empty()).then(|| self.results(events));
+        let is_cut_short =
+            self.ending == Ending::Stopped && runners.iter().any(|it| it.on_signal == OnSignal::LosesResults);
+        let needs_results = is_cut_short || runners.iter().any(|runner| runner.report != Report::ExitCode);
+        let tests = (has_results || needs_results).then(|| self.results(events));
         let answers_signal = |code| runners.iter().any(|runner| runner.on_signal == OnSignal::Exits(code));
         let ending = match self.ending {
             Ending::Exited(code) if self.is_signalled && answers_signal(code) => Ending::Stopped,
@@ -40,6 +44,18 @@ impl Ended<'_> {
 
         let ending = match (&ending, &events.last_exit) {
             _ if events.has(Kind::Failed) => ending,
+            _ if is_cut_short => Ending::Error(
+                "SIGTERM ended it before it reported its results. Raise `timeout`, or shorten the tests".to_owned(),
+            ),
+            (Ending::Exited(1), Some(exit)) if exit.kind == Kind::Asserted => ending,
+            // A wrapper such as `make` replaces the exit code.
+            (Ending::Exited(2..), Some(exit)) if exit.kind == Kind::Asserted && self.lists(1) => {
+                Ending::WorkerFailed(exit.message.clone())
+            }
+            (Ending::Exited(0), Some(exit)) if self.is_check && exit.kind != Kind::Exited => Ending::Error(format!(
+                "it exited with code 0, but its last process died of {}",
+                first_line(&exit.message)
+            )),
             _ if tests.is_some()
                 && let Some(error) = self.runner_error(&ending, runners, events) =>
             {
@@ -59,6 +75,21 @@ impl Ended<'_> {
         (ending.with_dead_workers(&workers), tests)
     }
 
+    /// Returns the ending of a program that `go run` or `cargo run` has tried to build and start, if it differs.
+    pub(super) fn behind_build_tool(&self, command: &Invocation) -> Option<Ending> {
+        let last = self.output.lines().next_back()?;
+        let not_built = || Ending::Error(format!("`{} run` failed: {last}", command.program));
+        match (command.program.as_str(), command.operands().first()?.as_str(), &self.ending) {
+            ("go", "run", Ending::Exited(1)) if !self.is_signalled => Some(
+                last.rsplit_once("exit status ")
+                    .and_then(|(_, code)| code.parse().ok())
+                    .map_or_else(not_built, Ending::Exited),
+            ),
+            ("cargo", "run", Ending::Exited(101)) => last.starts_with("error: could not ").then(not_built),
+            _ => None,
+        }
+    }
+
     fn results(&self, events: &Events) -> TestResults {
         let load_began = UNIX_EPOCH.elapsed().unwrap_or_default().saturating_sub(self.load_began.elapsed());
         let failure = |event: &Event| {
@@ -74,7 +105,7 @@ impl Ended<'_> {
             passed: events.of(Kind::Passed).count() as u64 + u64::from(has_only_successes),
             skipped: events.of(Kind::Skipped).count() as u64,
             failed: events.of(Kind::Failed).filter(|_| !is_excluded).take(FAILED_TESTS_MAX).map(failure).collect(),
-            generates_load: !events.has(Kind::Suite),
+            generates_load: events.has(Kind::Load) && !events.has(Kind::Suite),
         }
     }
 
@@ -93,16 +124,17 @@ impl Ended<'_> {
 
         // A script can go on after its tests, and a load generator can choose its exit code.
         let has_own_code = events.has(Kind::RequestPassed) || (runners.is_empty() && events.has(Kind::Passed));
+        let is_silent = !events.has(Kind::Suite) && !events.has(Kind::Load);
         let key = if self.is_check { "check_results" } else { "run_results" };
         if code != 0 {
             let crash = events.of(Kind::Crashed).next().map(|crash| format!(" ({})", first_line(&crash.message)));
             (!has_own_code)
                 .then(|| format!("it exited with code {code}, but no test failed{}", crash.unwrap_or_default()))
-        } else if *ending == Ending::Stopped && runners.iter().any(|it| it.on_signal == OnSignal::LosesResults) {
-            Some(
-                "SIGTERM ended it before it wrote its report. Raise `timeout`, or let the tests end earlier".to_owned(),
-            )
-        } else if !events.has(Kind::Suite) && !events.has(Kind::Load) {
+        } else if !self.is_signalled && events.has_unfinished() {
+            Some("it exited before its tests had finished".to_owned())
+        } else if is_silent && self.is_signalled {
+            Some("SIGTERM ended it before it reported a test. Set `stop: wait` or `repeat: true`".to_owned())
+        } else if is_silent {
             Some(format!("it reported no test. If it did run tests, name the source of its results in `{key}`"))
         } else {
             (events.has(Kind::RequestFailed) && !events.has(Kind::RequestPassed))

@@ -12,6 +12,9 @@ pub(super) enum Kind {
     Suite,
     /// A load generator started.
     Load,
+    /// A test or a suite began, which must also finish unless SIGTERM ends it.
+    Began,
+    Finished,
     Passed,
     Skipped,
     Failed,
@@ -23,8 +26,10 @@ pub(super) enum Kind {
     RequestFailed,
     /// A Python process loaded the hook.
     Hooked,
-    /// A process with a hook exited on purpose, or because of a failed assertion.
+    /// A process with a hook exited on purpose.
     Exited,
+    /// A process died of a failed assertion.
+    Asserted,
     /// A process died of another exception.
     Crashed,
     /// A thread, a child process or a task died of a failed assertion.
@@ -52,6 +57,9 @@ pub(super) struct Events {
 
 impl Events {
     pub(super) fn add(&mut self, kind: Kind, name: &str, message: &str) {
+        // Mocha reports the error of a fixture as a failed test with a reserved name.
+        let is_fixture = ["\"before all\" hook", "\"before each\" hook"].iter().any(|title| name.contains(title));
+        let kind = if is_fixture && kind == Kind::Failed { Kind::Error } else { kind };
         self.insert(Event { kind, name: name.to_owned(), message: message.to_owned(), time: None });
     }
 
@@ -59,7 +67,7 @@ impl Events {
         event.message = without_colors(&event.message);
         match event.kind {
             Kind::Retried => drop(self.by_kind.entry(Kind::Failed).or_default().remove(&event.name)),
-            Kind::Exited | Kind::Crashed => self.last_exit = Some(event.clone()),
+            Kind::Exited | Kind::Asserted | Kind::Crashed => self.last_exit = Some(event.clone()),
             _ => {}
         }
         self.by_kind.entry(event.kind).or_default().entry(event.name.clone()).or_insert(event);
@@ -67,6 +75,11 @@ impl Events {
 
     pub(super) fn of(&self, kind: Kind) -> impl Iterator<Item = &Event> {
         self.by_kind.get(&kind).into_iter().flat_map(BTreeMap::values)
+    }
+
+    pub(super) fn has_unfinished(&self) -> bool {
+        self.of(Kind::Began)
+            .any(|began| self.by_kind.get(&Kind::Finished).is_none_or(|all| !all.contains_key(&began.name)))
     }
 
     pub(super) fn has(&self, kind: Kind) -> bool {

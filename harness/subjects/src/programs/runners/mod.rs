@@ -160,6 +160,17 @@ impl<'a> Collector<'a> {
             (K6_SUMMARY, self.k6_summary.display().to_string()),
         ];
         for (name, options) in HOOK_OPTIONS.into_iter().chain(self.runners.iter().filter_map(|runner| runner.options)) {
+            // The permission model of Node.js refuses to load the hook.
+            if name == "NODE_OPTIONS"
+                && self
+                    .commands
+                    .iter()
+                    .flat_map(|it| &it.arguments)
+                    .chain([&self.code])
+                    .any(|it| it.contains("-permission"))
+            {
+                continue;
+            }
             let mut addition =
                 options.replace("{hooks}", &self.directories.hooks.to_string_lossy()).replace("{id}", &self.id);
             addition.push(if name.ends_with("PATH") { ':' } else { ' ' });
@@ -189,7 +200,7 @@ impl<'a> Collector<'a> {
             let name = path.file_name().unwrap_or_default();
             let is_from_hook = path.starts_with(&self.directories.results);
             let is_repeated = has_hooked_suite && !is_from_hook && events.has(Kind::Failed);
-            if !is_repeated && let Err(error) = self.read_report(&path, ended.is_check, &mut events) {
+            if !is_repeated && let Err(error) = self.read_report(&path, ended, &mut events) {
                 events.add(Kind::Error, "", &format!("the report {} cannot be read: {error}", name.display()));
             }
             has_hooked_suite |= is_from_hook && events.has(Kind::Suite);
@@ -202,8 +213,15 @@ impl<'a> Collector<'a> {
             match runner.report {
                 Report::Libtest => streams::read_libtest(ended.output, &mut events),
                 Report::Tap => streams::read_tap(ended.output, !ended.is_signalled, &mut events),
-                Report::Hook | Report::Surefire | Report::Junit => {}
+                Report::Go => streams::read_go_packages(ended.output, &mut events),
+                Report::Hook | Report::Surefire | Report::Junit | Report::ExitCode => {}
             }
+        }
+
+        if let [command] = &self.commands[..]
+            && let Some(ending) = ended.behind_build_tool(command)
+        {
+            return (ending, None);
         }
 
         // Java has no hook, and a script can replace `PYTHONPATH`.
@@ -211,11 +229,13 @@ impl<'a> Collector<'a> {
         ended.classify(&self.runners, &events, lacks_hook)
     }
 
-    fn read_report(&self, path: &Path, is_check: bool, events: &mut Events) -> Result<(), ReportError> {
+    fn read_report(&self, path: &Path, ended: &Ended<'_>, events: &mut Events) -> Result<(), ReportError> {
         let text = || read_text(path, REPORT_BYTES_MAX);
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         match Vec::from_iter(name.rsplitn(3, '.'))[..] {
-            _ if path == self.k6_summary => documents::read_k6(&serde_json::from_str(&text()?)?, is_check, events),
+            _ if path == self.k6_summary => {
+                documents::read_k6(&serde_json::from_str(&text()?)?, ended.output, ended.is_check, events)
+            }
             ["xml", ..] => documents::read_junit(&text()?.replace(&format!("({})", self.id), ""), events)?,
             ["go", _process, package] => {
                 let status = fs::read_to_string(path.with_extension("status")).unwrap_or_default();

@@ -66,8 +66,20 @@ pub(super) fn read_go(package: &str, output: &str, status: Option<i32>, events: 
                     "it was stopped after a call of `t.Log` or `t.Error`, which look the same. Set `stop: wait`";
                 events.add(Kind::Error, &test, reason);
             }
-            None => {}
+            None => events.add(Kind::Began, &test, ""),
         }
+    }
+    if status == Some(1) {
+        events.add(Kind::Error, package, "the package failed outside its tests");
+    }
+}
+
+/// Reads the results that `go test` prints for the packages without a binary.
+pub(super) fn read_go_packages(output: &str, events: &mut Events) {
+    for (package, reason) in
+        output.lines().filter_map(|line| line.strip_prefix("FAIL\t")?.strip_suffix(']')?.split_once(" ["))
+    {
+        events.add(Kind::Error, package, reason);
     }
 }
 
@@ -100,7 +112,10 @@ pub(super) fn read_libtest(output: &str, events: &mut Events) {
         }
 
         match Vec::from_iter(line.split(' ').take(9))[..] {
-            ["running", count, "test" | "tests"] if count.parse::<u64>().is_ok() => events.add(Kind::Suite, "", ""),
+            ["running", count, "test" | "tests"] if count.parse::<u64>().is_ok() => {
+                events.add(Kind::Suite, "", "");
+                events.add(Kind::Began, &binary_start.to_string(), "");
+            }
             ["test", "result:", _, passed, "passed;", failures, "failed;", ignored, _] => {
                 // The list before the summary is complete, and no test printed it.
                 let list = lines[binary_start..index].iter().rev().skip(1).map_while(|line| line.strip_prefix("    "));
@@ -112,6 +127,7 @@ pub(super) fn read_libtest(output: &str, events: &mut Events) {
                     let count = count.parse().unwrap_or(0).min(output.len());
                     (0..count).for_each(|number| events.add(kind, &format!("{index}.{number}"), ""));
                 }
+                events.add(Kind::Finished, &binary_start.to_string(), "");
                 failed.clear();
                 binary_start = index;
             }

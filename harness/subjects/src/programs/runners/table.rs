@@ -7,11 +7,15 @@ use hearsay_workloads::internal::ResultSource;
 pub(super) enum Report {
     /// The directory of results, which is read for every program.
     Hook,
+    /// Like `Hook`, and the output names the packages that do not compile.
+    Go,
     Libtest,
     Tap,
     /// JUnit files with a unique suffix in the project's build directories.
     Surefire,
     Junit,
+    /// Only the exit code is known, unless the campaign names a report.
+    ExitCode,
 }
 
 /// The effect of SIGTERM on a runner.
@@ -50,12 +54,17 @@ const fn runner(source: ResultSource, programs: &'static [&'static str], actions
     Runner { source, programs, actions, options: None, report: Report::Hook, on_signal: OnSignal::Dies }
 }
 
-pub(super) fn runners() -> [Runner; 11] {
+pub(super) fn runners() -> [Runner; 13] {
     use ResultSource::{Cargo, Go, Jest, Junit, K6, Locust, Maven, Node, Pytest, Tap, Unittest};
+    let other = |programs, actions| Runner {
+        report: Report::ExitCode,
+        on_signal: OnSignal::LosesResults,
+        ..runner(ResultSource::ExitCode, programs, actions)
+    };
     [
         runner(Pytest, &["pytest", "py.test", "pytest-3"], &[]),
         runner(Unittest, &["unittest"], &[]),
-        runner(Go, &["go"], &["test"]),
+        Runner { report: Report::Go, ..runner(Go, &["go"], &["test"]) },
         Runner { report: Report::Libtest, ..runner(Cargo, &["cargo"], &["test", "t"]) },
         Runner {
             options: Some(("MAVEN_OPTS", "-Dsurefire.reportNameSuffix={id} -Dmaven.build.cache.enabled=false")),
@@ -73,5 +82,7 @@ pub(super) fn runners() -> [Runner; 11] {
         Runner { on_signal: OnSignal::Exits(105), ..runner(K6, &["k6"], &["run"]) },
         Runner { report: Report::Tap, ..runner(Tap, &[], &[]) },
         Runner { report: Report::Junit, on_signal: OnSignal::LosesResults, ..runner(Junit(String::new()), &[], &[]) },
+        other(&["mocha", "vitest", "ava", "bats", "prove", "rspec", "phpunit", "ctest"], &[]),
+        other(&["gradle", "gradlew", "dotnet", "mix", "deno", "bun", "playwright"], &["test"]),
     ]
 }

@@ -111,3 +111,14 @@ fn go_reports_the_innermost_test_and_ignores_printed_results() {
     let stopped = summary(|events| streams::read_go("p", "=== RUN A\n    a.go:1: lost", None, events));
     assert!(stopped.contains("Error p.A: it was stopped"), "{stopped}");
 }
+
+#[test]
+fn the_failed_checks_of_a_k6_driver_must_match_its_failed_requests() {
+    for (first, second, is_explained) in [(6, 6, true), (4, 2, true), (6, 0, true), (6, 1, false), (12, 0, false)] {
+        let checks = serde_json::json!({"a": {"fails": first}, "b": {"fails": second}});
+        let report =
+            serde_json::json!({"metrics": {"http_req_failed": {"passes": 6}}, "root_group": {"checks": checks}});
+        let text = summary(|events| documents::read_k6(&report, "", false, events));
+        assert_eq!(!text.contains("Error"), is_explained, "{text}");
+    }
+}

@@ -7,6 +7,10 @@ const report = require("./report.cjs");
 
 const file = relative("", process.argv[1] ?? "");
 let hasFailure = false;
+/** @type {string[]} The names of the running test and its parents. */
+const path = [];
+/** @type {Map<string, string>} The full name of each test that has started. */
+const names = new Map();
 
 /** @type {(bytes: Uint8Array) => {failureType?: string, message?: string}} */
 function decodeError(bytes) {
@@ -20,11 +24,17 @@ function decodeError(bytes) {
 }
 
 /** @type {(type: string, data: any) => void} */
-function observe(type, { name, skip, todo, details }) {
-  const test = `${file} > ${name}`;
+function observe(type, { name, line, nesting, skip, todo, details }) {
+  const id = `${file}:${line} ${name}`;
+  if (type === "test:dequeue") {
+    path.splice(nesting, Infinity, name);
+    names.set(id, path.join(" > "));
+  }
+  const test = `${file} > ${names.get(id) ?? name}`;
   const isTest = details?.type !== "suite";
   report("suite");
-  if (type === "test:dequeue") return;
+  if (type.endsWith("queue")) return report("began", id);
+  report("finished", id);
 
   if (skip || todo) {
     report("skipped", test);
@@ -40,7 +50,7 @@ function observe(type, { name, skip, todo, details }) {
 
 const writeValue = DefaultSerializer.prototype.writeValue;
 DefaultSerializer.prototype.writeValue = function (/** @type {any} */ event) {
-  if (["test:dequeue", "test:complete", "test:pass", "test:fail"].includes(event?.type)) observe(event.type, event.data);
+  if (["test:enqueue", "test:dequeue", "test:complete", "test:pass", "test:fail"].includes(event?.type)) observe(event.type, event.data);
   return writeValue.call(this, event);
 };
 

@@ -13,16 +13,18 @@ const program = basename(process.argv[1] ?? "");
 const isPackageManager = /^(npm|npx|yarn|pnpm)(-cli)?(\.c?js)?$/.test(program);
 let hasChild = false;
 let crash = "";
+let ending = "exited";
 
 process.on("uncaughtExceptionMonitor", (error) => {
-  if (process.listenerCount("uncaughtException") === 0 && !hasAssertion(error)) {
+  if (process.listenerCount("uncaughtException") === 0) {
+    ending = hasAssertion(error) ? "asserted" : "crashed";
     crash = error instanceof Error ? `${error.name}: ${error.message}` : require("util").inspect(error);
   }
 });
 
 process.on("exit", (code) => {
   if (!require("worker_threads").isMainThread) return;
-  if (!isPackageManager) report(crash ? "crashed" : "exited", "", crash);
+  if (!isPackageManager) report(ending, "", crash);
   else if (code !== 0 && !hasChild) report("crashed", "", `${program} failed before it started a script`);
 });
 
@@ -43,12 +45,20 @@ if (isPackageManager) {
   };
 }
 
+/** @type {(event: {name: string, error?: any}) => void} Jest reports the error of a hook as a failure of its tests. */
+function markFixtureError({ name, error }) {
+  if (name === "hook_failure" && Object.isExtensible(error) && !hasAssertion(error)) error.isFromFixture = true;
+}
+
 // The option --reporters would replace the reporters of the project, and a script would have to pass it on.
 /** @type {any} */
 const modules = require("module").prototype;
 const load = modules.require;
 modules.require = function (/** @type {string} */ name) {
   const loaded = load.call(this, name);
+  if (name.includes("jest-environment-") && loaded?.TestEnvironment) {
+    loaded.TestEnvironment.prototype.handleTestEvent ??= markFixtureError;
+  }
   if (name !== "jest-config") return loaded;
 
   /** @type {(...parameters: unknown[]) => Promise<unknown>} */

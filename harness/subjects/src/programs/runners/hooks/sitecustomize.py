@@ -72,8 +72,8 @@ def report_worker(error: BaseException | None) -> None:
 def report_exit() -> None:
     # Python sets this attribute for an uncaught exception. pytest also sets it for a failed test.
     error = getattr(sys, "last_value", None)
-    if isinstance(error, Exception) and not find_assertion(error) and ("suite", "") not in reported:
-        report("crashed", message=describe(error))
+    if isinstance(error, Exception) and ("suite", "") not in reported:
+        report("asserted" if find_assertion(error) else "crashed", message=describe(error))
     elif sys.argv[:1] == ["-m"]:
         report("crashed", message="Python did not find the module after -m")
     else:
@@ -140,6 +140,8 @@ def extend_unittest(module: Any) -> None:
 
     result = module.TestResult
     before(result, "startTestRun", lambda _: report("suite"))
+    before(result, "startTest", lambda _, test: report("began", test.id()))
+    before(result, "stopTest", lambda _, test: report("finished", test.id()))
     before(result, "addSuccess", lambda _, test: report("passed", test.id()))
     before(result, "addSkip", lambda _, test, *__: report("skipped", test.id()))
     before(result, "addFailure", failed)
@@ -150,6 +152,12 @@ def extend_unittest(module: Any) -> None:
 class PytestPlugin:
     def __init__(self) -> None:
         self.errors: dict[tuple[str, str], BaseException | None] = {}
+
+    def pytest_runtest_logstart(self, nodeid: str) -> None:
+        report("began", nodeid)
+
+    def pytest_runtest_logfinish(self, nodeid: str) -> None:
+        report("finished", nodeid)
 
     def pytest_collectreport(self, report: Any) -> None:
         self.add(report)
@@ -173,7 +181,7 @@ class PytestPlugin:
         if result.failed:
             is_failure = find_assertion(error) or (result.when == "call" and not isinstance(error, BROKEN))
             details = [line[1:].strip() for line in result.longreprtext.splitlines() if line.startswith("E ")]
-            report("failed" if is_failure else "error", result.nodeid, "\n".join(details) or result.longreprtext)
+            report("failed" if is_failure else "error", result.nodeid, "\n".join(details) or result.longreprtext.rpartition("\n")[2])
         elif result.skipped or (result.passed and result.when == "call"):
             report(result.outcome, result.nodeid)
 
