@@ -2,6 +2,7 @@
 //! the nodes report. `hearsay_engine::programs` decides what the results mean.
 
 mod assertions;
+mod launcher;
 mod process;
 mod runners;
 mod traffic;

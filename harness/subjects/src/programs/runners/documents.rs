@@ -1,5 +1,7 @@
 //! Reads the reports that a runner writes at its end: JUnit XML and the summary of k6.
 
+use std::collections::BTreeSet;
+
 use quick_xml::errors::IllFormedError;
 use quick_xml::escape::unescape;
 use quick_xml::events::{BytesStart, Event};
@@ -15,7 +17,8 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
     let mut open = Vec::new();
     let mut test = String::new();
     let mut suite = String::new();
-    let mut is_file = false;
+    let mut groups = BTreeSet::new();
+    let mut is_group = false;
     let mut result = None;
     loop {
         match reader.read_event()? {
@@ -26,7 +29,7 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                     None => unescape(body.trim()).unwrap_or(body.trim().into()),
                 };
                 let kind =
-                    if element.local_name().as_ref() == b"failure" && !is_file { Kind::Failed } else { Kind::Error };
+                    if element.local_name().as_ref() == b"failure" && !is_group { Kind::Failed } else { Kind::Error };
                 events.add(kind, &test, &format!("{}\n{details}", attribute(&element, "message")?));
                 result = None;
             }
@@ -36,12 +39,14 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                         events.add(Kind::Suite, "", "");
                         suite = attribute(&element, "name")?;
                         test.clone_from(&suite);
+                        groups.clear();
                     }
                     b"testcase" => {
                         let class = attribute(&element, "classname")?;
                         let name = attribute(&element, "name")?;
-                        // Vitest reports a file that it cannot load as a test with the name of that file.
-                        is_file = class == name && name == suite && name.contains('.');
+                        // Vitest reports a file that it cannot load, or a group whose setup failed, as a test.
+                        groups.extend(name.match_indices(" > ").map(|(end, _)| name[..end].to_owned()));
+                        is_group = groups.contains(&name) || (class == name && name == suite && name.contains('.'));
                         let is_qualified = class.is_empty() || class == name;
                         test = if is_qualified { name } else { format!("{class}.{name}") };
                         let is_disabled = ["notrun", "disabled", "skipped"].contains(&&*attribute(&element, "status")?);

@@ -114,6 +114,7 @@ pub(super) fn read_libtest(output: &str, events: &mut Events) {
         match Vec::from_iter(line.split(' ').take(9))[..] {
             ["running", count, "test" | "tests"] if count.parse::<u64>().is_ok() => {
                 events.add(Kind::Suite, "", "");
+                binary_start = index;
                 events.add(Kind::Began, &binary_start.to_string(), "");
             }
             ["test", "result:", _, passed, "passed;", failures, "failed;", ignored, _] => {
@@ -162,6 +163,9 @@ pub(super) fn read_tap(output: &str, has_ended: bool, events: &mut Events) {
         if let Some(plan) = line.strip_prefix("1..").and_then(|rest| rest.split(' ').next()?.parse().ok()) {
             planned = Some(planned.unwrap_or(0).saturating_add(plan));
             events.add(Kind::Suite, "", "");
+        } else if line.trim() == "}" && previous_depth > depth {
+            previous_depth = depth;
+            failed_depths.clear();
         } else if line.trim_start().starts_with("Bail out!") {
             events.add(Kind::Error, "", line.trim());
         } else if let Some((kind, name)) = test_point(line) {
@@ -170,7 +174,12 @@ pub(super) fn read_tap(output: &str, has_ended: bool, events: &mut Events) {
             let has_failed_subtest = !failed_depths.split_off(&(depth + 1)).is_empty();
             events.add(Kind::Suite, "", "");
 
-            if kind != Kind::Failed && !is_parent {
+            // A parent can also precede its subtests, which are then in braces.
+            if line.ends_with(" {") {
+                if kind == Kind::Failed {
+                    events.add(Kind::Error, name, "the group failed outside its tests");
+                }
+            } else if kind != Kind::Failed && !is_parent {
                 events.add(kind, &index.to_string(), "");
             } else if kind == Kind::Failed && !has_failed_subtest {
                 let is_detail = |line: &&&str| indentation(line) > depth || line.trim_start().starts_with('#');

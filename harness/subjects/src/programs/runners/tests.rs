@@ -69,6 +69,7 @@ fn tap_counts_only_the_innermost_tests_of_a_complete_stream() {
         ("    ok 1 - a # skip\n    1..1\nok 1 - suite\n1..1", "0, 1"),
         ("    not ok 1 - a\n    ok 2\nnot ok 1 - suite\n1..1", "1, 0, Failed a: "),
         ("ok 1\n  ---\n  log: |\n    not ok\n  ...\nokay\n1..1", "1, 0"),
+        ("1..2\nok 1 - suite {\n    ok 1 # skip\n}\nok 2", "1, 1"),
         ("1..2\nok 1", "1, 0, Error : its TAP output has 1 results and a plan of 2"),
         ("1..1\nok\nBail out! down", "1, 0, Error : Bail out! down"),
     ] {
@@ -121,4 +122,12 @@ fn the_failed_checks_of_a_k6_driver_must_match_its_failed_requests() {
         let text = summary(|events| documents::read_k6(&report, "", false, events));
         assert_eq!(!text.contains("Error"), is_explained, "{text}");
     }
+}
+
+#[test]
+fn a_later_test_binary_does_not_hide_one_that_exited_early() {
+    let mut events = Events::default();
+    let output = "running 2 tests\nrunning 1 test\n\ntest result: ok. 1 passed; 0 failed; 0 ignored; 0 measured";
+    streams::read_libtest(output, &mut events);
+    assert!(events.has(Kind::Passed) && events.has_unfinished());
 }
