@@ -130,6 +130,7 @@ pub fn enter() -> Result<Role, SandboxError> {
 /// Every program that uses sandboxes must call this function first in `main`.
 pub fn resume() -> Result<Option<Sandbox>, SandboxError> {
     crate::launcher::resume();
+    crate::process::init::resume();
 
     let Some(marker) = std::env::var_os(MARKER) else { return Ok(None) };
     let invalid_marker = || SandboxError::Marker(marker.to_string_lossy().into_owned());

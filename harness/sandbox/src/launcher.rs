@@ -13,17 +13,17 @@
 
 use std::convert::Infallible;
 use std::ffi::{OsStr, OsString};
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::Command;
 
-use nix::sched::{CloneFlags, unshare};
-use nix::unistd::{Gid, Uid, chroot, syncfs};
+use nix::sched::{CloneFlags, setns};
+use nix::unistd::{chroot, syncfs};
 use serde::{Deserialize, Serialize};
 
-use crate::image::{ImageRoot, NOBODY};
+use crate::image::{ImageRoot, NOBODY, become_user};
 use crate::mounts::context;
 use crate::process::sidecars::{LAUNCH_FAILED, STATUS_VARIABLE};
 
@@ -97,9 +97,18 @@ impl Launcher {
         command.env(SETTINGS_VARIABLE, serde_json::to_string(self).expect("the paths were built from strings"));
     }
 
+    /// Joins the user namespace of the node's init, so that the node's processes can inspect each other.
+    /// Returns false outside a node, where process 1 has no other user namespace.
+    fn join_user_of_init(&self) -> bool {
+        let namespace = self.root.as_ref().and_then(|(root, _)| File::open(root.join("proc/1/ns/user")).ok());
+        namespace.is_some_and(|namespace| setns(namespace, CloneFlags::CLONE_NEWUSER).is_ok())
+    }
+
     /// Replaces this process with a program.
     fn execute(&self, program: &OsStr, arguments: &[OsString]) -> io::Result<Infallible> {
-        if let Some(user) = self.user {
+        if let Some(user) = self.user
+            && !self.join_user_of_init()
+        {
             become_user(user).map_err(context("cannot create a user namespace"))?;
         }
         if let Some((root, directory)) = &self.root {
@@ -157,14 +166,4 @@ pub(crate) fn resume() {
 /// Returns the variables that carry the name and the value of one of the subject's variables.
 fn carrier_variables(index: usize) -> [String; 2] {
     ["NAME", "VALUE"].map(|part| format!("{SETTINGS_VARIABLE}_{part}_{index}"))
-}
-
-/// Enters a nested user namespace, in which this process has other IDs and still owns its files.
-fn become_user((uid, gid): (u32, u32)) -> io::Result<()> {
-    let (outer_uid, outer_gid) = (Uid::effective(), Gid::effective());
-    unshare(CloneFlags::CLONE_NEWUSER)?;
-
-    fs::write("/proc/self/setgroups", "deny")?;
-    fs::write("/proc/self/uid_map", format!("{uid} {outer_uid} 1"))?;
-    fs::write("/proc/self/gid_map", format!("{gid} {outer_gid} 1"))
 }

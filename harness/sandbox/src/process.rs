@@ -12,7 +12,9 @@
 
 mod disks;
 mod exits;
+pub(crate) mod init;
 mod log;
+mod pid_namespace;
 pub(crate) mod report;
 pub(crate) mod restarts;
 pub(crate) mod sidecars;
@@ -42,6 +44,7 @@ use super::host::Host;
 use super::image::ImageRoot;
 use super::inside::{MARKER, Sandbox};
 use super::{logs, procfs};
+use pid_namespace::{PidNamespace, spawn_in};
 use sidecars::{STATUS_VARIABLE, StatusFile};
 
 pub use crate::node_disk::DiskPlace;
@@ -127,6 +130,8 @@ struct Running {
     /// The offset in the log at which the process was first asked to end.
     shutdown_start: Option<u64>,
     sidecar_status: Option<StatusFile>,
+    /// Present if the node runs an image.
+    namespace: Option<PidNamespace>,
 }
 
 impl Nodes {
@@ -181,11 +186,11 @@ impl Nodes {
         let not_running = || io::Error::other(ProcessError::NotRunning(node));
         let mut slots = self.shared.lock();
         let slot = slots.get_mut(&node).ok_or_else(not_running)?;
-        let pid = slot.running.as_ref().ok_or_else(not_running)?.pid;
+        let running = slot.running.as_ref().ok_or_else(not_running)?;
         command.env_remove(MARKER);
-        let spawn = |command| self.shared.place.spawn(node, command);
+        let spawn = |command| spawn_in(running.namespace.as_ref(), &*self.shared.place, node, command);
         match &mut slot.host {
-            Some(host) => host.run_alongside(pid, &slot.places.disk, command, spawn),
+            Some(host) => host.run_alongside(running.pid, &slot.places.disk, command, spawn),
             None => spawn(command),
         }
     }
@@ -217,6 +222,8 @@ impl Nodes {
             slot.host.as_ref().map(|host| StatusFile::create(&host.directory(), &slot.places.log)).transpose();
         let sidecar_status = sidecar_status.map_err(failed("cannot create the sidecar status file".to_string()))?;
 
+        let place = &*self.shared.place;
+        let image = slot.host.as_ref().and_then(|host| host.image.clone());
         let mut command = (self.shared.factory)(node);
         command.envs(sidecar_status.iter().map(|file| (STATUS_VARIABLE, &file.path)));
         command.stdin(Stdio::null()).stdout(stdout).stderr(stderr).env_remove(MARKER).process_group(0);
@@ -237,17 +244,22 @@ impl Nodes {
             .map_err(failed("cannot start the monitoring thread".to_string()))?;
 
         logs::record_event(&slot.places.log, Instant::now(), ProcessEvent::Started);
-        let spawn = |command| self.shared.place.spawn(node, command);
-        let child = match &mut slot.host {
+        let spawn = |command| {
+            let image = image.filter(|_| place.network().is_some());
+            let namespace = image.map(|image| PidNamespace::create(&image, &slot.places.log)).transpose()?;
+            Ok((spawn_in(namespace.as_ref(), place, node, command)?, namespace))
+        };
+        let spawned = match &mut slot.host {
             Some(host) => host.run(&slot.places.disk, command, spawn),
             None => spawn(command),
         };
-        let child = child.map_err(failed(format!("cannot start the process `{program}`")))?;
+        let (child, namespace) = spawned.map_err(failed(format!("cannot start the process `{program}`")))?;
 
         let pid = child.id();
         slot.starts = start;
         slot.supervisor.iter_mut().for_each(restarts::Supervisor::on_start);
-        slot.running = Some(Running { pid, start, shutdown_start: None, may_fail: false, log_start, sidecar_status });
+        slot.running =
+            Some(Running { pid, start, shutdown_start: None, may_fail: false, log_start, sidecar_status, namespace });
         drop(slots);
         child_sender.send(child).expect("the thread is waiting for the child");
         Ok(pid)
@@ -478,8 +490,9 @@ impl Nodes {
         slot.collect_sidecar_failures(node);
         slot.supervisor.iter_mut().filter(|_| ends).for_each(|supervisor| supervisor.hold(signal));
         let running = slot.running.as_mut().ok_or(ProcessError::NotRunning(node))?;
-        if ends {
-            running.shutdown_start.get_or_insert_with(|| logs::position(&slot.places.log));
+        if ends && running.shutdown_start.is_none() {
+            running.shutdown_start = Some(logs::position(&slot.places.log));
+            running.namespace.iter().for_each(PidNamespace::forget_orphans);
         }
         if signal == self.shared.place.stop_signal_of(node) {
             exits::stop_wrapper(running.pid, signal);
@@ -580,8 +593,10 @@ impl Shared {
         let has_crashed = |status: &ExitStatus| is_crash(&status.to_string(), || &last_output);
 
         // The stop signal may have killed a wrapper script, whose server then crashed.
-        let was_stopped = status.signal() == Some(self.place.stop_signal_of(node) as i32);
-        let status = exits::reap_orphans(pid).into_iter().filter(|_| was_stopped).find(has_crashed).unwrap_or(status);
+        let was_stopped = shutdown_start.is_some() && status.signal() == Some(self.place.stop_signal_of(node) as i32);
+        let namespace = slot.running.as_mut().and_then(|running| running.namespace.take());
+        let orphans = namespace.map_or_else(|| exits::reap_orphans(pid), PidNamespace::finish);
+        let status = orphans.into_iter().filter(|_| was_stopped).find(has_crashed).unwrap_or(status);
         let classified = LazyCell::new(|| {
             let output = log::read_range(&log, log_range.clone());
             let output = CrashLog::new(&output);

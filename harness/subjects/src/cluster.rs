@@ -96,6 +96,10 @@ impl hearsay_sandbox::Place for NodeNamespaces {
         self.0.spawn_in_node(node, command)
     }
 
+    fn network(&self) -> Option<&Network> {
+        Some(&self.0)
+    }
+
     fn processes(&self, node: NodeId) -> Vec<u32> {
         self.0.processes_in_node(node)
     }

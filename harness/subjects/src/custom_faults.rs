@@ -53,7 +53,8 @@ impl SubjectOperator {
         arguments: &[String],
         output: &Output,
     ) -> io::Result<Option<ExitStatus>> {
-        let arguments = with_pid(arguments, self.nodes.pid(node))
+        let pid = if fault.run_on == RunOn::Node { self.nodes.pid_on_node(node) } else { self.nodes.pid(node) };
+        let arguments = with_pid(arguments, pid)
             .ok_or_else(|| io::Error::other(format!("it uses `{{pid}}`, but {node} is not running")))?;
         let _request = (fault.run_on != RunOn::Node).then(|| self.endpoints.network.harness_request());
         let child = if fault.run_on == RunOn::Node {

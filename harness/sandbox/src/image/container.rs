@@ -8,7 +8,7 @@ use hearsay_plan::Subject;
 use hearsay_plan::subject::{Role, StopSignal};
 use serde::Deserialize;
 
-use super::Image;
+use super::{Image, NOBODY, User};
 
 /// The settings of an image that a runtime bundle does not preserve.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -32,7 +32,8 @@ impl Image {
 
         match role.and_then(|role| role.user.as_ref()) {
             Some(user) => self.set_user(user)?,
-            None if subject.not_root || self.process.user.uid != 0 => {}
+            None if self.process.user.uid != 0 => {}
+            None if subject.not_root => self.process.user = User { uid: NOBODY.0, gid: NOBODY.1 },
             None => self.adopt_user_of_script(subject),
         }
         Ok(self)

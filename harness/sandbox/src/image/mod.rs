@@ -28,6 +28,7 @@ use serde::Deserialize;
 pub use cache::{ImageError, cached, fetch, fetch_for};
 pub use root::ImageRoot;
 pub(crate) use root::NOBODY;
+pub(crate) use users::become_user;
 
 /// The file in a bundle that holds the `config` section of the image.
 const DECLARED_FILE: &str = "image.json";

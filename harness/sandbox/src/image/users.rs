@@ -5,9 +5,12 @@
 //! the script meant for root still work.
 
 use std::fs;
+use std::io;
 use std::path::Path;
 
 use hearsay_plan::Subject;
+use nix::sched::{CloneFlags, unshare};
+use nix::unistd::{Gid, Uid};
 
 use super::{Image, User};
 
@@ -78,6 +81,17 @@ impl Image {
         fs::metadata(&path).ok().filter(|found| found.is_file() && found.len() <= TEXT_BYTES_MAX)?;
         fs::read_to_string(path).ok()
     }
+}
+
+/// Enters a nested user namespace, in which this process has other IDs and still owns its files.
+pub(crate) fn become_user((uid, gid): (u32, u32)) -> io::Result<()> {
+    let outer_uid = Uid::effective();
+    let outer_gid = Gid::effective();
+    unshare(CloneFlags::CLONE_NEWUSER)?;
+
+    fs::write("/proc/self/setgroups", "deny")?;
+    fs::write("/proc/self/uid_map", format!("{uid} {outer_uid} 1"))?;
+    fs::write("/proc/self/gid_map", format!("{gid} {outer_gid} 1"))
 }
 
 /// Returns the words of a shell script that may name a user to whom it switches.

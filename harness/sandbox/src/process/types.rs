@@ -21,6 +21,13 @@ pub trait Place: Send + Sync {
     /// Starts a command as the given node.
     fn spawn(&self, node: NodeId, command: Command) -> io::Result<Child>;
 
+    /// Returns the network in which [`Place::spawn`] starts processes. Without it, a node that runs an image
+    /// has no PID namespace of its own.
+    #[doc(hidden)]
+    fn network(&self) -> Option<&Network> {
+        None
+    }
+
     /// Returns all processes of a node, including those that left its process group. They are
     /// killed and paused with the node.
     fn processes(&self, _node: NodeId) -> Vec<u32> {
@@ -52,6 +59,10 @@ pub trait Place: Send + Sync {
 impl Place for Network {
     fn spawn(&self, node: NodeId, command: Command) -> io::Result<Child> {
         self.spawn_in_node(node, command)
+    }
+
+    fn network(&self) -> Option<&Network> {
+        Some(self)
     }
 }
 
