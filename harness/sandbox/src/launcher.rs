@@ -13,7 +13,7 @@
 
 use std::convert::Infallible;
 use std::ffi::{OsStr, OsString};
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
@@ -23,6 +23,7 @@ use nix::sched::{CloneFlags, setns};
 use nix::unistd::{chroot, syncfs};
 use serde::{Deserialize, Serialize};
 
+use crate::host::skip_calls_for_other_users;
 use crate::image::{ImageRoot, NOBODY, become_user};
 use crate::mounts::context;
 use crate::process::sidecars::{LAUNCH_FAILED, STATUS_VARIABLE};
@@ -67,6 +68,9 @@ pub struct Launcher {
     /// The root directory of the image, and the working directory in it.
     root: Option<(PathBuf, PathBuf)>,
     user: Option<(u32, u32)>,
+    /// Whether the programs run in an image that has only one user.
+    #[serde(default)]
+    has_one_user: bool,
 }
 
 impl Launcher {
@@ -75,6 +79,7 @@ impl Launcher {
         Launcher {
             root: image.map(|image| (image.path(), image.working_directory())),
             user: image.and_then(ImageRoot::user).or(not_root.then_some(NOBODY)),
+            has_one_user: image.is_some_and(ImageRoot::has_one_user),
         }
     }
 
@@ -106,6 +111,7 @@ impl Launcher {
 
     /// Replaces this process with a program.
     fn execute(&self, program: &OsStr, arguments: &[OsString]) -> io::Result<Infallible> {
+        skip_earlier_process_ids();
         if let Some(user) = self.user
             && !self.join_user_of_init()
         {
@@ -114,6 +120,9 @@ impl Launcher {
         if let Some((root, directory)) = &self.root {
             chroot(root).map_err(context("cannot enter the image"))?;
             std::env::set_current_dir(directory).map_err(context(directory.display()))?;
+            if self.has_one_user {
+                skip_calls_for_other_users(self.user.is_none());
+            }
         }
 
         let is_internal =
@@ -161,6 +170,17 @@ pub(crate) fn resume() {
         None => writeln!(io::stderr(), "{message}"),
     };
     std::process::exit(CANNOT_RUN);
+}
+
+/// Keeps the children of this process from getting the IDs that they had before a restart. A stale PID file
+/// could otherwise name a health check, and the server would refuse to start.
+fn skip_earlier_process_ids() {
+    // This `/proc` shows the IDs of the sandbox, which grow at least as fast as those of a node's namespace.
+    let in_sandbox = fs::read_link("/proc/self").ok().and_then(|link| link.to_str()?.parse::<u32>().ok());
+    if let Some(pid) = in_sandbox.filter(|pid| *pid > std::process::id()) {
+        // Some kernels lack this setting. IDs then repeat, as they do in Docker.
+        let _ = fs::write("/proc/sys/kernel/ns_last_pid", pid.to_string());
+    }
 }
 
 /// Returns the variables that carry the name and the value of one of the subject's variables.

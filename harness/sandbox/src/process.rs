@@ -250,7 +250,7 @@ impl Nodes {
             Ok((spawn_in(namespace.as_ref(), place, node, command)?, namespace))
         };
         let spawned = match &mut slot.host {
-            Some(host) => host.run(&slot.places.disk, command, spawn),
+            Some(host) => host.run(&slot.places.disk, &slot.places.log, command, spawn),
             None => spawn(command),
         };
         let (child, namespace) = spawned.map_err(failed(format!("cannot start the process `{program}`")))?;
@@ -610,6 +610,7 @@ impl Shared {
         let running = slot.running.take();
         let asked = shutdown_start.is_some();
         let launch_failure = running.as_ref().and_then(|running| running.sidecar_status.as_ref()?.launch_failure());
+        let launch_failure = launch_failure.or_else(|| slot.host.as_ref()?.launch_failure());
         slot.last = Some((start, pid, status));
         let may_end = slot.may_end || (!status.success() && running.is_some_and(|running| running.may_fail));
         // The final shutdown reports its crashes itself.

@@ -39,6 +39,12 @@ pub(crate) fn threads(pid: u32) -> io::Result<Threads> {
     }
 }
 
+/// Returns the parent of a process or thread.
+pub(crate) fn parent(pid: u32) -> Option<u32> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    status.lines().find_map(|line| line.strip_prefix("PPid:")?.trim().parse().ok())
+}
+
 /// Returns whether a process ignores a signal.
 pub(crate) fn ignores(pid: u32, signal: Signal) -> bool {
     is_in_mask(pid, "SigIgn:", signal)

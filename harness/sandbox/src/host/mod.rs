@@ -22,6 +22,7 @@ pub(crate) mod names;
 mod seccomp;
 mod sync_calls;
 mod temporary;
+mod user_calls;
 
 use std::fs::{self, File};
 use std::io;
@@ -37,6 +38,9 @@ use crate::image::ImageRoot;
 use crate::inside::Sandbox;
 use crate::mounts::{bind, context};
 use crate::node_disk::DiskPlace;
+use user_calls::UserSwitches;
+
+pub(crate) use seccomp::skip_calls_for_other_users;
 
 /// The directory in the sandbox's scratch space that contains the mount points of all FUSE disks.
 const DISKS: &str = "disks";
@@ -56,6 +60,8 @@ pub(crate) struct Host {
     sync_filter: Option<mpsc::Sender<()>>,
     /// The container image that is mounted for the next start.
     pub(crate) image: Option<ImageRoot>,
+    /// Present if root is the only user of the most recent start.
+    switches: Option<Arc<UserSwitches>>,
 }
 
 impl Host {
@@ -68,12 +74,18 @@ impl Host {
             sync_problem: Arc::default(),
             sync_filter: None,
             image: None,
+            switches: None,
         }
     }
 
     /// Returns the directory that holds this machine's files in the sandbox's scratch space.
     pub(crate) fn directory(&self) -> PathBuf {
         self.scratch.join("hosts").join(self.node.to_string())
+    }
+
+    /// Returns the reason why the server of the most recent start never ran, if its user is the cause.
+    pub(crate) fn launch_failure(&self) -> Option<String> {
+        self.switches.as_ref()?.launch_failure()
     }
 
     /// Makes the next start a boot, which resets the temporary directories and the IPC objects.
@@ -93,10 +105,14 @@ impl Host {
     pub(crate) fn run<T: Send>(
         &mut self,
         disk: &DiskPlace,
+        log: &Path,
         command: Command,
         spawn: impl FnOnce(Command) -> io::Result<T> + Send,
     ) -> io::Result<T> {
         self.sync_filter = None;
+        let has_only_root = self.image.as_ref().is_some_and(|root| root.has_one_user() && root.user().is_none());
+        self.switches = has_only_root.then(|| Arc::new(UserSwitches::new(log)));
+
         let enter = |host: &mut Host, command: &mut Command| match disk {
             // A trigger that held the creation of a volume would block the start, and with it the fault.
             DiskPlace::Served(served) => served.unobserved(|| host.enter(disk, command)),
@@ -124,7 +140,7 @@ impl Host {
         spawn: impl FnOnce(Command) -> io::Result<T> + Send,
     ) -> io::Result<T> {
         // The server starts here, so that its threads have neither the namespaces nor the filter.
-        let interceptor = sync_calls::Interceptor::start(disk, Arc::clone(&self.sync_problem))?;
+        let interceptor = sync_calls::Interceptor::start(disk, Arc::clone(&self.sync_problem), self.switches.clone())?;
         let (filter, released) = mpsc::channel();
         // Later commands, such as those of custom faults, are too many to get a thread each.
         self.sync_filter.get_or_insert(filter);
@@ -228,6 +244,11 @@ pub(crate) fn prepare_disk_directory(scratch: &Path) -> io::Result<()> {
 /// Sets up a machine without starting a process. Returns why it cannot intercept `sync`, if so.
 pub(crate) fn probe(sandbox: &Sandbox) -> io::Result<Option<String>> {
     let mut host = Host::new(sandbox, NodeId(1));
-    host.run(&DiskPlace::Plain(sandbox.scratch().to_owned()), Command::new("true"), |_| Ok(()))?;
+    host.run(
+        &DiskPlace::Plain(sandbox.scratch().to_owned()),
+        Path::new("/dev/null"),
+        Command::new("true"),
+        |_| Ok(()),
+    )?;
     Ok(host.sync_problem(true).map(str::to_owned))
 }

@@ -1,13 +1,17 @@
-//! A seccomp filter that hands `sync` and `syncfs` to a listener; see seccomp_unotify(2).
+//! The seccomp filters of a node.
 //!
-//! The filter works on system calls, so it also covers statically linked programs. Child processes
-//! inherit it. It allows every other call.
+//! One filter hands `sync`, `syncfs` and optionally changes of the user to a listener; see
+//! seccomp_unotify(2). Another [skips the calls that need a second user](super::user_calls).
+//!
+//! The filters work on system calls, so they also cover statically linked programs. Child processes
+//! inherit them. They allow every other call.
 
+pub(crate) use supported::skip_calls_for_other_users;
 pub(super) use supported::{Call, Listener};
 
 /// The result of waiting for a call.
 pub(super) enum Event {
-    /// A thread waits in `sync` or `syncfs`.
+    /// A thread waits in an intercepted call.
     Call(Call),
     /// A signal interrupted a call before the listener received it.
     Interrupted,
@@ -24,13 +28,32 @@ mod supported {
     use nix::libc::{self, BPF_ABS, BPF_JEQ, BPF_JMP, BPF_K, BPF_LD, BPF_RET, BPF_W, sock_filter};
     use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
     use seccompy::bpf::Architecture;
-    use seccompy::{FilterWithListenerFlags, ReceiveNotificationError, SeccompNotif, SetFilterError};
+    use seccompy::{FilterFlags, FilterWithListenerFlags, ReceiveNotificationError, SeccompNotif, SetFilterError};
 
     use super::Event;
 
     /// The offsets of the system call number and the architecture in `struct seccomp_data`.
     const NUMBER_OFFSET: u32 = 0;
     const ARCHITECTURE_OFFSET: u32 = 4;
+    /// The offset of the lower half of the first argument.
+    const FIRST_ARGUMENT_OFFSET: u32 = 16;
+
+    /// The calls that change the owner of a file or the groups of a process.
+    const OWNER_CALLS: &[libc::c_long] = &[
+        #[cfg(target_arch = "x86_64")]
+        libc::SYS_chown,
+        #[cfg(target_arch = "x86_64")]
+        libc::SYS_lchown,
+        libc::SYS_fchown,
+        libc::SYS_fchownat,
+        libc::SYS_setgroups,
+        libc::SYS_setgid,
+        libc::SYS_setregid,
+        libc::SYS_setresgid,
+    ];
+    /// The calls whose first argument is the new real user, or [`UNCHANGED_ID`].
+    const USER_CALLS: &[libc::c_long] = &[libc::SYS_setuid, libc::SYS_setreuid, libc::SYS_setresuid];
+    const UNCHANGED_ID: u32 = u32::MAX;
 
     /// The system call numbers of one architecture.
     struct Abi {
@@ -59,6 +82,12 @@ mod supported {
             self.0.pid
         }
 
+        /// Returns the requested user, if the call changes the user.
+        pub(in crate::host) fn user(&self) -> Option<u32> {
+            let data = self.0.data;
+            (data.arch == ABIS[0].architecture && USER_CALLS.contains(&data.nr.into())).then_some(data.args[0] as u32)
+        }
+
         /// Returns the argument of `syncfs`, or `None` if the call is `sync`.
         pub(in crate::host) fn descriptor(&self) -> Option<i32> {
             let data = self.0.data;
@@ -76,7 +105,7 @@ mod supported {
 
     impl Listener {
         /// Installs the filter in the calling thread only. The error is the reason for a refusal.
-        pub(in crate::host) fn install() -> Result<Listener, String> {
+        pub(in crate::host) fn install(includes_users: bool) -> Result<Listener, String> {
             let install = |is_interruptible: bool| {
                 // Without `spec_allow`, some kernels slow the node down with Spectre mitigations.
                 let flags = FilterWithListenerFlags {
@@ -84,7 +113,7 @@ mod supported {
                     ignore_non_fatal_signals: !is_interruptible,
                     ..FilterWithListenerFlags::default()
                 };
-                let descriptor = seccompy::set_filter_with_listener(flags, &program())?;
+                let descriptor = seccompy::set_filter_with_listener(flags, &program(includes_users))?;
                 Ok(Listener { descriptor, is_interruptible })
             };
             install(false).or_else(|_| install(true)).map_err(|error| match error {
@@ -132,12 +161,26 @@ mod supported {
         }
     }
 
-    /// Returns the BPF program of the filter. A jump skips the given number of instructions.
-    fn program() -> Vec<sock_filter> {
-        let instruction = |code: u32, k, jt, jf| sock_filter { code: code as u16, jt, jf, k };
-        let load = |offset| instruction(BPF_LD | BPF_W | BPF_ABS, offset, 0, 0);
-        let jump = |value, if_equal, otherwise| instruction(BPF_JMP | BPF_JEQ | BPF_K, value, if_equal, otherwise);
-        let decide = |action| instruction(BPF_RET | BPF_K, action, 0, 0);
+    /// Makes changes of owners and groups succeed without an effect, in the calling thread only. The thread
+    /// must already be inside its image.
+    pub(crate) fn skip_calls_for_other_users(is_root: bool) {
+        // The error number 0 means success.
+        let skip = decide(libc::SECCOMP_RET_ERRNO);
+        let mut program = on_calls(OWNER_CALLS, &[skip]);
+        program.extend(match is_root {
+            // A change of the real user is left to the listener.
+            true => on_calls(USER_CALLS, &[load(FIRST_ARGUMENT_OFFSET), jump(UNCHANGED_ID, 0, 1), skip]),
+            // `chroot --userspec USER /` is one of the ways to leave root.
+            false => on_calls(&[libc::SYS_chroot], &[skip]),
+        });
+        program.push(decide(libc::SECCOMP_RET_ALLOW));
+
+        // Without the filter, only a program that makes these calls fails, and it says why.
+        let _ = seccompy::set_filter(FilterFlags { spec_allow: true, ..FilterFlags::default() }, &program);
+    }
+
+    /// Returns the BPF program of the listener's filter.
+    fn program(includes_users: bool) -> Vec<sock_filter> {
         let checks = ABIS.iter().flat_map(|abi| {
             [
                 load(ARCHITECTURE_OFFSET),
@@ -148,7 +191,31 @@ mod supported {
                 decide(libc::SECCOMP_RET_USER_NOTIF),
             ]
         });
-        checks.chain([decide(libc::SECCOMP_RET_ALLOW)]).collect()
+        let users = on_calls(if includes_users { USER_CALLS } else { &[] }, &[decide(libc::SECCOMP_RET_USER_NOTIF)]);
+        checks.chain(users).chain([decide(libc::SECCOMP_RET_ALLOW)]).collect()
+    }
+
+    /// Returns instructions that execute `body` for some calls of the native architecture.
+    fn on_calls(numbers: &[libc::c_long], body: &[sock_filter]) -> Vec<sock_filter> {
+        let length = body.len() as u8;
+        let check = |&number: &libc::c_long| {
+            let architecture = [load(ARCHITECTURE_OFFSET), jump(ABIS[0].architecture, 0, length + 2)];
+            [&architecture, &[load(NUMBER_OFFSET), jump(number as u32, 0, length)], body].concat()
+        };
+        numbers.iter().flat_map(check).collect()
+    }
+
+    fn load(offset: u32) -> sock_filter {
+        sock_filter { code: (BPF_LD | BPF_W | BPF_ABS) as u16, jt: 0, jf: 0, k: offset }
+    }
+
+    /// Compares the loaded value, and skips the given number of instructions.
+    fn jump(value: u32, if_equal: u8, otherwise: u8) -> sock_filter {
+        sock_filter { code: (BPF_JMP | BPF_JEQ | BPF_K) as u16, jt: if_equal, jf: otherwise, k: value }
+    }
+
+    fn decide(action: u32) -> sock_filter {
+        sock_filter { code: (BPF_RET | BPF_K) as u16, jt: 0, jf: 0, k: action }
     }
 }
 
@@ -160,6 +227,10 @@ mod supported {
     pub(in crate::host) enum Call {}
 
     impl Call {
+        pub(in crate::host) fn user(&self) -> Option<u32> {
+            match *self {}
+        }
+
         pub(in crate::host) fn thread(&self) -> u32 {
             match *self {}
         }
@@ -169,12 +240,14 @@ mod supported {
         }
     }
 
+    pub(crate) fn skip_calls_for_other_users(_: bool) {}
+
     pub(in crate::host) struct Listener {
         pub(in crate::host) is_interruptible: bool,
     }
 
     impl Listener {
-        pub(in crate::host) fn install() -> Result<Listener, String> {
+        pub(in crate::host) fn install(_: bool) -> Result<Listener, String> {
             Err("Hearsay intercepts system calls only on x86-64 and AArch64".to_owned())
         }
 

@@ -16,6 +16,7 @@ use std::sync::{Arc, OnceLock, Weak, mpsc};
 use nix::errno::Errno;
 
 use super::seccomp::{Call, Event, Listener};
+use super::user_calls::UserSwitches;
 use crate::disk::Disk;
 use crate::node_disk::DiskPlace;
 use crate::procfs;
@@ -25,21 +26,28 @@ pub(super) const INTERRUPTED: &str = "a signal interrupted one of these calls be
 /// A server for the calls of one start of a node. It waits for a filter to be attached.
 pub(super) struct Interceptor {
     listener: mpsc::Sender<Listener>,
+    includes_users: bool,
     problem: Arc<OnceLock<String>>,
 }
 
 impl Interceptor {
     /// Starts the server's thread. `problem` receives the reason if a call may have had no effect.
-    pub(super) fn start(disk: &DiskPlace, problem: Arc<OnceLock<String>>) -> io::Result<Interceptor> {
+    /// A process can have only one listener, so the server also passes changes of the user to `switches`.
+    pub(super) fn start(
+        disk: &DiskPlace,
+        problem: Arc<OnceLock<String>>,
+        switches: Option<Arc<UserSwitches>>,
+    ) -> io::Result<Interceptor> {
         let disk = match disk {
             DiskPlace::Served(disk) => Arc::downgrade(disk),
             DiskPlace::Plain(_) => Weak::new(),
         };
         let (sender, receiver) = mpsc::channel();
-        let interceptor = Interceptor { listener: sender, problem: Arc::clone(&problem) };
+        let interceptor =
+            Interceptor { listener: sender, includes_users: switches.is_some(), problem: Arc::clone(&problem) };
         std::thread::Builder::new().name("sync-calls".to_owned()).spawn(move || {
             if let Ok(listener) = receiver.recv() {
-                Arc::new(Server { listener, disk, problem }).run();
+                Arc::new(Server { listener, disk, problem, switches }).run();
             }
         })?;
         Ok(interceptor)
@@ -51,7 +59,7 @@ impl Interceptor {
     /// therefore uses the filter until the sender of `released` is dropped, so that an interruption is
     /// recognized even if the node exits at once.
     pub(super) fn attach_to_this_thread(self, released: mpsc::Receiver<()>) -> io::Result<()> {
-        match Listener::install() {
+        match Listener::install(self.includes_users) {
             Ok(listener) => drop(self.listener.send(listener)),
             Err(reason) => drop(self.problem.set(reason)),
         }
@@ -63,6 +71,7 @@ struct Server {
     listener: Listener,
     /// The node's disk. The reference is empty for a plain directory, which needs no sync.
     disk: Weak<Disk>,
+    switches: Option<Arc<UserSwitches>>,
     problem: Arc<OnceLock<String>>,
 }
 
@@ -90,6 +99,11 @@ impl Server {
     }
 
     fn execute(&self, call: Call) {
+        if let Some((switches, uid)) = self.switches.as_ref().zip(call.user()) {
+            self.listener.finish(call, switches.answer(call.thread(), uid));
+            return;
+        }
+
         let result = self.sync(call);
         // `sync` cannot report errors.
         let returned = if call.descriptor().is_some() { result } else { Ok(()) };

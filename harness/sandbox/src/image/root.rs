@@ -101,6 +101,12 @@ impl ImageRoot {
         (uid != 0).then_some((uid, gid))
     }
 
+    /// Returns whether all processes and files of the node belong to one user.
+    pub(crate) fn has_one_user(&self) -> bool {
+        let is_unprivileged = || fs::read_to_string("/proc/self/setgroups").is_ok_and(|text| text.trim() == "deny");
+        self.user().is_some() || is_unprivileged()
+    }
+
     /// Returns the image.
     pub fn image(&self) -> &Image {
         &self.image

@@ -18,7 +18,7 @@ use super::{Image, User};
 const SWITCHING_PROGRAMS: [&str; 2] = ["gosu", "su-exec"];
 /// The options with which `setpriv` and `chroot` take a user.
 const SWITCHING_OPTIONS: [&str; 2] = ["--reuid", "--userspec"];
-/// Replaces a switching program, which would fail even for the current user.
+/// Replaces a switching program, which would fail for any other user.
 pub(super) const SWITCH_SCRIPT: &str = "#!/bin/sh\nshift\nexec \"$@\"\n";
 const TEXT_BYTES_MAX: u64 = 1 << 20;
 /// The number of words of a command that may name the script, as in `tini -g -- entry.sh`.
