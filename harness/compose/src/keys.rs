@@ -10,7 +10,7 @@ use serde_json::Value;
 pub(crate) type Omitted = BTreeMap<String, String>;
 
 /// Explanations for the keys whose paths begin with these prefixes.
-const EXPLANATIONS: [(&str, &str); 10] = [
+const EXPLANATIONS: [(&str, &str); 11] = [
     ("build.", "run `docker compose build` first, or set the image's parameter"),
     ("deploy.restart_policy.", "Hearsay uses its own delays and limits"),
     ("extra_hosts", "only the names of nodes resolve"),
@@ -19,11 +19,10 @@ const EXPLANATIONS: [(&str, &str); 10] = [
     ("networks.", "all nodes share one network, whose addresses Hearsay assigns"),
     ("ports.", "clients reach every port at the service's name, not at localhost"),
     ("stop_grace_period", "set `stop_timeout` for the whole subject"),
-    ("tmpfs", TMPFS),
-    ("volumes_from", "nodes cannot share files"),
+    ("read_only", "the image's files are writable"),
+    ("tty", "the standard input stays open, but it is not a terminal"),
+    ("volumes_from", "only the volumes that a running service lists itself are shared"),
 ];
-
-pub(crate) const TMPFS: &str = "the directory is not created, and a restart does not empty it";
 
 /// Consumes the value at a JSON pointer if `read` accepts it.
 pub(crate) fn take<T>(parent: &mut Value, pointer: &str, read: impl FnOnce(&Value) -> Option<T>) -> Option<T> {

@@ -12,6 +12,7 @@ mod normalize;
 mod project;
 mod role;
 mod service;
+mod sources;
 mod storage;
 mod subject;
 #[cfg(test)]

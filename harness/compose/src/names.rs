@@ -26,10 +26,16 @@ pub(crate) fn convert(project: &str, config: &mut Value, roles: &mut [Role]) {
         let mut names = take_names(role);
         names.extend(links.remove(&role.service).into_iter().flatten().map(|alias| ("links", alias)));
 
+        // Compose names the containers itself, unless the service does.
+        let container = format!("{project}-{}", role.service).to_ascii_lowercase();
+        if names.iter().all(|(key, _)| *key != "container_name") && is_host_name(&format!("{container}-{}", role.nodes))
+        {
+            role.hostnames.insert(format!("{container}-{{replica}}"));
+        }
+
         // Docker also resolves these names. They are rarely used, so only mentioned ones are kept.
-        let mut implicit: Vec<String> = networks.iter().map(|network| format!("{}.{network}", role.service)).collect();
-        implicit.extend((role.nodes == 1).then(|| format!("{project}-{}-1", role.service)));
-        names.extend(implicit.into_iter().filter(|name| all_text.contains(name)).map(|name| ("name", name)));
+        let implicit = networks.iter().map(|network| format!("{}.{network}", role.service));
+        names.extend(implicit.filter(|name| all_text.contains(name)).map(|name| ("name", name)));
 
         for (key, name) in names {
             add_host_name(role, key, name);
@@ -121,14 +127,16 @@ fn take_names(role: &mut Role) -> Vec<(&'static str, String)> {
     names
 }
 
-fn add_host_name(role: &mut Role, key: &str, name: String) {
-    let lowercase = name.to_ascii_lowercase();
-    let is_label = |label: &str| {
+fn is_host_name(name: &str) -> bool {
+    name.split('.').all(|label| {
         (1..64).contains(&label.len())
             && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
-    };
+    })
+}
 
-    if is_sandbox_host(&lowercase) || !name.split('.').all(is_label) {
+fn add_host_name(role: &mut Role, key: &str, name: String) {
+    let lowercase = name.to_ascii_lowercase();
+    if is_sandbox_host(&lowercase) || !is_host_name(&name) {
         role.omit(format!("{key}[{name}]"), format!("the host name is reserved or invalid; use `{}`", role.name));
     } else if key == "hostname" && role.nodes == 1 {
         role.hostname = Some(name);

@@ -39,6 +39,10 @@ fn convert_process(role: &mut Role) {
     role.command = take(keys, "/command", texts);
     role.working_dir = take(keys, "/working_dir", text);
     role.user = take(keys, "/user", text);
+    // A terminal keeps the input open too.
+    role.stdin_open = take_equal(keys, "/stdin_open", true) || keys["tty"] == true;
+    // Every node has an init process.
+    take_equal(keys, "/init", true);
     role.stop_signal =
         take(keys, "/stop_signal", |signal| match signal.as_str()?.to_ascii_uppercase().trim_start_matches("SIG") {
             "INT" | "2" => Some("SIGINT"),
@@ -108,7 +112,7 @@ fn convert_readiness(role: &mut Role) {
 
     let has_own_command = role.command.is_some() || role.entrypoint.is_some();
     let may_be_job = !role.depends_on.is_empty() || (has_own_command && role.health_check.is_none());
-    if may_be_job && ports.is_empty() && role.restart != Some("always") {
+    if may_be_job && !role.stdin_open && ports.is_empty() && role.restart != Some("always") {
         role.notes.push("if the service is meant to run once and exit, add `job: true`".to_owned());
     }
 }

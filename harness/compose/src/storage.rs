@@ -4,20 +4,13 @@
 //! A bind mount can be either, so the state of its source decides.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::keys::{TMPFS, add_remainder, entries, take, take_equal, text};
+use crate::keys::{add_remainder, entries, take, take_equal, text, texts};
 use crate::role::Role;
-
-/// One service's use of a named volume or of a path on the host.
-struct Use {
-    service: String,
-    source: PathBuf,
-    writes: bool,
-}
+use crate::sources::{SharedVolume, Source, Uses, inherit_volumes};
 
 /// Returns the names and contents of the files to write for inline configs.
 pub(crate) fn convert(config: &mut Value, roles: &mut [Role], directory: &Path) -> BTreeMap<String, String> {
@@ -27,8 +20,10 @@ pub(crate) fn convert(config: &mut Value, roles: &mut [Role], directory: &Path) 
         take_equal(volume, "/driver", "local");
     }
 
-    let uses: Vec<Use> = roles.iter().flat_map(uses).collect();
+    inherit_volumes(roles);
+    let uses = Uses::of(roles);
     for role in roles.iter_mut() {
+        convert_tmpfs(role);
         convert_entries(role, "volumes", "/target", |role, target, entry| {
             convert_volume(role, target, entry, &uses, &directory)
         });
@@ -43,6 +38,8 @@ pub(crate) fn convert(config: &mut Value, roles: &mut [Role], directory: &Path) 
                 let source = sources.get(name).ok_or("save the value in a file, and add the file to `mounts`")?;
                 let target = if target.starts_with('/') { target } else { format!("{base}{target}") };
                 let exists = files.contains_key(source) || resolve(&directory.join(source)).exists();
+                // Compose mounts a file read-only, but copies inline content.
+                role.read_only.extend((!files.contains_key(source)).then(|| target.clone()));
                 add_mount(role, target, source.clone(), exists);
                 Ok(())
             });
@@ -69,57 +66,64 @@ fn convert_entries(
     }
 }
 
-fn uses(role: &Role) -> impl Iterator<Item = Use> {
-    role.keys["volumes"].as_array().into_iter().flatten().filter_map(|entry| {
-        let source = PathBuf::from(entry["source"].as_str()?);
-        Some(Use { service: role.service.clone(), source, writes: entry["read_only"] != true })
-    })
+fn convert_tmpfs(role: &mut Role) {
+    let read = |value: &Value| texts(value).or_else(|| Some(vec![text(value)?]));
+    for entry in take(&mut role.keys, "/tmpfs", read).unwrap_or_default() {
+        let (target, options) = entry.split_once(':').unwrap_or((&entry, ""));
+        role.tmpfs.insert(target.trim_end_matches('/').to_owned());
+        if !options.is_empty() {
+            role.omit(format!("tmpfs[{target}]"), "the directory is created, but without its options");
+        }
+    }
 }
 
 fn convert_volume(
     role: &mut Role,
     target: &str,
     entry: &mut Value,
-    uses: &[Use],
+    uses: &Uses,
     directory: &Path,
 ) -> Result<(), &'static str> {
-    let kind = take(entry, "/type", text).unwrap_or_default();
-    let source = take(entry, "/source", text).map(PathBuf::from);
+    let source = Source::take(entry);
+    let is_read_only = take_equal(entry, "/read_only", true);
     let target = target.trim_end_matches('/').to_owned();
-    let writes = entry["read_only"] != true;
-    take_equal(entry, "/bind/create_host_path", true);
+    if !target.starts_with('/') {
+        return Err("the target must be an absolute path below /");
+    }
 
-    let is_shared = source.as_ref().is_some_and(|source| {
-        let overlaps = |other: &&Use| other.source.starts_with(source) || source.starts_with(&other.source);
-        let mut others = uses.iter().filter(|other| other.service != role.service || role.nodes > 1).filter(overlaps);
-        others.any(|other| writes || other.writes)
-    });
-
-    match (kind.as_str(), source) {
-        _ if !target.starts_with('/') => return Err("the target must be an absolute path below /"),
-        ("tmpfs", _) => return Err(TMPFS),
-        ("bind", Some(source)) if is_system_resource(&source) => {
-            return Err("the host's sockets, devices and system directories are not available");
+    let source = source?;
+    role.read_only.extend(is_read_only.then(|| target.clone()));
+    if uses.is_inside_mount_of_other(&source, role) {
+        role.notes.push(format!("the services that mount a parent directory do not see the files in {target}"));
+    }
+    match &source {
+        Source::Memory => drop(role.tmpfs.insert(target)),
+        Source::Anonymous => drop(role.volumes.insert(target)),
+        Source::Volume(_) => add_volume(role, target, uses.shared_volume(&source)),
+        Source::FreshDirectory(_) if uses.is_written(&source) => {
+            role.notes.push(format!("{target} became a volume, because its host directory is missing or empty"));
+            add_volume(role, target, uses.shared_volume(&source));
         }
-        ("bind", Some(source)) if !(writes || is_shared) || !is_fresh_directory(&source) => {
-            // The host's copy never changes, which is the purpose of `read_only`.
-            take_equal(entry, "/read_only", true);
-            add_mount(role, target.clone(), relative(&source, directory), source.exists());
-            if !source.is_dir() {
-                return Ok(());
-            }
-            if writes {
+        Source::FreshDirectory(path) | Source::HostFiles(path) => {
+            if !is_read_only && path.is_dir() {
                 role.notes.push(format!("disk faults do not affect {target}; if it holds data, move it to `volumes`"));
             }
+            role.shared_mounts.extend((uses.is_shared(&source) && uses.is_written(&source)).then(|| target.clone()));
+            add_mount(role, target, relative(path, directory), path.exists());
         }
-        ("bind", _) => {
-            role.notes.push(format!("{target} became a volume, because its host directory is missing or empty"));
-            role.volumes.insert(target);
-        }
-        ("volume", _) => drop(role.volumes.insert(target)),
-        _ => return Err("this type of mount is not supported"),
     }
-    if is_shared { Err("nodes cannot share files, so each node sees only its own changes") } else { Ok(()) }
+    Ok(())
+}
+
+fn add_volume(role: &mut Role, target: String, shared: Option<SharedVolume>) {
+    let Some(shared) = shared else {
+        role.volumes.insert(target);
+        return;
+    };
+    if shared.has_several_nodes && !role.read_only.contains(&target) {
+        role.notes.push(format!("disk faults do not affect {target}, because several nodes share it"));
+    }
+    role.shared_volumes.insert(target, shared.name);
 }
 
 fn add_mount(role: &mut Role, target: String, source: String, exists: bool) {
@@ -150,24 +154,6 @@ fn take_sources(
         }
     }
     sources
-}
-
-fn is_system_resource(path: &Path) -> bool {
-    path.parent().is_none()
-        || ["/dev", "/proc", "/sys"].iter().any(|prefix| path.starts_with(prefix))
-        || ["/run", "/var/run"].iter().any(|directory| path == Path::new(directory))
-        || path.extension().is_some_and(|extension| extension == "sock")
-        || (path.exists() && !path.is_file() && !path.is_dir())
-}
-
-/// Returns whether a path is an empty directory, or is missing and not named like a file.
-fn is_fresh_directory(path: &Path) -> bool {
-    let is_marker =
-        |entry: fs::DirEntry| [".gitignore", ".gitkeep", ".keep"].iter().any(|name| entry.file_name() == *name);
-    match fs::read_dir(path) {
-        Ok(entries) => entries.flatten().all(is_marker),
-        Err(error) => error.kind() == std::io::ErrorKind::NotFound && path.extension().is_none(),
-    }
 }
 
 /// Returns an absolute path without links or `..`, even if the path does not exist.

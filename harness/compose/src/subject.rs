@@ -46,9 +46,7 @@ fn render_role(role: &Role, block: &mut Block<'_>) {
     }
 
     block.optional("hostname", role.hostname.as_deref());
-    if !role.hostnames.is_empty() {
-        block.list("hostnames", &role.hostnames);
-    }
+    block.set("hostnames", &role.hostnames);
     block.map("depends_on", &role.depends_on);
     block.optional("restart", role.restart);
 
@@ -57,11 +55,18 @@ fn render_role(role: &Role, block: &mut Block<'_>) {
     block.optional("working_dir", role.working_dir.as_deref());
     block.optional("user", role.user.as_deref());
     block.optional("stop_signal", role.stop_signal);
+    if role.stdin_open {
+        block.line("stdin_open: true");
+    }
     block.map("environment", &role.environment);
 
     // Even an empty list puts the volumes that the image declares on the node's disk.
     block.list("volumes", &role.volumes);
+    block.map("shared_volumes", &role.shared_volumes);
     block.map("mounts", &role.mounts);
+    block.set("shared_mounts", &role.shared_mounts);
+    block.set("tmpfs", &role.tmpfs);
+    block.set("read_only", &role.read_only);
 
     role.health_check.iter().for_each(|words| block.list("health_check", words));
     if let Some(port) = role.ready_port {

@@ -86,7 +86,7 @@ fn renamed_services_keep_their_host_names() {
     assert_eq!(names, ["my-db2", "leader-service", "my-db", "n1-service"]);
     assert_contains(
         &project,
-        &["hostname: one", "[db.local, my_db, pg, store]", "[leader, shop-leader-1]", "my-db2: ready"],
+        &["hostname: one", "[db.local, my_db, pg, store]", r#"[leader, "shop-leader-{replica}"]"#, "my-db2: ready"],
     );
     assert_eq!([1, 2, 3].map(|role| omitted(&project, role)), [["links"], ["hostname"], ["name[n1]"]]);
 }
@@ -157,12 +157,44 @@ fn data_becomes_a_volume_and_input_becomes_a_mount() {
 
     let project = convert_in(config, &root.join("new/../test"));
     assert!(!subject::render(&project).contains("does not exist"));
-    assert_contains(&project, &["volumes: [/both, /data, /own]"]);
+    assert_contains(
+        &project,
+        &[
+            "volumes: [/data, /own]",
+            "/both: both",
+            "/replicas: replicas",
+            "tmpfs: [/t]",
+            "read_only: [/run/secrets/key]",
+        ],
+    );
     let mounts = json!({"/conf": "../conf", "/inline": "configs-inline", "/run/secrets/key": "../key"});
     assert_eq!(json!(project.roles[0].mounts), mounts);
     assert_eq!(project.files["configs-inline"], "{node}");
-    assert_eq!(omitted(&project, 0), ["secrets[token]", "volumes[/a.sock]", "volumes[/both]"]);
-    assert_eq!(omitted(&project, 1), ["volumes[/both]", "volumes[/replicas]", "volumes[/t]"]);
+    assert_eq!(omitted(&project, 0), ["secrets[token]", "volumes[/a.sock]"]);
+    assert_eq!(omitted(&project, 1), [""; 0]);
+}
+
+#[test]
+fn entries_with_the_same_source_share_their_files() {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path().canonicalize().unwrap();
+    fs::write(root.join("code"), "").unwrap();
+    let bind = |name: &str, target: &str| json!({"type": "bind", "source": root.join(name), "target": target});
+    let part = json!({"type": "volume", "source": "spool", "target": "/part", "volume": {"subpath": "x"}});
+    let services = json!({
+        "a": {"volumes": [bind("", "/app"), bind("spool", "/out"), {"type": "volume", "target": "/cache"}]},
+        "b": {"volumes_from": ["a:ro"], "volumes": [bind("spool/new", "/out"), part]},
+        "db": {"volumes": [bind("data", "/data"), {"type": "volume", "source": "spool", "target": "/all"}]},
+    });
+    let project = convert_in(json!({"services": services}), &root);
+
+    let expected = json!([
+        {"/cache": "a@2", "/out": "spool-2"},
+        {"/cache": "a@2", "/out": "spool-2/new", "/part": "spool/x"},
+        {"/all": "spool"},
+    ]);
+    assert_eq!(Value::from_iter(project.roles.iter().map(|role| json!(role.shared_volumes))), expected);
+    assert_contains(&project, &["shared_mounts: [/app]", "read_only: [/app, /cache]", "volumes: [/data]"]);
 }
 
 #[test]

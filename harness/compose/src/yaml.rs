@@ -1,6 +1,6 @@
 //! Writes YAML for people to edit: with comments, and with short collections on one line.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const WIDTH: usize = 100;
 
@@ -41,6 +41,13 @@ impl Block<'_> {
         } else {
             self.line(&format!("{key}:"));
             items.iter().for_each(|item| self.line(&format!("  - {item}")));
+        }
+    }
+
+    /// Writes a set unless it is empty.
+    pub(crate) fn set(&mut self, key: &str, items: &BTreeSet<String>) {
+        if !items.is_empty() {
+            self.list(key, items);
         }
     }
 

@@ -5,10 +5,20 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use nix::mount::{MsFlags, mount};
+use nix::sys::statvfs::{FsFlags, statvfs};
 
 /// Makes `source`, including the mounts below it, visible at `target`.
 pub(crate) fn bind(source: &Path, target: &Path) -> io::Result<()> {
     Ok(mount(Some(source), target, None::<&str>, MsFlags::MS_BIND | MsFlags::MS_REC, None::<&str>)?)
+}
+
+/// Makes a mount read-only. The mounts below it, and other mounts of the same files, stay writable.
+pub(crate) fn make_read_only(target: &Path) -> io::Result<()> {
+    // A user namespace cannot lift the restrictions of the host's mounts.
+    let restrictions = statvfs(target)?.flags() & (FsFlags::ST_NOSUID | FsFlags::ST_NODEV | FsFlags::ST_NOEXEC);
+    let flags =
+        MsFlags::MS_REMOUNT | MsFlags::MS_BIND | MsFlags::MS_RDONLY | MsFlags::from_bits_truncate(restrictions.bits());
+    Ok(mount(None::<&str>, target, None::<&str>, flags, None::<&str>)?)
 }
 
 /// Opens a path only to refer to it, which needs no permission on the file itself.

@@ -227,6 +227,10 @@ impl Nodes {
         let mut command = (self.shared.factory)(node);
         command.envs(sidecar_status.iter().map(|file| (STATUS_VARIABLE, &file.path)));
         command.stdin(Stdio::null()).stdout(stdout).stderr(stderr).env_remove(MARKER).process_group(0);
+        if image.as_ref().is_some_and(|root| root.image().stdin_open) {
+            // The child's handle keeps the pipe open until the process is reaped.
+            command.stdin(Stdio::piped());
+        }
         let program = command.get_program().to_string_lossy().into_owned();
         let start = slot.starts + 1;
 

@@ -33,7 +33,7 @@ use hearsay_sandbox::recorder::Line;
 use hearsay_sandbox::{
     CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Sandbox, System,
 };
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{SortedMap, SortedSet};
 use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
 
@@ -132,6 +132,7 @@ pub struct Cluster {
     assertions: Arc<AssertionFiles>,
     factory: ClientFactory,
     plain_disks: Option<String>,
+    volume_notes: SortedSet<String>,
     /// The keys on which all nodes must converge at the end, and the timeout for convergence.
     convergence: Option<(BTreeSet<String>, Duration)>,
     /// The keys that replace those of `convergence` if the plan was fitted.
@@ -228,6 +229,7 @@ impl Cluster {
         let (inspector, factory) = (Inspector::default(), ClientFactory::new(plan));
         let programs = Programs::new((plan, directory), &operator, &assertions)?;
         let fitted_keys = OnceLock::new();
+        let volume_notes = crate::services::notes_on_shared_volumes(plan, &operator.places);
         let cluster = Cluster {
             network,
             nodes,
@@ -237,6 +239,7 @@ impl Cluster {
             assertions,
             factory,
             plain_disks,
+            volume_notes,
             convergence,
             fitted_keys,
         };
@@ -411,7 +414,8 @@ impl System for Cluster {
     }
 
     async fn notes(&self) -> Vec<String> {
-        self.operator.image_notes().await.into_iter().chain(self.factory.untested_deletes()).collect()
+        let of_images = self.operator.image_notes().await.into_iter().chain(self.volume_notes.iter().cloned());
+        of_images.chain(self.factory.untested_deletes()).collect()
     }
 
     fn plain_disks(&self) -> Option<&str> {

@@ -111,7 +111,15 @@ impl Places {
     /// Looks up the nodes' container images. Every image sees the directories `shared`.
     pub(crate) fn load_images(&mut self, sandbox: &Sandbox, shared: &[&Path]) -> anyhow::Result<()> {
         let mut all = self.versions.iter_mut();
-        all.try_for_each(|(node, versions)| versions.load_images(sandbox, *node, &self.folders[node], shared))
+        all.try_for_each(|(node, versions)| versions.load_images(sandbox, *node, &self.folders[node], shared))?;
+
+        // The first image that has files for a shared volume fills it.
+        for node in self.subject.start_order() {
+            if let Some(versions) = self.versions.get_mut(&node) {
+                versions.share_files(sandbox, &self.subject, Path::new(&self.folders[&node].0))?;
+            }
+        }
+        Ok(())
     }
 
     /// Writes files into a node's `{files}` directory, with their placeholders filled in.

@@ -110,6 +110,16 @@ impl NodeVersions {
         versions.try_for_each(|version| version.load_image(sandbox, node, folders, shared))
     }
 
+    /// Adds the files that the node shares with other nodes to the loaded images. `subject` has all roles.
+    pub(crate) fn share_files(&mut self, sandbox: &Sandbox, subject: &Subject, disk: &Path) -> std::io::Result<()> {
+        for version in [&mut self.original].into_iter().chain(&mut self.upgraded) {
+            if let Some((image, role)) = version.image.as_mut().zip(version.role.as_ref()) {
+                image.share_with_nodes(sandbox, subject, role, disk)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Takes the settings of `newer`, which differ only in their addresses.
     pub(crate) fn update(&self, newer: &NodeVersions) -> anyhow::Result<()> {
         for (version, newer) in

@@ -10,6 +10,8 @@ use super::place::node_named;
 
 /// The longest name that `sethostname` accepts.
 const HOSTNAME_BYTES_MAX: usize = 64;
+/// In `hostnames`, the number of a node within its role.
+const REPLICA: &str = "{replica}";
 /// The limits of DNS.
 const NAME_BYTES_MAX: usize = 253;
 const LABEL_BYTES_MAX: usize = 63;
@@ -24,7 +26,7 @@ impl Subject {
             let number = counts.entry(name).and_modify(|count| *count += 1).or_insert(1);
             names.insert(format!("{name}-{number}"), BTreeSet::from([node]));
             for name in role.hostnames.iter().chain(&role.hostname).map(String::as_str).chain([name]) {
-                stated.entry(name.to_ascii_lowercase()).or_default().insert(node);
+                stated.entry(name.replace(REPLICA, &number.to_string()).to_ascii_lowercase()).or_default().insert(node);
             }
         }
 
@@ -38,8 +40,10 @@ impl Subject {
     pub(super) fn host_name_problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         for (role_name, role) in self.roles.iter() {
-            let aliases = role.hostnames.iter().map(|name| (name, NAME_BYTES_MAX));
-            for (name, bytes_max) in aliases.chain(role.hostname.iter().map(|name| (name, HOSTNAME_BYTES_MAX))) {
+            let last = role.nodes.to_string();
+            let aliases = role.hostnames.iter().map(|name| (name.replace(REPLICA, &last), NAME_BYTES_MAX));
+            for (name, bytes_max) in aliases.chain(role.hostname.iter().map(|name| (name.clone(), HOSTNAME_BYTES_MAX)))
+            {
                 if name.len() > bytes_max || !name.split('.').all(is_label) {
                     problems.push(format!(
                         "invalid host name {name:?} in the role `{role_name}`\n\

@@ -22,7 +22,29 @@ fn is_mount_point(path: &str) -> bool {
     path.starts_with('/') && is_plain && !has_placeholder(path)
 }
 
+/// Returns whether a text is `NAME` or `NAME/SUBDIRECTORY`.
+fn is_volume_name(text: &str) -> bool {
+    !has_placeholder(text) && text.split('/').all(|name| !matches!(name, "" | "." | ".."))
+}
+
+/// Returns the paths in the image at which a role mounts something, each after its key.
+fn mount_points(role: &Role) -> Vec<(&'static str, &String)> {
+    let mut paths = Vec::from_iter(role.volumes.iter().flatten().map(|path| ("volumes", path)));
+    paths.extend(role.mounts.keys().map(|path| ("mounts", path)));
+    paths.extend(role.shared_volumes.keys().map(|path| ("shared_volumes", path)));
+    paths.extend(role.tmpfs.iter().map(|path| ("tmpfs", path)));
+    paths
+}
+
 impl Subject {
+    /// Returns whether more than one node uses a value of `shared_volumes`, or another part of that volume.
+    #[doc(hidden)]
+    pub fn is_shared_between_nodes(&self, volume: &str) -> bool {
+        let is_same = |other: &String| other.split('/').next() == volume.split('/').next();
+        let users = self.roles.iter().filter(|(_, role)| role.shared_volumes.values().any(is_same));
+        users.map(|(_, role)| usize::from(role.nodes)).sum::<usize>() > 1
+    }
+
     /// Returns whether the top level or a role names an image.
     pub(super) fn has_image(&self) -> bool {
         self.image.is_some() || self.roles.iter().any(|(_, role)| role.image.is_some())
@@ -74,6 +96,9 @@ impl Subject {
             ("command", role.command.is_some(), start),
             ("volumes", role.volumes.is_some(), role.data_mount.as_ref().map(|_| "data_mount")),
             ("mounts", !role.mounts.is_empty(), None),
+            ("shared_volumes", !role.shared_volumes.is_empty(), None),
+            ("tmpfs", !role.tmpfs.is_empty(), None),
+            ("stdin_open", role.stdin_open, None),
             ("working_dir", role.working_dir.is_some(), None),
             ("user", role.user.is_some(), (role.not_root == Some(true)).then_some("not_root")),
         ];
@@ -85,14 +110,32 @@ impl Subject {
             }
         }
 
-        let volumes = || role.volumes.iter().flatten();
-        let paths = volumes().map(|path| ("volumes", path)).chain(role.mounts.keys().map(|path| ("mounts", path)));
+        let paths = mount_points(role);
         let directory = role.working_dir.iter().filter(|path| *path != "/").map(|path| ("working_dir", path));
-        for (key, path) in paths.chain(directory).filter(|(_, path)| !is_mount_point(path)) {
+        for (key, path) in paths.iter().copied().chain(directory).filter(|(_, path)| !is_mount_point(path)) {
             add(format!("has the invalid path {path:?} in `{key}`"), "give an absolute path in the image");
         }
-        for path in volumes().filter(|path| role.mounts.keys().any(|other| Path::new(other) == Path::new(path))) {
-            add(format!("has {path} in both `volumes` and `mounts`"), "remove one of them");
+        let first_key =
+            |path: &str| paths.iter().find(|(_, other)| Path::new(other) == Path::new(path)).map(|(key, _)| *key);
+        for (key, path) in &paths {
+            if let Some(first) = first_key(path).filter(|first| first != key) {
+                add(format!("has {path} in both `{first}` and `{key}`"), "remove one of them");
+            }
+        }
+        for path in role.read_only.iter().filter(|path| first_key(path).is_none()) {
+            add(
+                format!("has {path} in `read_only`, but mounts nothing there"),
+                "name a path in `volumes`, `mounts`, `shared_volumes` or `tmpfs`",
+            );
+        }
+        for path in role.shared_mounts.iter().filter(|path| !role.mounts.contains_key(*path)) {
+            add(format!("has {path} in `shared_mounts`, but not in `mounts`"), "add it to `mounts`, or remove it");
+        }
+        for name in role.shared_volumes.values().filter(|name| !is_volume_name(name)) {
+            add(
+                format!("has the invalid volume {name:?} in `shared_volumes`"),
+                "give a name, such as `uploads`; use `mounts` and `shared_mounts` for the host's files",
+            );
         }
 
         let texts = role.mounts.values().map(|path| ("mounts", path)).chain(role.user.iter().map(|it| ("user", it)));

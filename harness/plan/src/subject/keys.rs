@@ -177,7 +177,8 @@ pub(super) const ROLE_KEYS: &[KeySpec] = &[
         "Whether the role runs once before the workload and must exit with 0, like a migration. Its nodes are \
          numbered last, serve no clients and are never the target of a fault."),
     key!("hostnames", Shape::List(&Shape::Text("host name")), default "[]",
-        "Further host names that resolve to all of these nodes."),
+        "Further host names that resolve to all of these nodes. A name with `{replica}` resolves to one node, whose \
+         number in the role takes that place."),
     key!("hostname", Shape::Text("host name"), unset "the node's name, such as `n1`",
         "The name that `gethostname` returns. It also resolves. The role must have one node."),
     key!("entrypoint", COMMAND, unset "the image's Entrypoint",
@@ -189,6 +190,17 @@ pub(super) const ROLE_KEYS: &[KeySpec] = &[
     key!("mounts", Shape::Dictionary("absolute path", &Shape::Text("path")), default "{}",
         "With `image`, the host's file or directory for each path in the image, relative to `directory`. A node's \
          changes never reach the host."),
+    key!("shared_volumes", Shape::Dictionary("absolute path", &Shape::Text("volume name")), default "{}",
+        "With `image`, the volume for each path in the image, as `NAME` or `NAME/SUBDIRECTORY`. All paths with one \
+         name show the same files. Disk faults affect the volume only if a single node uses it."),
+    key!("shared_mounts", Shape::List(&DATA_MOUNT), default "[]",
+        "The paths in `mounts` whose changes are visible to all nodes that share the same files of the host."),
+    key!("tmpfs", Shape::List(&DATA_MOUNT), default "[]",
+        "With `image`, the directories that are in memory and empty at every start."),
+    key!("read_only", Shape::List(&DATA_MOUNT), default "[]",
+        "The paths in `volumes`, `mounts`, `shared_volumes` and `tmpfs` that these nodes cannot change."),
+    key!("stdin_open", Shape::Boolean, default "false",
+        "With `image`, whether the standard input stays open, which keeps a shell running."),
     key!("health_check", COMMAND, unset "not checked",
         "A readiness command that runs on the node, with its network, image, files and environment. It must succeed \
          within 30 s."),

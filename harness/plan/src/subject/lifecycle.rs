@@ -73,6 +73,18 @@ impl Subject {
         all.filter_map(|other| Some((other, *conditions.get(self.role_of(other)?.0)?))).collect()
     }
 
+    /// Returns all nodes and jobs, each after those on which it depends.
+    #[doc(hidden)]
+    pub fn start_order(&self) -> Vec<NodeId> {
+        let all = (1..=self.nodes).map(NodeId).chain(self.job_nodes());
+        let mut waiting = Vec::from_iter(all.map(|node| (node, self.dependencies_of(node))));
+        let mut order = Vec::new();
+        while let Some(next) = waiting.iter().position(|(_, on)| on.iter().all(|(node, _)| order.contains(node))) {
+            order.push(waiting.remove(next).0);
+        }
+        order
+    }
+
     fn conditions<'a>(&self, role: &'a Role) -> BTreeMap<&'a str, StartCondition> {
         let default = |name: &str| match self.roles.get(name) {
             Some(other) if other.job => StartCondition::Completed,

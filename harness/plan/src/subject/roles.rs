@@ -101,6 +101,26 @@ pub struct Role {
     /// The host's files and directories that the nodes see, by their paths in the image.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub mounts: BTreeMap<String, String>,
+    /// The volume, as `NAME` or `NAME/SUBDIRECTORY`, for each path in the image that shares its files.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub shared_volumes: BTreeMap<String, String>,
+    /// The paths in `mounts` whose changes are shared with other nodes.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shared_mounts: Vec<String>,
+    /// The directories of the image that are empty at every start.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tmpfs: Vec<String>,
+    /// The paths of the volumes and mounts that the nodes cannot change.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub read_only: Vec<String>,
+    /// Whether the standard input of the main process stays open.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stdin_open: bool,
     /// A readiness command that runs on the node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health_check: Option<Command>,

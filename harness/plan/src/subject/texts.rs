@@ -78,6 +78,9 @@ impl<'a> Texts<'a> {
         self.add_commands("health_check", &mut role.health_check);
         self.add_settings("volumes", role.volumes.iter_mut().flatten());
         self.add_settings("mounts", role.mounts.values_mut());
+        self.add_settings("shared_volumes", role.shared_volumes.values_mut());
+        self.add_settings("tmpfs", &mut role.tmpfs);
+        self.add_settings("read_only", &mut role.read_only);
         self.add_settings("working_dir", &mut role.working_dir);
         self.add_settings("user", &mut role.user);
     }

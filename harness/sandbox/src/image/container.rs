@@ -47,6 +47,10 @@ impl Image {
         for (target, source) in &role.mounts {
             self.mounts.insert(target.into(), mount_source(&subject.folder.join(source))?);
         }
+        self.shared = role.shared_volumes.keys().chain(&role.shared_mounts).map(PathBuf::from).collect();
+        self.tmpfs = role.tmpfs.iter().map(PathBuf::from).collect();
+        self.read_only = role.read_only.iter().map(PathBuf::from).collect();
+        self.stdin_open = role.stdin_open;
 
         // An upgrade may have its own `start`.
         if subject.start.is_empty() && (role.entrypoint.is_some() || role.command.is_some()) {
@@ -58,7 +62,9 @@ impl Image {
         let Some(volumes) = &role.volumes else { return Ok(()) };
         let of_image = declared.volumes.unwrap_or_default().into_keys().map(|path| Path::new("/").join(path));
         self.volumes = volumes.iter().map(PathBuf::from).chain(of_image).collect();
-        self.volumes.retain(|path| !self.mounts.contains_key(path));
+        self.volumes.retain(|path| {
+            !(self.mounts.contains_key(path) || self.shared.contains(path) || self.tmpfs.contains(path))
+        });
         let is_invalid =
             |path: &&PathBuf| path.parent().is_none() || path.components().any(|it| it == Component::ParentDir);
         if let Some(path) = self.volumes.iter().find(is_invalid) {

@@ -15,6 +15,7 @@ mod container;
 pub(crate) mod paths;
 mod reference;
 mod root;
+mod sharing;
 mod users;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,6 +46,11 @@ pub struct Image {
     volumes: BTreeSet<PathBuf>,
     /// The host's files and directories, by their paths in the image.
     mounts: BTreeMap<PathBuf, PathBuf>,
+    /// The directories that may get files from other nodes.
+    shared: BTreeSet<PathBuf>,
+    tmpfs: BTreeSet<PathBuf>,
+    read_only: BTreeSet<PathBuf>,
+    pub(crate) stdin_open: bool,
     /// The programs that are replaced with [`users::SWITCH_SCRIPT`].
     switching_programs: Vec<PathBuf>,
 }
@@ -82,6 +88,10 @@ impl Image {
             declared: fs::read(bundle.join(DECLARED_FILE)).ok().and_then(|json| serde_json::from_slice(&json).ok()),
             volumes: BTreeSet::new(),
             mounts: BTreeMap::new(),
+            shared: BTreeSet::new(),
+            tmpfs: BTreeSet::new(),
+            read_only: BTreeSet::new(),
+            stdin_open: false,
             switching_programs: Vec::new(),
         })
     }
@@ -94,7 +104,7 @@ impl Image {
     /// Returns the image's Entrypoint followed by its Cmd. The result is empty if it has neither.
     pub fn command(&self) -> &[String] {
         // umoci substitutes a shell, which would exit at once without input.
-        if self.process.args == ["sh"] { &[] } else { &self.process.args }
+        if self.process.args == ["sh"] && !self.stdin_open { &[] } else { &self.process.args }
     }
 
     /// Returns the image's environment variables.
@@ -104,7 +114,11 @@ impl Image {
 
     /// Returns whether the image contains a program. `search_path` replaces the image's `PATH`.
     pub fn has_program(&self, program: &str, search_path: Option<&str>) -> bool {
+        // Another node may still create the program.
+        let is_shared =
+            |path: &PathBuf| self.shared.iter().any(|shared| self.process.cwd.join(path).starts_with(shared));
         self.find_program(program, search_path).is_some()
+            || self.program_paths(program, search_path).iter().any(is_shared)
     }
 
     /// Returns the path of a program in the image.
@@ -113,11 +127,16 @@ impl Image {
             let found = self.locate(path).and_then(fs::metadata);
             found.is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
         };
+        self.program_paths(program, search_path).into_iter().find(is_executable)
+    }
+
+    /// Returns the paths in the image at which a program is searched for.
+    fn program_paths(&self, program: &str, search_path: Option<&str>) -> Vec<PathBuf> {
         if program.contains('/') {
-            return Some(program.into()).filter(is_executable);
+            return vec![program.into()];
         }
         let search_path = search_path.or(self.environment().get("PATH").copied()).unwrap_or_default();
-        std::env::split_paths(search_path).map(|directory| directory.join(program)).find(is_executable)
+        std::env::split_paths(search_path).map(|directory| directory.join(program)).collect()
     }
 
     /// Returns the host's file that a node sees at `path` before it has changed anything.

@@ -16,7 +16,7 @@ use super::paths::resolve;
 use super::users::SWITCH_SCRIPT;
 use super::{Image, User};
 use crate::inside::Sandbox;
-use crate::mounts::{bind, context, descriptor_path, open_path};
+use crate::mounts::{bind, context, descriptor_path, make_read_only, open_path};
 
 /// The user and group for programs that refuse to run as root.
 pub(crate) const NOBODY: (u32, u32) = (65534, 65534);
@@ -26,7 +26,7 @@ const NAME_FILES: [&str; 2] = ["hosts", "resolv.conf"];
 /// A private, writable view of an image.
 #[derive(Clone, Debug)]
 pub struct ImageRoot {
-    image: Image,
+    pub(super) image: Image,
     /// The directory that holds the mount point and the changes to the image's files.
     storage: PathBuf,
     host_name: String,
@@ -35,7 +35,9 @@ pub struct ImageRoot {
     /// The directory of the image that a disk covers, if the image has anything in it.
     volume: Option<PathBuf>,
     /// The location on the node's disk of each of the image's volumes, with its path in the root.
-    volumes: Vec<(PathBuf, PathBuf)>,
+    pub(super) volumes: Vec<(PathBuf, PathBuf)>,
+    /// Whether the node shares files with other nodes, whose only user must keep owning them.
+    pub(super) keeps_owners: bool,
 }
 
 impl ImageRoot {
@@ -50,6 +52,7 @@ impl ImageRoot {
             shared: Vec::new(),
             volume: None,
             volumes: Vec::new(),
+            keeps_owners: false,
         }
     }
 
@@ -104,7 +107,7 @@ impl ImageRoot {
     /// Returns whether all processes and files of the node belong to one user.
     pub(crate) fn has_one_user(&self) -> bool {
         let is_unprivileged = || fs::read_to_string("/proc/self/setgroups").is_ok_and(|text| text.trim() == "deny");
-        self.user().is_some() || is_unprivileged()
+        self.user().is_some() || self.keeps_owners || is_unprivileged()
     }
 
     /// Returns the image.
@@ -167,13 +170,18 @@ impl ImageRoot {
             true => self.mount_overlay(&original, &changes, &tmp)?,
             false => bind(&changes, &tmp)?,
         }
-        let kernel = ["/proc", "/sys", "/dev"].map(|path| (PathBuf::from(path), PathBuf::from(path)));
-        for (source, target) in kernel.iter().filter(|(source, _)| source.exists()).chain(&self.shared) {
-            let mounted = bind(source, &self.create_directory(target)?);
-            mounted.map_err(context(format!("cannot mount {} in the image", target.display())))?;
+        for path in ["/proc", "/sys", "/dev"].map(Path::new).into_iter().filter(|path| path.exists()) {
+            let mounted = bind(path, &self.create_directory(path)?);
+            mounted.map_err(context(format!("cannot mount {} in the image", path.display())))?;
         }
         self.attach_volumes_and_mounts()?;
-        self.create_directory(&self.image.process.cwd).map(drop)
+        self.create_directory(&self.image.process.cwd)?;
+
+        // This comes last, because the earlier steps may create directories in these mounts.
+        self.image.read_only.iter().try_for_each(|target| {
+            let protected = make_read_only(&resolve(&self.path(), target)?);
+            protected.map_err(context(format!("cannot make {} read-only", target.display())))
+        })
     }
 
     /// Makes the initial contents of the volumes, and private views of the mounts, available in the storage.
@@ -191,23 +199,34 @@ impl ImageRoot {
         }
 
         for (index, source) in self.image.mounts.values().enumerate() {
-            let (view, failed) = (self.mount_view(index), context(format!("cannot mount {}", source.display())));
-            if source.is_dir() {
-                self.mount_overlay(source, &view.with_extension("changes"), &view).map_err(failed)?;
-            } else if !view.exists() {
-                fs::copy(source, view).map_err(failed)?;
-            }
+            self.stage_mount(source, &self.mount_view(index))?;
+        }
+        for (directory, target) in self.tmpfs_directories() {
+            fs::create_dir_all(&directory)?;
+            let mounted = mount(Some("hearsay"), &directory, Some("tmpfs"), MsFlags::empty(), None::<&str>);
+            mounted.map_err(context(format!("cannot create the tmpfs {}", target.display())))?;
         }
         Ok(())
     }
 
-    /// Mounts the volumes and the staged mounts in the root. Either can be inside the other.
+    /// Shows a file or directory of the host at `view`, where changes do not reach the host.
+    pub(super) fn stage_mount(&self, source: &Path, view: &Path) -> io::Result<()> {
+        let failed = context(format!("cannot mount {}", source.display()));
+        if source.is_dir() {
+            self.mount_overlay(source, &view.with_extension("changes"), view).map_err(failed)?;
+        } else if !view.exists() {
+            fs::copy(source, view).map_err(failed)?;
+        }
+        Ok(())
+    }
+
+    /// Mounts the shared directories, the volumes and the staged mounts in the root. Each can be inside another.
     fn attach_volumes_and_mounts(&self) -> io::Result<()> {
-        let mut all = self.volumes.clone();
+        let mut all = [self.shared.clone(), self.volumes.clone(), self.tmpfs_directories()].concat();
         all.extend(
             self.image.mounts.keys().enumerate().map(|(index, target)| (self.mount_view(index), target.clone())),
         );
-        all.order_by_key(|(_, target)| target.components().count());
+        all.order_by_key(|(_, target)| resolve(&self.path(), target).map_or(0, |path| path.components().count()));
 
         for (source, target) in all {
             let attach = || {
@@ -221,6 +240,12 @@ impl ImageRoot {
             attach().map_err(context(format!("cannot mount {} in the image", target.display())))?;
         }
         Ok(())
+    }
+
+    /// Returns the location of each tmpfs in the storage, with its path in the root.
+    fn tmpfs_directories(&self) -> Vec<(PathBuf, PathBuf)> {
+        let targets = self.image.tmpfs.iter().enumerate();
+        targets.map(|(index, target)| (self.storage.join(format!("tmpfs-{index}")), target.clone())).collect()
     }
 
     fn mount_view(&self, index: usize) -> PathBuf {
