@@ -79,6 +79,19 @@ fn idempotent_retries_pass_even_if_a_link_is_idle() {
 }
 
 #[test]
+fn a_drop_may_find_nothing_if_the_callers_connect_for_each_request() {
+    require!(python, tun);
+
+    let place = workspace(
+        "nodes: 1",
+        "connection-reset: {for: 1s, replies: 75%, weight: 0}, connection-drop: {for: 200ms, weight: 0}",
+    );
+    // At this rate, a connection is rarely open.
+    let output = place.run(&["run", "campaign.yaml", "--seed", "1", "--set", "mode=idempotent", "--set", "rate=20"]);
+    assert!(!output.expect_code(0).stdout.contains("affected no connection"), "{}", output.stdout);
+}
+
+#[test]
 fn network_faults_stay_within_their_targets() {
     hearsay_tests::run_as_computation();
     for (kind, expected) in [

@@ -23,6 +23,8 @@ pub(crate) struct Role {
     pub(crate) image_parameter: String,
     /// The port of the readiness check.
     pub(crate) ready_port: Option<u16>,
+    /// Whether the service writes to a volume on its own disk that outlives a container.
+    pub(crate) keeps_data: bool,
 
     pub(crate) nodes: u64,
     pub(crate) job: bool,

@@ -116,11 +116,14 @@ fn convert_volume(
 }
 
 fn add_volume(role: &mut Role, target: String, shared: Option<SharedVolume>) {
+    let writes = !role.read_only.contains(&target);
+    role.keeps_data |= writes && shared.as_ref().is_none_or(|shared| !shared.has_several_nodes);
+
     let Some(shared) = shared else {
         role.volumes.insert(target);
         return;
     };
-    if shared.has_several_nodes && !role.read_only.contains(&target) {
+    if writes && shared.has_several_nodes {
         role.notes.push(format!("disk faults do not affect {target}, because several nodes share it"));
     }
     role.shared_volumes.insert(target, shared.name);

@@ -114,11 +114,25 @@ impl Nemesis<'_> {
                 .map(|(_, report)| (&report.name, &report.nodes))
                 .collect()
         };
-        for (name, links) in on_links(|report| report.left_out).difference(&on_links(|report| report.bit)) {
+        let idle = on_links(|report| report.left_out);
+        let effective = on_links(|report| report.bit);
+        // Callers that connect for each request leave nothing to drop. Another fault shows that they use the links.
+        let (short_lived, unused): (Vec<&(_, _)>, Vec<_>) = idle
+            .difference(&effective)
+            .partition(|(name, links)| *name == "connection-drop" && effective.iter().any(|(_, used)| used == links));
+        if !short_lived.is_empty() {
+            let links = Vec::from_iter(short_lived.iter().map(|(_, links)| links.as_str())).join("; ");
+            outcome.notes.push(format!("`connection-drop` found no open connection on {links}"));
+        }
+
+        for (name, links) in unused {
             let help = if *name == "connection-drop" { "" } else { ", or raise `replies` or the load" };
             let message = format!("`{name}` affected no connection on {links}; check `target` and `from`{help}");
+            let has_short_connections = *name == "connection-drop" && !short_lived.is_empty();
             let saw_replies = self.kinds_with_replies.contains(*name);
-            match self.reports.values().any(|report| report.bit && (saw_replies || report.name == **name)) {
+            match has_short_connections
+                || self.reports.values().any(|report| report.bit && (saw_replies || report.name == **name))
+            {
                 true => outcome.notes.push(format!("weaker evidence: {message}")),
                 false => outcome.problem(ProblemKind::FaultDidNotBite, message),
             }
