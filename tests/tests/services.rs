@@ -66,7 +66,7 @@ fn a_failed_job_and_invalid_roles_are_reported() {
     require!(python);
 
     for (keys, text) in [
-        ("job: true", "the job `a` on n2 failed (exit status: 1)"),
+        ("job: true", "the job `a` on n2 (a) failed (exit status: 1)"),
         ("depends_on: [a]", "has a cycle: a -> a"),
         ("depends_on: [bd]", "names `bd`, which is not a role"),
         ("depends_on: {db: completed}", "is not a job"),

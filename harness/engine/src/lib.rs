@@ -81,6 +81,7 @@ pub mod internal {
     pub use crate::report::coverage::{Coverage, Gap, ModelCoverage, describe_opportunities};
     pub use crate::report::expectations::outcome_of;
     pub use crate::report::results::Results;
+    pub use crate::report::roles::NodeRoles;
     pub use crate::report::staleness::StalenessMeasurement;
     pub use crate::report::types::{PreventedOperations, RunReport};
     pub use crate::report::unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};

@@ -14,6 +14,10 @@ pub struct LogEntry {
     pub kind: EntryKind,
     /// The name of the log, the ID of the fault, or the node that received the operation.
     pub source: String,
+    /// The role of the node that the source belongs to.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
     /// The number of a log line in its file, starting at 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<u64>,
@@ -56,7 +60,12 @@ pub struct LogExcerpt {
 impl LogEntry {
     /// Creates an entry that has no line number and is not part of a violation.
     pub fn new(time: Option<i64>, kind: EntryKind, source: String, text: String) -> LogEntry {
-        LogEntry { time, kind, source, line: None, text, violation: false }
+        LogEntry { time, kind, source, role: None, line: None, text, violation: false }
+    }
+
+    /// Returns the source with its role, as in `n3 (db)`.
+    pub(crate) fn label(&self) -> String {
+        self.role.as_ref().map_or_else(|| self.source.clone(), |role| format!("{} ({role})", self.source))
     }
 
     /// Cuts the text after this many characters.
@@ -75,7 +84,7 @@ impl LogEntry {
             self.time.map_or_else(|| "?".to_owned(), |time| format!("{:.3}", time.div_euclid(1_000_000) as f64 / 1e3));
         let separator = if self.kind == EntryKind::Log { '|' } else { '*' };
 
-        let line = format!("{marker}{time:>8} {:source_width$} {separator} {}", self.source, self.text);
+        let line = format!("{marker}{time:>8} {:source_width$} {separator} {}", self.label(), self.text);
         escape::text(&line.replace('\t', "    ").replace('\n', "\\n"))
     }
 }

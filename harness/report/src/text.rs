@@ -6,7 +6,7 @@ mod table;
 
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::{Coverage, Results, RunReport, StalenessMeasurement};
+use hearsay_engine::internal::{Coverage, NodeRoles, Results, RunReport, StalenessMeasurement};
 use hearsay_engine::internal::{describe_opportunities, judge::shell_word};
 use hearsay_engine::report::marks::{marks_count, marks_line};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind, Simulation, VersionSpan};
@@ -24,6 +24,8 @@ const UNVERIFIED_CHARS_MAX: usize = 80;
 /// A longer list of a fault's nodes moves to the evidence column, so that it does not widen every
 /// row.
 const NODES_CHARS_MAX: usize = 24;
+/// The same limit for nodes with roles. It leaves room for a link between two services.
+const LABELED_NODES_CHARS_MAX: usize = 36;
 
 pub(crate) const OPPORTUNITIES_HEADING: &str = "Opportunities to fail";
 
@@ -75,11 +77,11 @@ impl Layout {
     #[doc(hidden)]
     pub fn details(self, report: &RunReport, verbose: bool) -> String {
         let mut text = ReportWriter::new(self);
-        text.faults(&report.faults);
-        text.versions(&report.versions);
+        text.faults(&report.faults, &report.roles);
+        text.versions(&report.versions, &report.roles);
         text.operations(report);
         text.results(&report.results(), verbose);
-        text.problems(&report.problems);
+        text.problems(&report.problems, &report.roles);
         if !report.pending.is_empty() {
             text.add_section("Still pending at the convergence deadline");
             report.pending.iter().for_each(|sentence| text.item(sentence));
@@ -102,7 +104,10 @@ impl Layout {
         let mut text = ReportWriter::new(self);
         let mut faults = Table::new(&["", "fault", "time (s)"], "nodes");
         for fault in &report.faults {
-            faults.add_row(vec![fault.id.clone(), fault.name.clone(), fault_window(fault)], vec![fault.nodes.clone()]);
+            faults.add_row(
+                vec![fault.id.clone(), fault.name.clone(), fault_window(fault)],
+                vec![report.roles.label(&fault.nodes)],
+            );
         }
         if !report.faults.is_empty() {
             text.table("Faults (each took effect, and the cluster recovered)", &faults);
@@ -144,7 +149,7 @@ impl Layout {
     ) -> String {
         let mut text = ReportWriter::with_title(self, title, notes);
         text.results(results, true);
-        text.problems(problems);
+        text.problems(problems, &NodeRoles::default());
         let unavailable = unavailable_in_run(&results.unavailable);
         text.end(&format!("\nverdict: {} (exit code {}){unavailable}", outcome.words(), outcome.exit_code()))
     }
@@ -209,7 +214,7 @@ impl ReportWriter {
     /// Adds the notes of a run, the way to replay it, and its verdict.
     fn end_run(mut self, report: &RunReport, verbose: bool) -> String {
         for note in &report.notes {
-            self.add_section(&format!("note: {note}"));
+            self.add_section(&format!("note: {}", report.roles.label(note)));
         }
         if report.interrupted {
             self.add_section("note: the run was interrupted, so only the operations recorded until then were checked");
@@ -239,14 +244,16 @@ impl ReportWriter {
     }
 
     /// Adds the table of faults, with their times and evidence.
-    fn faults(&mut self, faults: &[FaultReport]) {
+    fn faults(&mut self, faults: &[FaultReport], roles: &NodeRoles) {
         if faults.is_empty() {
             return;
         }
+        let chars_max = if roles.is_empty() { NODES_CHARS_MAX } else { LABELED_NODES_CHARS_MAX };
         let mut table = Table::new(&["", "fault", "nodes", "time (s)"], "evidence");
         for fault in faults {
-            let (mut nodes, mut evidence) = (fault.nodes.clone(), fault_evidence(fault));
-            if nodes.chars().count() > NODES_CHARS_MAX {
+            let mut nodes = roles.label(&fault.nodes);
+            let mut evidence = fault_evidence(fault);
+            if nodes.chars().count() > chars_max {
                 evidence.insert(0, format!("nodes: {nodes}"));
                 nodes = "(see evidence)".to_owned();
             }
@@ -256,14 +263,14 @@ impl ReportWriter {
     }
 
     /// Adds the table of the versions that each node ran.
-    fn versions(&mut self, versions: &[VersionSpan]) {
+    fn versions(&mut self, versions: &[VersionSpan], roles: &NodeRoles) {
         if versions.is_empty() {
             return;
         }
         let mut table = Table::new(&["node", "time (s)"], "version");
         for span in versions {
             // A node's upgraded version follows its original version.
-            let node = if span.upgraded { String::new() } else { span.node.clone() };
+            let node = if span.upgraded { String::new() } else { roles.label(&span.node) };
             table.add_row(
                 vec![node, format!("{}-{}", seconds(span.from), seconds(span.to))],
                 vec![span.version.clone()],
@@ -383,10 +390,10 @@ impl ReportWriter {
         }
     }
 
-    fn problems(&mut self, problems: &[Problem]) {
+    fn problems(&mut self, problems: &[Problem], roles: &NodeRoles) {
         if !problems.is_empty() {
             self.add_section("Problems");
-            problems.iter().for_each(|problem| self.item(&problem.message));
+            problems.iter().for_each(|problem| self.item(&roles.label(&problem.message)));
         }
     }
 

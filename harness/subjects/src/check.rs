@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use hearsay_engine::gossip::{Item, Topic};
+use hearsay_engine::internal::NodeRoles;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::internal::Plan;
 use hearsay_sandbox::disk::DiskKind;
@@ -55,7 +56,8 @@ pub async fn check(
     within: Duration,
 ) -> Result<Duration, Trouble> {
     let result = start_and_probe(plan, directory, sandbox, within).await;
-    result.map_err(|trouble| crate::redaction::redacted_check_error(plan, trouble))
+    let result = result.map_err(|trouble| crate::redaction::redacted_check_error(plan, trouble));
+    result.map_err(|trouble| Trouble { message: NodeRoles::of(plan).label(&trouble.message), ..trouble })
 }
 
 async fn start_and_probe(

@@ -135,6 +135,7 @@ impl From<RunReport> for current::RunReport {
             staleness,
             coverage,
             operations_prevented: Default::default(),
+            roles: Default::default(),
         }
     }
 }
@@ -176,6 +177,7 @@ impl From<current::RunReport> for RunReport {
             staleness,
             coverage,
             operations_prevented: _,
+            roles: _,
         } = value;
         let verdicts = Results { verdicts, unavailable, staleness, coverage }.into();
         RunReport {

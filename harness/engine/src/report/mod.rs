@@ -5,6 +5,7 @@ pub(crate) mod expectations;
 pub mod marks;
 mod operations;
 pub(crate) mod results;
+pub(crate) mod roles;
 pub(crate) mod staleness;
 pub(crate) mod stored;
 pub(crate) mod types;

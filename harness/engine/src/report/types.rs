@@ -9,6 +9,7 @@ use hearsay_workloads::Expectation;
 use serde::{Deserialize, Serialize};
 
 use super::coverage::Coverage;
+use super::roles::NodeRoles;
 use super::staleness::StalenessMeasurement;
 use super::unavailable::UnavailableFaults;
 use crate::exit::Outcome;
@@ -46,6 +47,9 @@ pub struct RunReport {
     /// The details of a simulated run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub simulation: Option<Simulation>,
+    /// The role of each node, if the subject has roles.
+    #[serde(default, skip_serializing_if = "NodeRoles::is_empty")]
+    pub roles: NodeRoles,
     /// The phases that ran.
     pub phases: Vec<Phase>,
     /// The faults, in plan order.

@@ -17,6 +17,7 @@ use hearsay_workloads::{ASSERTIONS, COMMAND, Expectation, MEMBERSHIP, MODEL_PROG
 
 use crate::report::coverage::Coverage;
 use crate::report::expectations::outcome_of;
+use crate::report::roles::NodeRoles;
 use crate::report::types::RunReport;
 use crate::report::unavailable::UnavailableFaults;
 use crate::report::{JudgedVerdict, Problem, ProblemKind, operations_of_case, required_outcome};
@@ -361,6 +362,7 @@ pub fn build_report(
         interrupted: run_outcome.interrupted,
         notes: run_outcome.notes,
         simulation: run_outcome.simulation,
+        roles: NodeRoles::of(plan),
         phases: run_outcome.phases,
         faults: run_outcome.faults,
         versions: run_outcome.versions,

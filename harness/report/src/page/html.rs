@@ -76,7 +76,7 @@ pub fn render_page(page: &Page<'_>, curves: &[Curve], logs: &[LogExcerpt]) -> St
             }
             (super::staleness::render_staleness(report))
             (render_fault_table(page, data.end))
-            (super::versions::render_versions(&report.versions))
+            (super::versions::render_versions(&report.versions, &report.roles))
             (render_phase_table(report))
             @if let Some(drawing) = &page.drawing && !drawing.is_of_smaller { (render_message_diagram(drawing)) }
         }
@@ -281,7 +281,7 @@ fn render_problems_and_notes(report: &RunReport, logs: &[LogExcerpt]) -> Markup 
         @if !report.problems.is_empty() {
             section.problems {
                 h2 { "Problems" }
-                @for problem in &report.problems { pre { (problem.message.trim_end()) } }
+                @for problem in &report.problems { pre { (report.roles.label(problem.message.trim_end())) } }
                 (render_logs(logs, None))
             }
         }
@@ -397,7 +397,7 @@ fn render_fault_table(page: &Page<'_>, end: u64) -> Markup {
                                 tr {
                                     th scope="row" { (fault.id) }
                                     td.name { (fault.name) }
-                                    td.nodes { (fault.nodes) }
+                                    td.nodes { (page.report.roles.label(&fault.nodes)) }
                                     td.number { (fault.from.map_or("never".to_owned(), format_time)) }
                                     td.number { (fault.to.map_or("-".to_owned(), format_time)) }
                                     td.number { (format_outage(fault)) }

@@ -9,7 +9,7 @@ use crate::logs::{EntryKind, LogExcerpt};
 pub(super) fn render_logs(excerpts: &[LogExcerpt], model: Option<&str>) -> Markup {
     let Some(position) = excerpts.iter().position(|excerpt| excerpt.model.as_deref() == model) else { return html! {} };
     let excerpt = &excerpts[position];
-    let width = excerpt.entries.iter().map(|entry| entry.source.len()).max().unwrap_or(0);
+    let width = excerpt.entries.iter().map(|entry| entry.label().len()).max().unwrap_or(0);
 
     html! {
         div.logs {

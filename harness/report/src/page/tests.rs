@@ -40,6 +40,7 @@ fn report() -> RunReport {
         operations_skipped: 0,
         operations_remaining: 0,
         operations_prevented: Default::default(),
+        roles: Default::default(),
         coverage: Default::default(),
         verdicts: Vec::new(),
         unavailable: Default::default(),

@@ -1,5 +1,6 @@
 //! Renders the version that each node ran over time.
 
+use hearsay_engine::internal::NodeRoles;
 use hearsay_engine::report::VersionSpan;
 use maud::{Markup, html};
 
@@ -7,7 +8,7 @@ use maud::{Markup, html};
 const WIDTH: f64 = 320.0;
 
 /// Renders a table with a row for each period, and a bar that places it in the run.
-pub(super) fn render_versions(versions: &[VersionSpan]) -> Markup {
+pub(super) fn render_versions(versions: &[VersionSpan], roles: &NodeRoles) -> Markup {
     let end = versions.iter().map(|span| span.to).max().unwrap_or(0).max(1);
     let pixels = |time: u64| format!("{:.1}", time as f64 / end as f64 * WIDTH);
     let seconds = |time: u64| format!("{:.1}", time as f64 / 1e9);
@@ -24,7 +25,7 @@ pub(super) fn render_versions(versions: &[VersionSpan]) -> Markup {
                         tbody {
                             @for span in versions {
                                 tr {
-                                    th scope="row" { (span.node) }
+                                    th scope="row" { (roles.label(&span.node)) }
                                     td { (span.version) }
                                     td.number { (seconds(span.from)) }
                                     td.number { (seconds(span.to)) }

@@ -77,6 +77,7 @@ fn example() -> RunReport {
         operations_skipped: 7,
         operations_remaining: 9,
         operations_prevented: Default::default(),
+        roles: Default::default(),
         coverage: Default::default(),
         verdicts: vec![
             JudgedVerdict {

@@ -1,5 +1,6 @@
 //! Turns the faults and the operations of a run into entries of its merged log.
 
+use hearsay_engine::internal::NodeRoles;
 use hearsay_engine::report::FaultReport;
 use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_report::logs::{EntryKind, LogEntry};
@@ -11,8 +12,9 @@ use crate::fault_log::FaultStep;
 use crate::json_lines::{self, Stream};
 
 /// Describes a step of a fault. Only the fault's report names its nodes.
-pub(super) fn fault_entry(step: FaultStep, report: Option<&FaultReport>) -> LogEntry {
-    let nodes = report.filter(|it| !it.nodes.is_empty()).map(|it| format!(" ({})", it.nodes)).unwrap_or_default();
+pub(super) fn fault_entry(step: FaultStep, report: Option<&FaultReport>, roles: &NodeRoles) -> LogEntry {
+    let nodes =
+        report.filter(|it| !it.nodes.is_empty()).map(|it| format!(" ({})", roles.label(&it.nodes))).unwrap_or_default();
     let verb = match step.step.as_str() {
         "inject" => "injected",
         "heal" if step.evidence.as_ref().is_some_and(|evidence| evidence.healed == Some(false)) => "tried to heal",

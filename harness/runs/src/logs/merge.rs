@@ -1,10 +1,10 @@
 //! Selects the entries of a run and merges them in order of time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::{fs, iter};
 
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::internal::non_members::all_nodes;
+use hearsay_engine::internal::{NodeRoles, RunReport};
 use hearsay_engine::report::FaultReport;
 use hearsay_engine::store::log_times::{LogClock, times_path};
 use hearsay_engine::store::{RunDirectory, StoreError, load_json, plain_or_compressed};
@@ -30,7 +30,7 @@ const NAMES_MAX: usize = 8;
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct LogFilter {
-    /// The names of nodes or logs. An empty list selects all.
+    /// The names of nodes, roles or logs. An empty list selects all.
     pub nodes: Vec<String>,
     /// The pattern that the text must contain.
     pub pattern: Option<Regex>,
@@ -49,9 +49,10 @@ pub struct LogFilter {
 }
 
 impl LogFilter {
-    fn includes_source(&self, source: &str) -> bool {
+    fn includes_source(&self, source: &str, role: Option<&str>) -> bool {
         // The commands of a custom fault on n1 write to `faults-n1.log`.
-        let is_named = |node: &String| source == node || source.strip_prefix("faults-") == Some(node);
+        let is_named =
+            |node: &String| source == node || source.strip_prefix("faults-") == Some(node) || role == Some(node);
         self.nodes.is_empty() || self.nodes.iter().any(is_named)
     }
 
@@ -66,7 +67,8 @@ impl LogFilter {
 
     fn includes(&self, entry: &LogEntry) -> bool {
         let matches = || self.pattern.as_ref().is_none_or(|pattern| pattern.is_match(&entry.text));
-        self.includes_time(entry.time, None) && (entry.violation || self.includes_source(&entry.source) && matches())
+        self.includes_time(entry.time, None)
+            && (entry.violation || self.includes_source(&entry.source, entry.role.as_deref()) && matches())
     }
 }
 
@@ -75,6 +77,7 @@ pub struct MergedLog<'a> {
     run: &'a RunDirectory,
     filter: &'a LogFilter,
     logs: Vec<LogFile>,
+    roles: NodeRoles,
     faults: BTreeMap<String, FaultReport>,
 }
 
@@ -84,17 +87,24 @@ impl<'a> MergedLog<'a> {
     /// # Errors
     /// Returns an error if the filter names an unknown node, or if the run's files are damaged.
     pub fn open(run: &'a RunDirectory, filter: &'a LogFilter) -> Result<MergedLog<'a>, RunsError> {
-        let (is_simulated, faults) = match load_json::<RunReport>(&run.verdict())? {
-            Some(report) => (report.simulation.is_some(), report.faults),
-            None => (false, unfinished_faults(run)?),
+        let (is_simulated, faults, roles) = match load_json::<RunReport>(&run.verdict())? {
+            Some(report) => (report.simulation.is_some(), report.faults, report.roles),
+            None => (
+                false,
+                unfinished_faults(run)?,
+                Plan::load(&run.plan()).map(|plan| NodeRoles::of(&plan)).unwrap_or_default(),
+            ),
         };
         let faults = faults.into_iter().map(|fault| (fault.id.clone(), fault)).collect();
 
         let mut logs = LogFile::all(run, is_simulated)?;
-        check_names(run, &logs, &filter.nodes)?;
+        check_names(run, &logs, &roles, &filter.nodes)?;
         let marked = filter.violation.as_ref().and_then(|violation| violation.log_entry.as_ref());
-        logs.retain(|log| filter.includes_source(&log.name) || marked.is_some_and(|entry| entry.source == log.name));
-        Ok(MergedLog { run, filter, logs, faults })
+        logs.retain(|log| {
+            filter.includes_source(&log.name, role_of(&roles, &log.name))
+                || marked.is_some_and(|entry| entry.source == log.name)
+        });
+        Ok(MergedLog { run, filter, logs, roles, faults })
     }
 
     /// Returns the warnings that a reader needs to interpret the entries.
@@ -138,8 +148,9 @@ impl<'a> MergedLog<'a> {
 
     /// Returns the width of a column for the names of the logs and the faults.
     pub fn source_width(&self) -> usize {
+        let width = |name: &String| name.len() + role_of(&self.roles, name).map_or(0, |role| " ()".len() + role.len());
         let logs = self.logs.iter().filter(|log| !log.is_empty).map(|log| &log.name);
-        logs.chain(self.faults.keys()).map(String::len).max().unwrap_or(0)
+        logs.chain(self.faults.keys()).map(width).max().unwrap_or(0)
     }
 
     /// Returns the selected entries in order of time. Entries without a time come last.
@@ -169,6 +180,7 @@ impl<'a> MergedLog<'a> {
         let marked = self.filter.violation.as_ref().and_then(|violation| violation.log_entry.as_ref());
         let select = move |mut entry: LogEntry| {
             entry.violation |= marked == Some(&entry);
+            entry.role = role_of(&self.roles, &entry.source).map(str::to_owned);
             self.filter.includes(&entry).then_some(entry)
         };
         Box::new(entries.filter_map(move |entry| entry.map(select).transpose()))
@@ -178,8 +190,13 @@ impl<'a> MergedLog<'a> {
         let report = self.faults.get(&step.fault);
         // A fault that is active near the violation matters however long ago it was injected.
         let end = report.filter(|_| step.step == "inject").map(|fault| fault.to.map_or(i64::MAX, |to| to as i64));
-        Some(fault_entry(step, report)).filter(|entry| self.filter.includes_time(entry.time, end))
+        Some(fault_entry(step, report, &self.roles)).filter(|entry| self.filter.includes_time(entry.time, end))
     }
+}
+
+/// Returns the role for a source such as `n1` or `faults-n1`.
+fn role_of<'a>(roles: &'a NodeRoles, source: &str) -> Option<&'a str> {
+    roles.get(source.strip_prefix("faults-").unwrap_or(source))
 }
 
 /// Merges sorted streams. At equal times, the earlier stream comes first.
@@ -200,8 +217,9 @@ fn merge(mut streams: Vec<Stream<'_, LogEntry>>) -> impl Iterator<Item = Result<
     })
 }
 
-fn check_names(run: &RunDirectory, logs: &[LogFile], names: &[String]) -> Result<(), RunsError> {
+fn check_names(run: &RunDirectory, logs: &[LogFile], roles: &NodeRoles, names: &[String]) -> Result<(), RunsError> {
     let mut known: Vec<String> = logs.iter().map(|log| log.name.clone()).collect();
+    known.extend(BTreeSet::from_iter(roles.names().cloned()));
     if names.iter().any(|name| !known.contains(name))
         && let Ok(plan) = Plan::load(&run.plan())
     {

@@ -173,6 +173,7 @@ fn empty_report(name: String, about: String, outcome: Outcome) -> RunReport {
         operations_skipped: 0,
         operations_remaining: 0,
         operations_prevented: Default::default(),
+        roles: Default::default(),
         coverage: Default::default(),
         verdicts: Vec::new(),
         unavailable: Default::default(),

@@ -251,6 +251,7 @@ impl<'a> Faults<'a> {
         };
         NodeState {
             name: node.to_string(),
+            role: self.plan.subject.as_ref().and_then(|subject| Some(subject.role_of(node)?.0.to_owned())),
             address: self
                 .machine
                 .network()

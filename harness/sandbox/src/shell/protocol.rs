@@ -84,6 +84,10 @@ pub struct FaultState {
 pub struct NodeState {
     /// The name, such as `n1`.
     pub name: String,
+    /// The name of the node's role.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
     /// The IP address.
     pub address: String,
     /// `running`, `paused`, `down`, `exited`, `restarting` or `restarted`.

@@ -105,7 +105,8 @@ fn print_reply(request: &Request, reply: &Reply) {
     }
     for node in &reply.nodes {
         let process = node.pid.map(|pid| format!("process {pid}")).or(node.exit_status.clone()).unwrap_or_default();
-        print(&format!("{} {}: {}, {process}\n", node.name, node.state, node.address));
+        let role = node.role.as_ref().map(|role| format!(" ({role})")).unwrap_or_default();
+        print(&format!("{}{role} {}: {}, {process}\n", node.name, node.state, node.address));
     }
     for fault in &reply.faults {
         print(&format!("{} {}: {} {}\n", fault.id, fault.state, fault.name, fault.targets));

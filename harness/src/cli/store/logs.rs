@@ -26,7 +26,7 @@ pub(crate) struct LogsArgs {
     run: String,
     #[command(flatten)]
     lookup: RunLookup,
-    /// Show only these nodes, such as n1,n3. `clients` is the output of the client programs
+    /// Show only these nodes or roles, such as n1,db. `clients` is the output of the client programs
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     node: Vec<String>,
     /// Show only the lines that match this regular expression. Start it with `(?i)` to ignore case

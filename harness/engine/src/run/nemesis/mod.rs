@@ -40,6 +40,7 @@ use crate::cluster_probe::{ClusterProbe, Proof};
 use crate::environment::{Environment, unless_ended};
 use crate::fault_line::FaultLine;
 use crate::report::FaultReport;
+use crate::report::roles::NodeRoles;
 use crate::schedule::non_members::left_before;
 use crate::schedule::timeline::{FaultStep, targets_in_zones, timeline};
 use gaps::Obstacle;
@@ -410,7 +411,8 @@ impl<'a> Nemesis<'a> {
             self.incarnations_before.insert(index, known.collect());
         }
 
-        self.environment.fault_begins(id, &format!("{} {}", report.name, report.nodes));
+        let nodes = NodeRoles::of(self.plan).label(&report.nodes);
+        self.environment.fault_begins(id, &format!("{} {nodes}", report.name));
         let began = self.environment.primitives().now();
         let evidence = self.probe.injector.inject_fault(self.environment.primitives(), id, fault).await?;
         if let Some(reason) = evidence.left_out.clone() {
