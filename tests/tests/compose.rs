@@ -3,6 +3,10 @@
 use std::fs;
 use std::process::Command;
 
+use hearsay::campaign::internal::load;
+use hearsay::engine::internal::NodeRoles;
+use hearsay::engine::internal::timeline::targets;
+use hearsay::plan::internal::make_plan;
 use hearsay_tests::{ProcessOutput, TestDirectory, require, require_tool};
 
 const COMPOSE: &str = r#"
@@ -40,6 +44,11 @@ umoci insert --rootless --image layout:store root /
 umoci config --image layout:store --config.env PATH=/usr/bin:/bin
 ";
 
+const SHORT_FAULTS: &str = "
+phases: {warmup: 500ms, faults: 2s, healed: 500ms}
+faults: {between: 200ms, kinds: [crash: {nodes: one, for: 500ms}]}
+";
+
 #[test]
 fn an_imported_project_passes_only_with_a_check_that_holds() {
     require!(fuse);
@@ -66,7 +75,8 @@ fn an_imported_project_passes_only_with_a_check_that_holds() {
     hearsay(init).expect_code(64).expect_output("no files were written");
 
     let campaign = fs::read_to_string(place.path().join("campaign.yaml")).expect("the campaign exists");
-    let campaign = campaign.replace("faults: 20s", "faults: 3s").replace("[1s, 2s]", "200ms").replace("2s", "500ms");
+    let (head, _) = campaign.split_once("phases:").expect("the campaign has phases");
+    let campaign = format!("{head}{SHORT_FAULTS}");
     let test = |campaign: &str| {
         place.file("short.yaml", campaign);
         hearsay("run short.yaml --seed 1 --set image_store=oci:layout:store")
@@ -77,5 +87,41 @@ fn an_imported_project_passes_only_with_a_check_that_holds() {
     for (greeting, code) in [("hello.node.", 0), ("goodbye", 1)] {
         let check = format!("    check: [sh, -c, 'redis-cli -h main_db get greeting | grep -x {greeting}']");
         test(&campaign.replace(placeholder, &check)).expect_code(code);
+    }
+}
+
+const ORDERS: &str = "
+services:
+  api: {image: a, ports: [80], depends_on: {migrate: {condition: service_completed_successfully}}}
+  db: {image: a, volumes: ['data:/data']}
+  migrate: {image: a, depends_on: [db]}
+  worker: {image: a, links: [db]}
+volumes: {data: }
+";
+
+#[test]
+fn every_seed_faults_each_service_and_each_dependency() {
+    if !require_tool("docker-compose", "docker-compose") {
+        return;
+    }
+    let place = TestDirectory::new();
+    place.file("compose.yaml", &format!("name: orders{ORDERS}"));
+    place.run(&["init", "--from", "compose.yaml"]).expect_code(0);
+    let campaign = load(&place.path().join("campaign.yaml").to_string_lossy()).expect("the campaign is valid");
+
+    let mut expected = vec![("power-cut", "n2 (db)")];
+    for kind in ["crash", "pause"] {
+        expected.extend(["n1 (api)", "n2 (db)", "n3 (worker)"].map(|node| (kind, node)));
+    }
+    for kind in ["lost-replies", "connection-reset", "connection-drop"] {
+        expected.extend(["n1 (api) > clients", "n2 (db) > n1 (api)", "n2 (db) > n3 (worker)"].map(|link| (kind, link)));
+    }
+    for seed in 0..50 {
+        let plan = make_plan(&campaign, seed);
+        let roles = NodeRoles::of(&plan);
+        let faults = Vec::from_iter(plan.faults.iter().map(|it| (it.fault.kind(), roles.label(&targets(&it.fault)))));
+        for &(kind, nodes) in &expected {
+            assert!(faults.contains(&(kind, nodes.to_owned())), "seed {seed} has no {kind} of {nodes}");
+        }
     }
 }

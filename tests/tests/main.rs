@@ -12,6 +12,7 @@ mod clusters;
 mod command_line;
 mod compose;
 mod connection_faults;
+mod containers;
 mod conventions;
 mod corrupt_replies;
 mod custom_faults;

@@ -59,6 +59,10 @@ fn roles_start_in_order_and_find_each_other_by_name() {
         "10.66.0.1,10.66.0.2,10.66.0.3,10.66.0.4 10.66.0.1 my_web.local 10.66.0.2 my_web.local 10.66.0.3 box";
     assert!(log.starts_with(expected), "{log}");
     assert!(read("faults.jsonl").contains("SIGINT") && !read("faults.jsonl").contains("n5"));
+
+    assert!(["report.txt", "report.html"].iter().all(|name| read(name).contains("n1 n2 (web) n3 (last) n4 (db)")));
+    let logs = place.run(&["logs", "latest", "--node", "last", "--no-faults"]);
+    assert!(logs.expect_output("box").stdout.lines().all(|line| line.contains(" n3 (last) ")), "{}", logs.stdout);
 }
 
 #[test]
@@ -66,7 +70,7 @@ fn a_failed_job_and_invalid_roles_are_reported() {
     require!(python);
 
     for (keys, text) in [
-        ("job: true", "the job `a` on n2 (a) failed (exit status: 1)"),
+        ("job: true", "the job `a` on n2 failed (exit status: 1)"),
         ("depends_on: [a]", "has a cycle: a -> a"),
         ("depends_on: [bd]", "names `bd`, which is not a role"),
         ("depends_on: {db: completed}", "is not a job"),
@@ -77,6 +81,10 @@ fn a_failed_job_and_invalid_roles_are_reported() {
         ("volumes: [/data]", "needs an image"),
         ("image: 'oci:none', command: [b]", "both `command` and `start`"),
         ("image: 'oci:none', mounts: {/a/../b: c}", "invalid path"),
+        ("image: 'oci:none', read_only: [/a]", "mounts nothing there"),
+        ("image: 'oci:none', shared_mounts: [/a]", "but not in `mounts`"),
+        ("image: 'oci:none', shared_volumes: {/a: ../b}", "invalid volume"),
+        ("image: 'oci:none', volumes: [/a], tmpfs: [/a]", "in both `volumes` and `tmpfs`"),
     ] {
         let place = workspace(&format!("a: {{start: ['false'], {keys}}}"));
         place.run(&["subject", "check", "subject.yaml"]).expect_output(text);
