@@ -77,7 +77,7 @@ impl Kinds {
         // together. A caller does not join them, because it may need them to start.
         self.heading("These services lose the data in their volumes that they have not synced.");
         for group in [&stores[..]].into_iter().chain(callers.chunks(1)).filter(|group| !group.is_empty()) {
-            self.add(POWER_CUT, &format!("target: {}, nodes: all", list(group)));
+            self.add(POWER_CUT, &format!("target: {}, nodes: all, torn: false", list(group)));
         }
     }
 
