@@ -5,12 +5,13 @@
 
 use hearsay_support::internal::OrderBy;
 
+use super::delta;
 use super::measurement::Measurement;
 use crate::checker::case::Case;
 use crate::history::registers::RegisterOp;
 use crate::registers::atomicity::linearizable;
 use crate::registers::reads_from::Graph;
-use crate::registers::zones::zones_by_key;
+
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -46,13 +47,22 @@ impl Bounds {
         }
 
         // Delta needs the write of each read, and a total order of the versions.
-        let (delta, key) = (duplicates.is_none() && !measured.has_siblings)
-            .then(|| {
-                let by_key = zones_by_key(registers, &graph.nodes, &[]).into_iter().zip(&registers.keys);
-                by_key.filter_map(|(zones, key)| Some((zones.delta()?, &**key))).max().unwrap_or_default()
-            })
-            .unzip();
-        measured.verdict.evidence.extend(delta.map(|delta| ("delta_ms".to_owned(), delta as f64 / 1e6)));
+        let (mut delta, mut key) =
+            (duplicates.is_none() && !measured.has_siblings).then(|| delta::lower_bound(&measured, &graph)).unzip();
+        let mut within_limit = Judgement::Holds;
+        if let Some(least) = delta {
+            if delta::confirm(&measured, least, options) == Judgement::Holds {
+                measured.verdict.evidence.insert("delta_ms".to_owned(), least as f64 / 1e6);
+            } else if let Some(limit) = self.age_ms.filter(|_| !self.is_too_old(least)) {
+                within_limit = delta::confirm(&measured, (limit * 1e6).round() as u64, options);
+            }
+        }
+        if within_limit == Judgement::Violated {
+            delta = Some(u64::MAX);
+            key = None;
+            measured.verdict.explanation.push(
+                "Reads disagreed for too long about whether a key was deleted. The model `linearizable` shows such reads.".to_owned());
+        }
 
         let exceeded = self.exceeded(&measured, delta);
         if !exceeded.is_empty() {
@@ -67,6 +77,12 @@ impl Bounds {
         }
         if let Some(reason) = self.missing_evidence(&measured) {
             return measured.verdict.unknown(Reason::TooLittle, reason);
+        }
+
+        if within_limit == Judgement::Unknown {
+            let reason =
+                "Delta depends on which deletes the reads observed, and the search for them exceeded its budget.";
+            return measured.verdict.unknown(Reason::Ambiguous, reason);
         }
 
         let is_linearizable = || {

@@ -4,6 +4,7 @@ use hearsay_support::internal::OrderBy;
 
 use super::CHECKER;
 use super::figures::{ReadCounts, Staleness};
+use super::order::{Key, Span};
 use super::reads::{Reads, Sample, Siblings, classify};
 use crate::checker::case::Case;
 use crate::history::registers::Registers;
@@ -16,6 +17,7 @@ use crate::verdict::{Judgement, Verdict};
 /// The classified reads of a case.
 pub(super) struct Measurement<'h> {
     pub(super) registers: &'h Registers,
+    pub(super) keys: Vec<Key<'h>>,
     /// All reads, including the final reads of a run.
     pub(super) reads: Reads<'h>,
     /// The counts without the final reads, which start after the cluster has had time to converge.
@@ -28,12 +30,18 @@ pub(super) struct Measurement<'h> {
 }
 
 impl<'h> Measurement<'h> {
-    pub(super) fn new(case: &Case, registers: &'h Registers, options: &CheckOptions) -> Measurement<'h> {
+    pub(super) fn new(
+        case: &Case,
+        registers: &'h Registers,
+        spans: &'h [Span],
+        options: &CheckOptions,
+    ) -> Measurement<'h> {
         let operations = case.history.operations.iter();
         let lists: Siblings =
             operations.filter_map(|op| Some((op.index, siblings::parse(op.error.as_deref())?))).collect();
         let has_siblings = options.siblings || !lists.is_empty();
-        let reads = classify(registers, has_siblings.then_some(&lists));
+        let keys = Key::all(registers, spans);
+        let reads = classify(registers, &keys, has_siblings.then_some(&lists));
 
         let end = case.phases.iter().find(|phase| phase.name == "final-reads").map_or(u64::MAX, |phase| phase.from);
         let samples: Vec<&Sample> = reads.samples.iter().filter(|sample| sample.read.invoked < end).collect();
@@ -48,7 +56,7 @@ impl<'h> Measurement<'h> {
         figures.record(&mut verdict);
         record_percentiles(&mut verdict, "stale_ms", samples.iter().map(|sample| sample.age).collect(), 1e6);
         record_percentiles(&mut verdict, "stale_versions", samples.iter().map(|sample| sample.versions).collect(), 1.0);
-        Measurement { registers, age_observable, reads, counts: figures.reads(), has_siblings, verdict }
+        Measurement { registers, keys, age_observable, reads, counts: figures.reads(), has_siblings, verdict }
     }
 
     /// Returns the stale read with the highest age.

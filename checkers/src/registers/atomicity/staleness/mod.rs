@@ -10,8 +10,10 @@
 //! consistency*, 2014). Unlike the age, it also covers replicas that disagree about concurrent writes.
 
 mod bounds;
+mod delta;
 pub(crate) mod figures;
 mod measurement;
+mod order;
 mod reads;
 mod timed;
 
@@ -58,7 +60,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
 fn measure(case: &Case, options: &CheckOptions, judge: impl FnOnce(Measurement<'_>) -> Verdict) -> Verdict {
     match timed::timed_registers(case) {
-        Ok(registers) => judge(Measurement::new(case, &registers, options)),
+        Ok((registers, spans)) => judge(Measurement::new(case, &registers, &spans, options)),
         Err(why) => Verdict::new(STALENESS).inconclusive(why),
     }
 }

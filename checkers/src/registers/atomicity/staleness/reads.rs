@@ -1,9 +1,9 @@
 //! Classifies each read as fresh, stale or unclassified, in O(n log n) time.
 //!
 //! A *change* is a write or delete that did not fail. The *sources* of a read are the changes that
-//! stored its value and began before the read ended. The initial state is a source of `null`. A change
-//! *overwrites* a source if it began after the source had ended and was acknowledged before the read
-//! began. A read is stale if all of its sources were overwritten, so a linearizable history has no
+//! stored its value and that the read does not [precede](super::order). The initial state is a source of
+//! `null`. A change *overwrites* a source if the source precedes it and it was acknowledged before the
+//! read began. A read is stale if all of its sources were overwritten, so a linearizable history has no
 //! stale read.
 //!
 //! An indeterminate change has no known end. If it is the only source of its value, it ended with the
@@ -12,6 +12,7 @@
 
 use hearsay_support::internal::{OrderBy, SortedMap};
 
+use super::order::Key;
 use crate::history::event::OpIndex;
 use crate::history::registers::{OPEN, RegisterOp, Registers};
 
@@ -42,51 +43,48 @@ pub(super) struct Reads<'h> {
 }
 
 /// Classifies the reads. `siblings` is set if the registers keep concurrent values.
-pub(super) fn classify<'h>(registers: &'h Registers, siblings: Option<&Siblings>) -> Reads<'h> {
-    let mut ops: Vec<&RegisterOp> = registers.ops.iter().filter(|op| op.is_read() || op.is_change()).collect();
-    ops.order_by_pair(|op| (op.key.into(), op.invoked));
-
+pub(super) fn classify<'h>(registers: &Registers, keys: &[Key<'h>], siblings: Option<&Siblings>) -> Reads<'h> {
     let mut reads = Reads::default();
-    for ops in ops.chunk_by(|one, next| one.key == next.key) {
-        classify_key(ops, siblings, &mut reads);
+    let mut overwrites = vec![OPEN; registers.ops.len()];
+    for key in keys {
+        key.find_first_successors(&|at| key.ops[at].completed, &mut overwrites);
+        classify_key(key, &Sources::new(key, &overwrites, siblings), &mut reads);
     }
     reads
 }
 
-/// Classifies the reads among the operations of one key, which are sorted by their start.
-fn classify_key<'h>(ops: &[&'h RegisterOp], siblings: Option<&Siblings>, found: &mut Reads<'h>) {
-    let (reads, changes): (Vec<&RegisterOp>, Vec<_>) = ops.iter().partition(|op| op.is_read());
-    let sources = Sources::new(&changes, &reads, siblings);
+fn classify_key<'h>(key: &Key<'h>, sources: &Sources<'_>, found: &mut Reads<'h>) {
+    let ops = key.ops;
+    let change = |place: usize| &ops[key.changes[place]];
+    let mut reads: Vec<usize> = key.positions.iter().copied().filter(|at| ops[*at].is_read()).collect();
+    reads.order_by_number(|at| ops[*at].invoked);
 
-    // The changes that began after some time are a suffix of `changes`.
-    let begun_after = |end: Option<u64>| changes.partition_point(|change| Some(change.invoked) <= end);
-    let mut first_end = vec![OPEN; changes.len() + 1];
-    for (at, change) in changes.iter().enumerate().rev() {
-        first_end[at] = first_end[at + 1].min(change.completed);
-    }
-
-    let mut by_end: Vec<usize> = (0..changes.len()).collect();
-    by_end.order_by_number(|at| changes[*at].completed);
+    let mut by_end: Vec<usize> = (0..key.changes.len()).collect();
+    by_end.order_by_number(|place| change(*place).completed);
     let mut by_end = by_end.into_iter().peekable();
-    let (mut acknowledged, mut latest) = (FenwickTree::new(changes.len()), None);
+    let mut acknowledged = FenwickTree::new(key.changes.len());
+    let mut latest = None;
 
-    for read in reads {
-        while let Some(at) = by_end.next_if(|at| changes[*at].completed < read.invoked) {
-            acknowledged.add(at);
-            latest = Some(changes[at]);
+    for at in reads {
+        let read = &ops[at];
+        while let Some(place) = by_end.next_if(|place| change(*place).completed < read.invoked) {
+            acknowledged.add(place);
+            latest = Some(change(place));
         }
 
-        let end = sources.end_for(read, siblings).unwrap_or_else(|| {
+        let overwrite = sources.overwrite_for(at).unwrap_or_else(|| {
             found.impossible.push(read);
-            End { early: None, late: Some(OPEN) }
+            Overwrite { late: OPEN, suffix: key.changes.len(), ..sources.initial }
         });
         let Some(latest) = latest else { continue };
 
-        let age_since = |suffix: usize| read.invoked.saturating_sub(first_end[suffix]);
-        let overwrites = begun_after(end.late);
-        let (age, age_max) = (age_since(overwrites), age_since(begun_after(end.early)));
-        let versions = acknowledged.count_from(overwrites);
-        found.samples.push(Sample { read, latest, age, age_max, age_observable: age_since(0), versions });
+        let age = read.invoked.saturating_sub(overwrite.late);
+        let age_max = read.invoked.saturating_sub(overwrite.early);
+        let age_observable = read.invoked.saturating_sub(sources.initial.late);
+        // Only its session orders the first overwrite if that is not in the suffix.
+        let is_tied = age > 0 && overwrite.late < sources.first_ends[overwrite.suffix];
+        let versions = acknowledged.count_from(overwrite.suffix) + u64::from(is_tied);
+        found.samples.push(Sample { read, latest, age, age_max, age_observable, versions });
     }
 }
 
@@ -96,71 +94,110 @@ fn values<'s>(read: &RegisterOp, siblings: Option<&'s Siblings>) -> impl Iterato
     listed.into_iter().flatten().copied().map(Some).chain(listed.is_none().then_some(read.value()))
 }
 
-/// The bounds on the end of the newest of some sources. `None` stands for the initial state.
-#[derive(Clone, Copy, Default)]
-struct End {
-    early: Option<u64>,
-    late: Option<u64>,
+/// The bounds on the time at which some sources had all been overwritten.
+#[derive(Clone, Copy)]
+struct Overwrite {
+    early: u64,
+    late: u64,
+    /// The place in [`Key::changes`] from which all changes began after the sources had ended.
+    suffix: usize,
 }
 
-impl End {
-    fn newer(self, other: End) -> End {
-        End { early: self.early.max(other.early), late: self.late.max(other.late) }
+impl Overwrite {
+    const NEVER: Overwrite = Overwrite { early: OPEN, late: OPEN, suffix: usize::MAX };
+
+    fn combine(self, other: Overwrite, pick: fn(u64, u64) -> u64) -> Overwrite {
+        Overwrite {
+            early: pick(self.early, other.early),
+            late: pick(self.late, other.late),
+            suffix: pick(self.suffix as u64, other.suffix as u64) as usize,
+        }
     }
 }
 
 struct Source {
     value: Option<u64>,
-    invoked: u64,
-    /// The end of the newest among this source and the earlier sources of its value.
-    end: End,
+    began: u64,
+    position: usize,
+    /// The overwrite of this source and of the earlier sources of its value.
+    overwrite: Overwrite,
 }
 
-/// The changes of one key, sorted by value and start.
-struct Sources(Vec<Source>);
+/// The sources of one key.
+struct Sources<'k> {
+    key: &'k Key<'k>,
+    siblings: Option<&'k Siblings>,
+    /// The changes, sorted by value and start.
+    all: Vec<Source>,
+    /// The overwrite of the initial state.
+    initial: Overwrite,
+    /// The first acknowledgment in each suffix of [`Key::changes`].
+    first_ends: Vec<u64>,
+}
 
-impl Sources {
-    fn new(changes: &[&RegisterOp], reads: &[&RegisterOp], siblings: Option<&Siblings>) -> Sources {
-        let indeterminate = changes.iter().filter(|change| change.completed == OPEN);
-        let mut first_reads: SortedMap<u64, u64> = indeterminate.filter_map(|it| Some((it.value()?, OPEN))).collect();
-        for read in reads {
-            for value in values(read, siblings).flatten() {
-                first_reads.entry(value).and_modify(|first| *first = read.completed.min(*first));
-            }
-        }
-
-        let mut by_value = changes.to_vec();
-        by_value.order_by_key(|change| change.value());
-        let mut sources = Vec::with_capacity(changes.len());
-        for equal in by_value.chunk_by(|one, next| one.value() == next.value()) {
-            let mut end = End::default();
-            for change in equal {
-                let (early, late) = match (change.completed, change.value()) {
-                    (OPEN, Some(value)) if equal.len() == 1 => (first_reads[&value], first_reads[&value]),
-                    (OPEN, _) => (change.invoked, OPEN),
-                    (completed, _) => (completed, completed),
-                };
-                end = end.newer(End { early: Some(early), late: Some(late) });
-                sources.push(Source { value: change.value(), invoked: change.invoked, end });
-            }
-        }
-        Sources(sources)
-    }
-
-    /// Returns the end of a read's newest source, or `None` if one of its values has no source.
-    fn end_for(&self, read: &RegisterOp, siblings: Option<&Siblings>) -> Option<End> {
-        let end_of = |value: Option<u64>| {
-            let begun = self.0.partition_point(|source| (source.value, source.invoked) <= (value, read.completed));
-            let last = self.0[..begun].last().filter(|source| source.value == value);
-            last.map(|source| source.end).or(value.is_none().then(End::default))
+impl<'k> Sources<'k> {
+    /// `overwrites` has, for each operation, the first acknowledgment of a change that it precedes.
+    fn new(key: &'k Key<'k>, overwrites: &[u64], siblings: Option<&'k Siblings>) -> Sources<'k> {
+        let Key { ops, spans, .. } = key;
+        let first_ends = key.suffix_minima(&|at| ops[at].completed);
+        let initial = Overwrite { early: first_ends[0], late: first_ends[0], suffix: 0 };
+        let after = |at: usize| Overwrite {
+            early: overwrites[at],
+            late: overwrites[at],
+            suffix: key.begun_after(spans[at].ended),
         };
 
-        let mut end = values(read, siblings).try_fold(End::default(), |end, value| Some(end.newer(end_of(value)?)))?;
-        if siblings.is_some() {
-            // A delete removes only the siblings that it has seen, so it may leave an older one.
-            end.late = end.late.max(end_of(None)?.late);
+        let indeterminate = key.changes.iter().map(|at| &ops[*at]).filter(|change| change.completed == OPEN);
+        let mut after_reads: SortedMap<_, _> =
+            indeterminate.filter_map(|it| Some((it.value()?, Overwrite::NEVER))).collect();
+        for &at in key.positions.iter().filter(|at| ops[**at].is_read()) {
+            for value in values(&ops[at], siblings).flatten() {
+                after_reads.entry(value).and_modify(|first| *first = first.combine(after(at), u64::min));
+            }
         }
-        Some(end)
+
+        let mut by_value = key.changes.clone();
+        by_value.order_by_key(|at| ops[*at].value());
+        let mut all = Vec::with_capacity(by_value.len());
+        for equal in by_value.chunk_by(|one, next| ops[*one].value() == ops[*next].value()) {
+            let mut overwrite = initial;
+            for &position in equal {
+                let value = ops[position].value();
+                let began = spans[position].began;
+                let own = match (ops[position].completed, value) {
+                    (OPEN, Some(value)) if equal.len() == 1 => after_reads[&value],
+                    (OPEN, _) => Overwrite { early: first_ends[key.begun_after(began)], ..after(position) },
+                    _ => after(position),
+                };
+                overwrite = overwrite.combine(own, u64::max);
+                all.push(Source { value, began, position, overwrite });
+            }
+        }
+        Sources { key, siblings, all, initial, first_ends }
+    }
+
+    /// Returns the overwrite of a read's sources, or `None` if one of its values has no source.
+    fn overwrite_for(&self, position: usize) -> Option<Overwrite> {
+        let Key { ops, spans, .. } = self.key;
+        let read = &ops[position];
+        let of_value = |value: Option<u64>| {
+            let begun =
+                self.all.partition_point(|source| (source.value, source.began) <= (value, spans[position].ended));
+            let mut sources = self.all[..begun].iter().rev().take_while(|source| source.value == value);
+            let last =
+                sources.find(|source| source.position < position || ops[source.position].session != read.session);
+            last.map(|source| source.overwrite).or(value.is_none().then_some(self.initial))
+        };
+
+        let mut overwrite = self.initial;
+        for value in values(read, self.siblings) {
+            overwrite = overwrite.combine(of_value(value)?, u64::max);
+        }
+        if self.siblings.is_some() {
+            // A delete removes only the siblings that it has seen, so it may leave an older one.
+            overwrite = overwrite.combine(Overwrite { early: 0, ..of_value(None)? }, u64::max);
+        }
+        Some(overwrite)
     }
 }
 

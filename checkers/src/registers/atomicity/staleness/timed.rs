@@ -8,10 +8,12 @@ use std::borrow::Cow;
 use hearsay_support::internal::OrderBy;
 
 use super::CHECKER;
+use super::order::Span;
 use crate::checker::case::Case;
 use crate::checker::clock_error::widen_registers;
 use crate::history::event::{EventType, Function, Outcome};
 use crate::history::recording::Recording;
+use crate::history::recording::clients::ByProcess;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::registers::from_recording::{begins_as_zero, register_function};
@@ -23,16 +25,18 @@ use crate::verdict::reason::{Inconclusive, Reason};
 /// clock shortly before it appends its record.
 const DISORDER_MAX: u64 = 100_000_000;
 
-pub(super) fn timed_registers(case: &Case) -> Result<Cow<'_, Registers>, Inconclusive> {
+/// Returns the registers, and the span of each operation.
+pub(super) fn timed_registers(case: &Case) -> Result<(Cow<'_, Registers>, Vec<Span>), Inconclusive> {
     if let Some(recording) = &case.recording
         && case.registers.is_none()
         && case.history.operations.is_empty()
     {
-        return from_recording(case, recording).map(Cow::Owned);
+        return from_recording(case, recording).map(|(registers, spans)| (Cow::Owned(registers), spans));
     }
 
     let registers = case.registers().map_err(|unfit| unfit.0)?;
-    if registers.clock == Clock::Nanoseconds { Ok(registers) } else { Err(no_timestamps()) }
+    let spans = registers.ops.iter().map(Span::of).collect();
+    if registers.clock == Clock::Nanoseconds { Ok((registers, spans)) } else { Err(no_timestamps()) }
 }
 
 fn unmeasurable(reason: Reason, problem: &str) -> Inconclusive {
@@ -43,7 +47,7 @@ fn no_timestamps() -> Inconclusive {
     unmeasurable(Reason::NotApplicable, "The history has no timestamps")
 }
 
-fn from_recording(case: &Case, recording: &Recording) -> Result<Registers, Inconclusive> {
+fn from_recording(case: &Case, recording: &Recording) -> Result<(Registers, Vec<Span>), Inconclusive> {
     let operations = case.recorded_operations()?;
     if recording.no_real_time || !recording.has_times() {
         return Err(no_timestamps());
@@ -55,7 +59,12 @@ fn from_recording(case: &Case, recording: &Recording) -> Result<Registers, Incon
     let initial = if begins_as_zero(recording) { Datum::Int(0) } else { Datum::Nil };
     let (mut keys, mut values, mut sessions) = (Interner::default(), Interner::default(), Sessions::default());
     let mut ops = Vec::with_capacity(operations.all.len());
+    let mut clients = ByProcess::default();
     for operation in &operations.all {
+        // The order within a process is certain, even under a bound that gives each operation its own client.
+        let client = clients.of(operation.process()).filter(|_| recording.reading.known.is_empty());
+        let client =
+            client.map_or(operation.client(), |first: &mut Option<_>| *first.get_or_insert(operation.client()));
         let (f, value) = function_and_value(operation)?;
         let value = value.filter(|value| !value.is_nil() && **value != initial);
         let invoked = operation.invoked_at().ok_or_else(no_timestamps)?;
@@ -65,7 +74,7 @@ fn from_recording(case: &Case, recording: &Recording) -> Result<Registers, Incon
             value: value.map_or(0, |value| values.number(&value.to_string()).into()),
             index: operation.index(),
             process: operation.client(),
-            session: sessions.of(operation.client()),
+            session: sessions.of(client),
             key: keys.number(&operation.key().map_or("register".to_owned(), Datum::to_string)),
             f: if f == Function::Write && value.is_none() { Function::Delete } else { f },
             outcome: operation.outcome,
@@ -79,7 +88,14 @@ fn from_recording(case: &Case, recording: &Recording) -> Result<Registers, Incon
         widen_registers(&mut registers, recording.reading.bound, recording.reading.clock_error);
     }
     keep_overlaps(&mut registers.ops, &operations.all)?;
-    Ok(registers)
+
+    let has_exact_order = !recording.reading.tied && recording.reading.clock_error == 0;
+    let span = |(op, recorded): (&RegisterOp, &RecordedOperation<'_>)| {
+        let ended = recorded.ended.filter(|_| op.completed != OPEN).map_or(OPEN, u64::from);
+        if has_exact_order { Span { began: recorded.began.into(), ended } } else { Span::of(op) }
+    };
+    let spans = registers.ops.iter().zip(&operations.all).map(span).collect();
+    Ok((registers, spans))
 }
 
 /// Returns the function of an operation, and the value that it read or stored.
