@@ -5,6 +5,9 @@ use hearsay_support::internal::SortedMap;
 use crate::checker::shape::is_composite;
 use crate::history::recording::datum::Datum;
 
+/// The entries of a map that may hold its member list.
+const LIST_NAMES: &[&str] = &["members", "peers", "nodes", "neighbors", "alive"];
+
 /// The status of a node in a member list.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Status<'r> {
@@ -44,7 +47,7 @@ fn fields<'r>(map: &'r Datum, names: &'static [&str]) -> impl Iterator<Item = &'
 
 /// Returns the nodes of a member list, or `None` if the value has another form.
 pub(super) fn parse(value: &Datum) -> Option<Vec<(String, Status<'_>)>> {
-    let Some(list) = fields(value, &["members", "peers", "nodes", "neighbors", "alive"]).next() else {
+    let Some(list) = fields(value, LIST_NAMES).next() else {
         return entries(value);
     };
     let mut members = if list.is_nil() { Vec::new() } else { entries(list)? };
@@ -62,6 +65,18 @@ pub(super) fn parse(value: &Datum) -> Option<Vec<(String, Status<'_>)>> {
     members.retain(|(node, _)| !others.contains_key(node));
     members.extend(others);
     Some(members)
+}
+
+/// Whether a member list gives its nodes a status.
+pub(super) fn has_statuses(value: &Datum) -> bool {
+    let list = fields(value, LIST_NAMES).next().unwrap_or(value);
+    let has_status = |member: &Datum| member.as_list().is_some() || member.entries().is_some_and(|all| all.len() > 1);
+    list.entries().is_some() || list.items().unwrap_or_default().iter().any(has_status)
+}
+
+/// Returns the names in a member list, or nothing if the value has another form.
+pub(crate) fn names(value: &Datum) -> impl Iterator<Item = String> {
+    parse(value).into_iter().flatten().map(|(node, _)| node)
 }
 
 /// Parses a list of members, or a map from their names to their statuses.

@@ -12,6 +12,9 @@
 //! Members whose status is dead are not in the view ([`members`]). The verdict is unknown if it
 //! depends on an unclear status, or on the last view of a node that may have stopped since.
 //!
+//! A member list is *full* if it has statuses or names its own node. If the last samples are all full
+//! lists, they must also agree on the live members.
+//!
 //! A `crash` record removes the nodes in its `:value` from the last samples. Peers without a sample
 //! are counted but not checked. The evidence includes the in-degree, the clustering coefficient and
 //! the mean path length (from at most 64 sources) of the last active views. The verdict is unknown
@@ -132,6 +135,8 @@ struct Sample<'r> {
     /// The peers that may or may not be active, each with its status.
     unclear: SortedMap<String, &'r Datum>,
     is_member_list: bool,
+    /// Whether the sample lists the entire cluster, and not only some neighbors.
+    is_full: bool,
     /// Whether the node lists itself, but not as alive.
     may_have_left: bool,
 }
@@ -148,9 +153,11 @@ impl<'r> Sample<'r> {
         let (active, passive) = (value.get("active"), value.get("passive"));
         let is_member_list = active.or(passive).is_none() && !value.entries().is_some_and(<[_]>::is_empty);
         let (active, passive, unclear) = (names(active)?, names(passive)?, SortedMap::new());
-        let mut sample = Sample { record, active, passive, unclear, is_member_list, may_have_left: false };
+        let is_full = is_member_list && members::has_statuses(value);
+        let mut sample = Sample { record, is_full, active, passive, unclear, is_member_list, may_have_left: false };
 
         for (peer, status) in if is_member_list { members::parse(value)? } else { Vec::new() } {
+            sample.is_full |= peer == node || status != Status::Alive;
             match status {
                 _ if peer == node => sample.may_have_left = status != Status::Alive,
                 Status::Alive => sample.active.push(peer),
@@ -182,15 +189,16 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &SortedSet
     let mut verdict = Verdict::new(CHECKER.name);
     let mut last: SortedMap<String, Sample<'_>> = SortedMap::new();
     let mut samples = 0_u64;
-    let mut crashed = SortedSet::new();
+    let mut crashed = SortedMap::new();
     let mut malformed = None;
     let mut violations = Violations { verdict: &mut verdict, message: None };
     for record in &recording.records {
         match record.f.as_ref() {
             "crash" | "kill" => {
-                let nodes = record.value.items().unwrap_or(std::slice::from_ref(&record.value));
+                let own = record.node.clone().filter(|_| record.value.is_nil()).map(Datum::Str);
+                let nodes = record.value.items().unwrap_or(std::slice::from_ref(own.as_ref().unwrap_or(&record.value)));
                 nodes.iter().for_each(|node| drop(last.remove(&name(node))));
-                crashed.extend(nodes.iter().map(name));
+                crashed.extend(nodes.iter().map(|node| (name(node), record.index)));
             }
             "view" if is_sample(record) => {
                 let node = node_of(record);
@@ -237,7 +245,7 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &SortedSet
     }
 
     let components = components(&neighbors);
-    let may_link = |peer: &String| !last.contains_key(peer) && !crashed.contains(peer);
+    let may_link = |peer: &String| !last.contains_key(peer) && !crashed.contains_key(peer);
     let closed = components
         .iter()
         .filter(|component| !component.iter().any(|at| last[nodes[*at]].possible_peers().any(may_link)));
@@ -249,6 +257,10 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &SortedSet
             per_key::abbreviated_list(&named)
         );
         violations.found("disconnected", &[], message);
+    }
+
+    if violations.message.is_none() && last.values().all(|sample| sample.is_full) {
+        violations.disagreements(&last, &crashed);
     }
 
     let message = violations.message;
@@ -271,13 +283,26 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &SortedSet
         );
         return verdict.unknown(Reason::Malformed, reason);
     }
-    if let Some(peer) = unsampled.iter().find(|peer| components.len() > 1 && !crashed.contains(**peer)) {
+    if let Some(peer) = unsampled.iter().find(|peer| components.len() > 1 && !crashed.contains_key(**peer)) {
         let reason = format!(
             "The nodes can be connected only through peers that reported no view, such as {}. Record a view of every \
              node, with its name in the field `node`.",
             Datum::text(peer)
         );
         return verdict.unknown(Reason::NotObserved, reason);
+    }
+    for (node, sample) in last.iter().filter(|(_, sample)| sample.is_full) {
+        let is_down = |peer: &&String| {
+            !last.contains_key(*peer) && crashed.get(*peer).is_some_and(|at| *at < sample.record.index)
+        };
+        if let Some(peer) = sample.active.iter().find(is_down) {
+            let reason = format!(
+                "Node {node} still lists {peer} as alive after its crash ({}). Record later member lists, or a list \
+                 of {peer} if it restarted.",
+                sample.record.op_index()
+            );
+            return verdict.unknown(Reason::NotObserved, reason);
+        }
     }
     conclude_without_violations(samples, &last, verdict)
 }
@@ -320,6 +345,10 @@ fn conclude_without_violations(samples: u64, last: &SortedMap<String, Sample<'_>
 
     let samples = counted(samples, "sample");
     let nodes = counted(nodes as u64, "node");
+    if last.values().all(|sample| sample.is_full) {
+        return verdict
+            .because(Judgement::Holds, format!("Checked {samples} from {nodes}: the final member lists agree."));
+    }
     verdict.because(
         Judgement::Holds,
         format!(
@@ -343,6 +372,34 @@ impl Violations<'_> {
         if self.message.is_none() {
             records.iter().for_each(|record| self.verdict.involve(record.op_index()));
             self.message = Some(message);
+        }
+    }
+
+    /// Finds the members that are alive in one full list and not in another. A list that is older than
+    /// the crash of a member, whose index is in `crashed`, says nothing about that member.
+    fn disagreements(&mut self, last: &SortedMap<String, Sample<'_>>, crashed: &SortedMap<String, u64>) {
+        let is_named: SortedSet<&String> = last.values().flat_map(Sample::possible_peers).collect();
+        let mut witnesses = SortedMap::new();
+        for (node, sample) in last {
+            let own = Some(node).filter(|node| !sample.may_have_left && is_named.contains(node));
+            for member in
+                sample.active.iter().chain(own).filter(|member| crashed.get(*member) < Some(&sample.record.index))
+            {
+                witnesses.entry(member).or_insert(node);
+            }
+        }
+
+        for (node, sample) in last {
+            let listed: SortedSet<&String> = sample.possible_peers().chain([node]).collect();
+            if let Some((member, witness)) = witnesses.iter().find(|(member, _)| !listed.contains(*member)) {
+                let other = last[*witness].record;
+                let message = format!(
+                    "The final member lists disagree: {member} is alive for {witness} ({}), but not for {node} ({}).",
+                    other.op_index(),
+                    sample.record.op_index()
+                );
+                self.found("disagreement", &[other, sample.record], message);
+            }
         }
     }
 
