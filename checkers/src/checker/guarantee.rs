@@ -6,21 +6,16 @@
 /// Counts of the reads that could have violated each guarantee.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Evidence {
-    /// Reads that began after any client had read or written a version that replaced an
-    /// acknowledged one.
+    /// Reads that began after any client had read or written a value of their key.
     pub(crate) in_time: u64,
-    /// Reads that began after any client had read such a version.
+    /// Reads that began after any client had read such a value.
     pub(crate) in_time_of_reads: u64,
-    /// Reads whose session had already read a version that replaced an acknowledged one.
+    /// Reads whose session had already read such a value.
     pub(crate) read_before: u64,
-    /// Reads whose session had already written such a version.
+    /// Reads whose session had already written such a value.
     pub(crate) wrote_before: u64,
-    /// Reads whose session had already read or written such a version.
+    /// Reads whose session had already read or written such a value.
     pub(crate) did_before: u64,
-    /// Reads of a key of which the session had already read or written a version.
-    pub(crate) knew: u64,
-    /// Reads of a key of which the session had already read a version.
-    pub(crate) knew_by_reading: u64,
 }
 
 /// A model's guarantee about the versions that reads return.

@@ -26,8 +26,8 @@ use crate::verdict::{Judgement, Verdict};
 /// `None` if the full check must decide.
 ///
 /// A history in which no read could have been stale also gives `None`, because such a history is no
-/// evidence that the guarantee holds.
-pub(crate) fn holds(verdict: Verdict, guarantee: Guarantee, registers: &Registers) -> Option<Verdict> {
+/// evidence that the guarantee holds. `is_run` selects the stricter count of such reads.
+pub(crate) fn holds(verdict: Verdict, guarantee: Guarantee, registers: &Registers, is_run: bool) -> Option<Verdict> {
     if registers.clock == Clock::Nothing {
         return None;
     }
@@ -35,7 +35,7 @@ pub(crate) fn holds(verdict: Verdict, guarantee: Guarantee, registers: &Register
     if graph.unknown_reads > 0 || !has_one_order(&graph) {
         return None;
     }
-    let possibly_stale = possibly_stale(&graph, guarantee);
+    let possibly_stale = possibly_stale(&graph, guarantee, is_run);
     if possibly_stale == 0 {
         return None;
     }
@@ -104,11 +104,12 @@ pub(crate) fn holding_verdict(mut verdict: Verdict, counts: &Counts) -> Verdict 
 ///
 /// Call a version *newer* if its write began after another change of the key was acknowledged. A
 /// read could have been stale if an earlier operation had already read or written a newer version
-/// of the key. Returning the older version would then have been a violation.
+/// of the key. Returning the older version would then have been a violation. Unless `is_run` is
+/// set, the first value of a key is newer too, because the read could have found no key.
 ///
 /// The earlier operation must be in the session of the read. If the guarantee uses real time, it
 /// may also be any operation that completed before the read began.
-fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee) -> u64 {
+fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee, is_run: bool) -> u64 {
     // Whether the guarantee requires later reads to reflect an operation of this kind.
     let binds = |is_read: bool| match guarantee.session {
         SessionGuarantee::Reads => is_read,
@@ -129,7 +130,8 @@ fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee) -> u64 {
     let is_newer_version = |at: usize| {
         let node = graph.nodes[at];
         let is_version = node.version != INITIAL && node.version != UNKNOWN;
-        is_version && graph.op(node.version).invoked > first_acknowledged[node.key as usize]
+        let is_value = !is_run && !graph.op(at as u32).absent;
+        is_version && (is_value || graph.op(node.version).invoked > first_acknowledged[node.key as usize])
     };
 
     // For each key, the earliest time at which an operation on a newer version completed. This is
@@ -156,7 +158,9 @@ fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee) -> u64 {
             let in_session = || table.find(hash(session_key), |entry| seen[entry as usize] == session_key).is_some();
             count += u64::from(graph.op(at as u32).invoked > newer_seen_at[node.key as usize] || in_session());
         }
-        if binds(node.is_read) && is_newer_version(at) && graph.op(at as u32).completed != OPEN {
+        // Later operations of the session also follow an operation that ended before this one began.
+        let is_covered = graph.op(at as u32).invoked > newer_seen_at[node.key as usize];
+        if !is_covered && binds(node.is_read) && is_newer_version(at) && graph.op(at as u32).completed != OPEN {
             let new = seen.len() as u32;
             let entry = table.find_or_insert(
                 hash(session_key),

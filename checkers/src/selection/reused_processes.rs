@@ -5,6 +5,7 @@
 use hearsay_support::internal::SortedSet;
 
 use crate::checker::case::Case;
+use crate::checker::per_key::has_nothing_to_judge;
 use crate::checker::{Checker, TimeOrder};
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::Process;
@@ -25,7 +26,16 @@ pub(super) fn check(checker: &Checker, case: &Case, options: &CheckOptions) -> V
     registers.sessions = sessions.count;
 
     let continued = (checker.check)(&Case { registers: Some(registers), ..Case::default() }, options);
-    if continued.judgement == Judgement::Violated { continued } else { verdict }
+    match continued.judgement {
+        Judgement::Violated => continued,
+        // The longer sessions have more reads that could have been stale.
+        Judgement::Holds
+            if !case.is_run() && (verdict.judgement == Judgement::Holds || has_nothing_to_judge(&verdict)) =>
+        {
+            continued
+        }
+        _ => verdict,
+    }
 }
 
 fn reuses_a_process(case: &Case) -> bool {

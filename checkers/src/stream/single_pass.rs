@@ -8,6 +8,7 @@
 use super::versions::{Conflict, Horizon, Versions};
 use crate::checker::guarantee::Evidence;
 use crate::history::event::{EventType, Function};
+use crate::history::registers::Sessions;
 use crate::history::registers::events::{Events, PendingOperation, Processes, RegisterEvent};
 use crate::util::hash::{Interner, Table, hash_pair};
 
@@ -78,20 +79,15 @@ pub(crate) struct PassSummary {
 /// The per-key times from which evidence is counted.
 #[derive(Clone, Copy, Debug)]
 struct Key {
-    /// The time at which the first write was acknowledged.
-    acknowledged: u64,
-    /// The time at which a client first read or wrote a version that replaced an acknowledged one.
+    /// The time at which a client first read or wrote a value.
     shown: u64,
     /// The time at which a client first read such a version.
     shown_by_read: u64,
 }
 
-/// Flags for a session's use of a key: it read or wrote a version that replaced an acknowledged
-/// one, it read or wrote any version, and it read any version.
-const READ_NEWER: u8 = 1;
-const WROTE_NEWER: u8 = 2;
-const KNOWS: u8 = 4;
-const KNOWS_BY_READING: u8 = 8;
+/// Flags for a session's use of a key: it read a value, or it wrote one.
+const HAS_READ: u8 = 1;
+const HAS_WRITTEN: u8 = 2;
 
 /// The flags for each pair of a session and a key, with a hash index.
 #[derive(Debug, Default)]
@@ -131,6 +127,8 @@ pub(crate) fn pass<E: Events>(
 ) -> Result<PassSummary, E::Error> {
     let mut processes = events.processes();
     let mut names = Interner::default();
+    // For the session models, a process keeps its session after an indeterminate operation.
+    let mut sessions = Sessions::default();
     let mut pass = Pass {
         settings,
         linearizability: Linearizability::Linearizable,
@@ -151,7 +149,7 @@ pub(crate) fn pass<E: Events>(
     let notes = events.read(|event| {
         let key = names.number(event.key);
         if key as usize == pass.keys.len() {
-            let new = Key { acknowledged: NEVER, shown: NEVER, shown_by_read: NEVER };
+            let new = Key { shown: NEVER, shown_by_read: NEVER };
             pass.keys.push((new, Versions::new(settings.versions_min)));
             pass.operations.push(0);
         }
@@ -162,8 +160,8 @@ pub(crate) fn pass<E: Events>(
             pass.operations[key as usize] += 1;
             pass.begin(&begun);
         } else {
-            let (session, begun) = processes.end(event, key)?;
-            pass.end(session, &begun, event);
+            let (_, begun) = processes.end(event, key)?;
+            pass.end(sessions.of(event.process), &begun, event);
         }
         Ok(())
     })?;
@@ -297,16 +295,12 @@ impl Pass {
             (Function::Write, Some(value)) => {
                 versions.end_write(value, is_ok.then_some(event.time));
                 if is_ok {
-                    key.acknowledged = key.acknowledged.min(event.time);
-                    let newer = begun.invoked > key.acknowledged;
-                    if newer {
-                        key.shown = key.shown.min(event.time);
-                    }
-                    self.remember(session, begun.key, KNOWS | if newer { WROTE_NEWER } else { 0 });
+                    key.shown = key.shown.min(event.time);
+                    self.remember(session, begun.key, HAS_WRITTEN);
                 }
             }
             (Function::Read, _) if is_ok => match versions.read(event.value, begun.invoked, event.time) {
-                Ok(written) => self.count_read(session, begun, event, written),
+                Ok(_) => self.count_read(session, begun, event),
                 Err(conflict) => self.conflict(begun.key, conflict),
             },
             _ => {}
@@ -315,24 +309,20 @@ impl Pass {
 
     /// Counts the read as evidence for each guarantee that it could have violated, and records what
     /// it observed.
-    fn count_read(&mut self, session: u32, begun: &PendingOperation, event: &RegisterEvent<'_>, written: Option<u64>) {
+    fn count_read(&mut self, session: u32, begun: &PendingOperation, event: &RegisterEvent<'_>) {
         let key = &mut self.keys[begun.key as usize].0;
         self.evidence.in_time += u64::from(begun.invoked > key.shown);
         self.evidence.in_time_of_reads += u64::from(begun.invoked > key.shown_by_read);
-        let newer = written.is_some_and(|written| written > key.acknowledged);
-        if newer {
+        if event.value.is_some() {
             key.shown = key.shown.min(event.time);
             key.shown_by_read = key.shown_by_read.min(event.time);
         }
-        let learned = if event.value.is_some() { KNOWS | KNOWS_BY_READING } else { 0 };
-        let flags = self.remember(session, begun.key, learned | if newer { READ_NEWER } else { 0 });
+        let flags = self.remember(session, begun.key, if event.value.is_some() { HAS_READ } else { 0 });
         let evidence = &mut self.evidence;
         for (mask, count) in [
-            (READ_NEWER, &mut evidence.read_before),
-            (WROTE_NEWER, &mut evidence.wrote_before),
-            (READ_NEWER | WROTE_NEWER, &mut evidence.did_before),
-            (KNOWS, &mut evidence.knew),
-            (KNOWS_BY_READING, &mut evidence.knew_by_reading),
+            (HAS_READ, &mut evidence.read_before),
+            (HAS_WRITTEN, &mut evidence.wrote_before),
+            (HAS_READ | HAS_WRITTEN, &mut evidence.did_before),
         ] {
             *count += u64::from(flags & mask != 0);
         }

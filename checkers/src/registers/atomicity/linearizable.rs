@@ -136,8 +136,8 @@ const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Everything, 
 
 /// Returns the verdict `holds` if the zone test proves it. This test is several times faster than
 /// the version graph, but it cannot find or explain a violation.
-pub(crate) fn prove_by_zones(registers: &Registers, options: &CheckOptions) -> Option<Verdict> {
-    fast_path::holds(initial_verdict(CHECKER.name, GUARANTEE, options), GUARANTEE, registers)
+pub(crate) fn prove_by_zones(registers: &Registers, is_run: bool, options: &CheckOptions) -> Option<Verdict> {
+    fast_path::holds(initial_verdict(CHECKER.name, GUARANTEE, options), GUARANTEE, registers, is_run)
 }
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
@@ -161,7 +161,8 @@ fn check_values(case: &Case, options: &CheckOptions) -> Verdict {
     if case.registers.is_none()
         && case.faults.is_empty()
         && !has_versions
-        && let Some(verdict) = case.registers().ok().and_then(|registers| prove_by_zones(&registers, options))
+        && let Some(verdict) =
+            case.registers().ok().and_then(|registers| prove_by_zones(&registers, case.is_run(), options))
     {
         return verdict;
     }
@@ -175,7 +176,12 @@ fn check_values(case: &Case, options: &CheckOptions) -> Verdict {
         // histories. Recorded versions must be validated, which `check_recording` does.
         return match case.named_history() {
             Ok(history) if !has_versions && by_key(&history).iter().all(|key| key.duplicate.is_none()) => {
-                let case = Case { history: history.into_owned(), faults: case.faults.clone(), ..Case::default() };
+                let case = Case {
+                    history: history.into_owned(),
+                    phases: case.phases.clone(),
+                    faults: case.faults.clone(),
+                    ..Case::default()
+                };
                 let verdict = check_guarantee(CHECKER.name, GUARANTEE, &case, options);
                 if verdict.judgement == Judgement::Violated && begins_as_zero(recording) {
                     // A read of 0 may have observed the initial value rather than a write of 0.
@@ -231,7 +237,7 @@ fn check_values(case: &Case, options: &CheckOptions) -> Verdict {
     let (mut unique, mut duplicated) = (history.clone().into_owned(), history.into_owned());
     unique.operations.retain(|operation| !duplicate_keys.contains(&operation.key));
     duplicated.operations.retain(|operation| duplicate_keys.contains(&operation.key));
-    let case = Case { history: unique, faults: case.faults.clone(), ..Case::default() };
+    let case = Case { history: unique, phases: case.phases.clone(), faults: case.faults.clone(), ..Case::default() };
     let fast = check_guarantee(CHECKER.name, GUARANTEE, &case, options);
     if fast.judgement == Judgement::Violated {
         return fast;

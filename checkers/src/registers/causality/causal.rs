@@ -27,7 +27,10 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Causal consistency (CC): a read never returns a version that was overwritten by another write in \
         the read's causal past. Sessions may order concurrent writes differently.",
     source: "Bouajjani, Enea, Guerraoui and Hamza, On verifying causal consistency, 2017",
-    domain: Domain::Registers(RegisterProperties { one_pass: Some(|seen| seen.knew), ..RegisterProperties::ALL_KEYS }),
+    domain: Domain::Registers(RegisterProperties {
+        one_pass: Some(|seen| seen.did_before),
+        ..RegisterProperties::ALL_KEYS
+    }),
     order: TimeOrder::Sessions,
     check,
 };

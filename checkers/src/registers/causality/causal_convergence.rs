@@ -22,7 +22,10 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Causal convergence (CCv, causal+): the history is causally consistent, and all sessions order \
         concurrent writes in the same way.",
     source: "Bouajjani, Enea, Guerraoui and Hamza, On verifying causal consistency, 2017",
-    domain: Domain::Registers(RegisterProperties { one_pass: Some(|seen| seen.knew), ..RegisterProperties::ALL_KEYS }),
+    domain: Domain::Registers(RegisterProperties {
+        one_pass: Some(|seen| seen.did_before),
+        ..RegisterProperties::ALL_KEYS
+    }),
     order: TimeOrder::Sessions,
     check,
 };

@@ -24,7 +24,10 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Causal memory (CM): the history is causally consistent, and all reads of a session are explained \
         by one order of the writes in its causal past. Different sessions may use different orders.",
     source: "Ahamad et al., Causal memory, 1995; Bouajjani et al., On verifying causal consistency, 2017",
-    domain: Domain::Registers(RegisterProperties { one_pass: Some(|seen| seen.knew), ..RegisterProperties::ALL_KEYS }),
+    domain: Domain::Registers(RegisterProperties {
+        one_pass: Some(|seen| seen.did_before),
+        ..RegisterProperties::ALL_KEYS
+    }),
     order: TimeOrder::Sessions,
     check,
 };

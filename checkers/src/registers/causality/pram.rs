@@ -21,7 +21,10 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "PRAM (FIFO) consistency: each session sees its own writes immediately, and sees the writes of \
         every other session in the order in which that session made them.",
     source: "Lipton and Sandberg, PRAM: a scalable shared memory, 1988",
-    domain: Domain::Registers(RegisterProperties { one_pass: Some(|seen| seen.knew), ..RegisterProperties::ALL_KEYS }),
+    domain: Domain::Registers(RegisterProperties {
+        one_pass: Some(|seen| seen.did_before),
+        ..RegisterProperties::ALL_KEYS
+    }),
     order: TimeOrder::Sessions,
     check,
 };

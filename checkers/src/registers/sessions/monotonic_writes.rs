@@ -28,7 +28,7 @@ pub(crate) const CHECKER: Checker = Checker {
         which they were made.",
     source: "Terry et al., Session guarantees for weakly consistent replicated data, 1994",
     domain: Domain::Registers(RegisterProperties {
-        one_pass: Some(|seen| seen.knew_by_reading),
+        one_pass: Some(|seen| seen.read_before),
         ..RegisterProperties::ALL_KEYS
     }),
     order: TimeOrder::Sessions,

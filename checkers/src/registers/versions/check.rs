@@ -83,7 +83,7 @@ pub(crate) fn check_guarantee_with(
     if let Some(registers) = &case.registers
         && case.history.operations.is_empty()
         && case.faults.is_empty()
-        && let Some(fast_verdict) = fast_path::holds(verdict.clone(), guarantee, registers)
+        && let Some(fast_verdict) = fast_path::holds(verdict.clone(), guarantee, registers, case.is_run())
     {
         return fast_verdict;
     }
@@ -123,6 +123,10 @@ pub(crate) fn check_guarantee_with(
         }
     }
 
+    // A run chooses its workload, so it has to test the keys that are overwritten.
+    if !case.is_run() {
+        counts.possibly_stale += counts.possibly_absent;
+    }
     counts.record_evidence(&mut verdict);
     found.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
     if let Some((_, explanation)) = best {
@@ -142,9 +146,10 @@ pub(crate) fn check_guarantee_with(
         return verdict.unknown(Reason::Ambiguous, message);
     }
     if counts.possibly_stale == 0 {
+        let version =
+            if case.is_run() { "a version that overwrote an acknowledged write" } else { "a value of its key" };
         let reason = format!(
-            "No read could have been stale ({} checked): none began after {seen} a version that overwrote an \
-             acknowledged write.",
+            "No read could have been stale ({} checked): none began after {seen} {version}.",
             counted(counts.reads, "read"),
         );
         return verdict.unknown(Reason::NothingToJudge, reason);
@@ -285,6 +290,8 @@ struct Counts {
     /// The number of reads whose reader had to know that some version was already overwritten.
     possibly_stale: u64,
     possibly_stale_near_faults: u64,
+    /// The number of other reads whose reader had to know a value.
+    possibly_absent: u64,
     /// The number of reads during or shortly after a fault.
     near_faults: u64,
     stale: u64,
@@ -304,6 +311,7 @@ impl Counts {
             reads: history.reads.len() as u64,
             writes: (history.writes.len() + history.deletes.len()) as u64,
             possibly_stale: graph.possibly_stale.len() as u64,
+            possibly_absent: graph.possibly_absent.len() as u64,
             possibly_stale_near_faults: graph.possibly_stale.iter().filter(|read| is_near(read)).count() as u64,
             near_faults: history.reads.iter().filter(|read| is_near(read)).count() as u64,
             stale: graph.stale.len() as u64,
@@ -317,6 +325,7 @@ impl Counts {
         self.reads += other.reads;
         self.writes += other.writes;
         self.possibly_stale += other.possibly_stale;
+        self.possibly_absent += other.possibly_absent;
         self.possibly_stale_near_faults += other.possibly_stale_near_faults;
         self.near_faults += other.near_faults;
         self.stale += other.stale;

@@ -152,6 +152,8 @@ pub(crate) struct VersionGraph<'k> {
     /// The reads that could have been stale. The reader already had to know some version, and that
     /// version had overwritten an acknowledged write.
     pub(crate) possibly_stale: Vec<u32>,
+    /// The other reads whose reader had to know a value, so that they could have missed the key.
+    pub(crate) possibly_absent: Vec<u32>,
     has_assumptions: bool,
 }
 
@@ -181,6 +183,7 @@ impl<'k> VersionGraph<'k> {
             inferred: Vec::new(),
             stale: Vec::new(),
             possibly_stale: Vec::new(),
+            possibly_absent: Vec::new(),
             has_assumptions: !assumed.is_empty(),
         };
 
@@ -468,6 +471,7 @@ impl<'k> VersionGraph<'k> {
         let mut run_start = 0;
         let (mut session_newest, mut session_begun) = (0, 0);
         let mut previous: Option<Visit> = None;
+        let mut knows_value = false;
         let mut session_seen = false;
         for at in 0..self.visits.len() {
             let visit = self.visits[at];
@@ -478,6 +482,7 @@ impl<'k> VersionGraph<'k> {
             let same_session = before.is_some_and(|before| before.session == visit.session);
             if !same_session {
                 (session_newest, session_begun, session_seen) = (0, 0, false);
+                knows_value = false;
             }
             if !same_session || before.is_some_and(|before| before.node != visit.node) {
                 run_start = at;
@@ -502,6 +507,7 @@ impl<'k> VersionGraph<'k> {
             }
 
             if is_read {
+                let follows_value = knows_value || finished.has_value_before(operation.invoked);
                 let finished = finished.floor(operation.invoked);
                 let newest = session_newest.max(finished.map_or(0, |(begun, _)| begun));
                 let seen = session_seen || finished.is_some();
@@ -512,6 +518,8 @@ impl<'k> VersionGraph<'k> {
                 }
                 if seen && first_acknowledged.is_some_and(|acknowledged| acknowledged < newest.max(session_begun)) {
                     self.possibly_stale.push(visit.operation);
+                } else if follows_value {
+                    self.possibly_absent.push(visit.operation);
                 }
             }
 
@@ -519,6 +527,7 @@ impl<'k> VersionGraph<'k> {
                 session_newest = session_newest.max(node.earliest);
                 session_begun = session_begun.max(node.begun);
                 session_seen = true;
+                knows_value |= operation.value.is_some();
             }
         }
     }

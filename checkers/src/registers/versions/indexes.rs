@@ -67,6 +67,8 @@ pub(super) struct CompletedOperations {
     /// For each prefix of `ends`, the newest version: its lowest timestamp, and the operation
     /// that read or wrote it.
     newest: Vec<(u64, u32)>,
+    /// The first completion of an operation that read or wrote a value.
+    first_value: Option<u64>,
 }
 
 impl CompletedOperations {
@@ -95,12 +97,22 @@ impl CompletedOperations {
             }));
         }
         finished.sort_unstable();
+        let first_value = finished.iter().find(|(.., at)| history.operation(*at).value.is_some()).map(|(end, ..)| *end);
         let mut newest = (0, 0);
         let newest = finished.iter().map(|(_, begun, operation)| {
             newest = newest.max((*begun, *operation));
             newest
         });
-        CompletedOperations { newest: newest.collect(), ends: finished.iter().map(|operation| operation.0).collect() }
+        CompletedOperations {
+            first_value,
+            newest: newest.collect(),
+            ends: finished.iter().map(|operation| operation.0).collect(),
+        }
+    }
+
+    /// Whether an operation that completed before `begin` read or wrote a value.
+    pub(super) fn has_value_before(&self, begin: u64) -> bool {
+        self.first_value.is_some_and(|end| end < begin)
     }
 
     /// Returns the newest version among the operations that completed before `begin`.

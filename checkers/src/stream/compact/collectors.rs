@@ -230,7 +230,7 @@ impl Collector for RegisterCollector {
         if begins_as_zero || !options.real_time_writes || repeats_failed_write(&registers) {
             return None;
         }
-        let verdict = linearizable::prove_by_zones(&registers, &options)?;
+        let verdict = linearizable::prove_by_zones(&registers, false, &options)?;
         let case = Case { registers: Some(registers), ..Case::default() };
         let lattice = request.models.is_empty().then(|| lattice::of_linearizable(verdict.clone()));
         let verdicts = match &lattice {
