@@ -3,10 +3,11 @@
 
 use hearsay_support::internal::SortedMap;
 
+use super::sessions::depends_on_sessions;
 use crate::checker::case::Case;
 use crate::checker::per_key::has_nothing_to_judge;
 use crate::history::event::EventType;
-use crate::history::recording::alternatives::{Alternatives, Answers, Question};
+use crate::history::recording::alternatives::{Alternatives, Answers, Question, Scope};
 use crate::history::recording::{Record, Recording};
 use crate::util::text::shell_quoted;
 use crate::verdict::reason::Reason;
@@ -59,6 +60,11 @@ fn agree(a: &Verdict, b: &Verdict) -> bool {
     class(a) == class(b)
 }
 
+fn is_in_scope(verdict: &Verdict, scope: Scope) -> bool {
+    let passes = verdict.judgement == Judgement::Holds || has_nothing_to_judge(verdict);
+    (passes || !scope.only_passes) && (depends_on_sessions(&verdict.checker) || !scope.only_session_models)
+}
+
 struct Comparison<'c, E> {
     first: &'c Recording,
     alternatives: &'c Alternatives,
@@ -76,6 +82,10 @@ impl<E> Comparison<'_, E> {
         while let Some((mut answers, open, options)) = pending.pop() {
             for group in open.chunk_by(|a, b| a.is_monotonic && b.is_monotonic) {
                 for answer in 1..group[0].answers.len() {
+                    let scope = group[0].scopes[answer];
+                    if !is_in_scope(&shared, scope) {
+                        continue;
+                    }
                     readings += 1;
                     if readings > READINGS_MAX {
                         return Ok(too_many_readings(&shared));
@@ -86,7 +96,10 @@ impl<E> Comparison<'_, E> {
                     if !agree(&shared, &verdict) {
                         return self.explain((answers, &options), group, answer, [shared, verdict]);
                     }
-                    if shared.judgement != Judgement::Holds && verdict.judgement == Judgement::Holds {
+                    if !scope.only_passes
+                        && shared.judgement != Judgement::Holds
+                        && verdict.judgement == Judgement::Holds
+                    {
                         shared = verdict;
                     }
                     let added: String = group.iter().take(OPTIONS_MAX).map(|it| option(it, answer) + " ").collect();
@@ -101,7 +114,8 @@ impl<E> Comparison<'_, E> {
     /// Checks one reading, with the facts that were added to the first reading after its import.
     fn check(&self, answers: &Answers) -> Result<(Verdict, Vec<Question>), E> {
         let (mut recording, open) = (self.alternatives.reread)(answers);
-        let identity = |record: &Record| (record.line, record.time, record.process.clone());
+        let has_same_processes = !recording.reading.has_other_sessions || self.first.reading.has_other_sessions;
+        let identity = |record: &Record| (record.line, record.time, has_same_processes.then(|| record.process.clone()));
         let known = self.first.reading.known.iter();
         let known: SortedMap<_, _> =
             known.map(|(at, fact)| (identity(&self.first.records[*at as usize]), *fact)).collect();

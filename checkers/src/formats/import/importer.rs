@@ -12,6 +12,7 @@ use super::fields::roles::{FieldMap, Role};
 use super::fields::synonyms::Synonyms;
 use super::fields::time::{Basis, Scale, TimeUnit};
 use super::fields::{functions, numbers, synonyms};
+use super::meaning::contents::{Ignored, Screen};
 use super::meaning::interpret::interpret;
 use super::metadata::Hints;
 use super::options::Settings;
@@ -73,6 +74,9 @@ pub struct Imported {
 pub(crate) struct StreamFacts {
     pub(crate) description: Description,
     pub(crate) has_hints: bool,
+    pub(crate) has_ignored_cells: bool,
+    /// An ignored field whose contents may affect the verdict.
+    pub(crate) suspected_field: Option<String>,
     pub(crate) is_textual: bool,
     /// The last record may be cut off.
     pub(crate) has_unterminated_line: bool,
@@ -148,7 +152,7 @@ fn field_notes(scan: &Scan, description: &Description) -> Vec<String> {
 }
 
 /// Copies the function and the argument of each invocation to a completion that omits them.
-fn fill_completions(records: &mut [Record]) {
+pub(super) fn fill_completions(records: &mut [Record]) {
     let mut open: ByProcess<'_, Option<usize>> = ByProcess::default();
     let mut incomplete = Vec::new();
     for (position, record) in records.iter().enumerate() {
@@ -189,12 +193,14 @@ impl Settings {
             bytes <= self.memory_bytes_max
         });
         let mut description = describe(&scan, self);
+        let ignored = scan.rows.as_mut().map(|rows| Ignored::take(rows, &self.map)).unwrap_or_default();
+        bytes += ignored.bytes();
         let recording = match scanned {
             Err(error) => Err(error),
             Ok(()) if bytes > self.memory_bytes_max => {
                 Err(LoadError::Memory { bytes_max: self.memory_bytes_max, records: records.len() })
             }
-            Ok(()) => Ok(self.assemble(records, &scan, &names, &mut description)),
+            Ok(()) => Ok(self.assemble(records, ignored, &scan, &names, &mut description)),
         };
         Imported { description, recording }
     }
@@ -208,6 +214,7 @@ impl Settings {
     fn assemble(
         &self,
         mut records: Vec<Record>,
+        ignored: Ignored,
         scan: &Scan,
         names: &[&str],
         description: &mut Description,
@@ -294,7 +301,7 @@ impl Settings {
         recording.split_versions();
         recording.reading.is_textual = is_textual;
         let synonyms = Synonyms { stated: std::mem::take(&mut description.reading), ..self.synonyms.clone() };
-        description.reading = interpret(&mut recording, rows.map(|rows| &rows.decoder), &synonyms);
+        description.reading = interpret(&mut recording, rows.map(|rows| &rows.decoder), &synonyms, ignored);
         let unknown_functions = skipped_function_notes(&recording);
         recording.notes.extend(unknown_functions);
         recording
@@ -307,6 +314,7 @@ impl Settings {
         sink: Sink<'_>,
     ) -> Result<(Streamed, StreamFacts), ImportError> {
         let mut scan = Scan::default();
+        scan.screen = Some(Screen::default());
         scan.run(&mut [&mut reader], self, &mut |mut record, is_event| {
             Mark::remove_all(&mut record);
             sink(record, is_event)
@@ -317,7 +325,10 @@ impl Settings {
             notes.push("The last line has no line end. It is treated as complete.".to_owned());
         }
         notes.extend(field_notes(&scan, &description));
+        let screen = scan.screen.take().unwrap_or_default();
         let facts = StreamFacts {
+            has_ignored_cells: screen.has_cells,
+            suspected_field: screen.suspect,
             description,
             has_hints: scan.hints != Hints::default()
                 || self.synonyms.stated.has_meanings()

@@ -7,6 +7,7 @@
 //! - Its records are in the order of their indices, or else of their times.
 //! - Every client has a number.
 //! - It has no hints from `hearsay convert`.
+//! - It has no ignored field whose contents may affect the verdict.
 //! - It does not end in a line that may be incomplete.
 //!
 //! For a well-ordered file, this module yields exactly the client records of [`Settings::read`]. It
@@ -25,7 +26,7 @@ use crate::history::recording::datum::Datum;
 use crate::history::recording::format::Format;
 use crate::history::recording::keyed::KeyedDetector;
 use crate::history::recording::{Process, Record, Recording, split_notes};
-use crate::util::text::UNIX_TIME_MIN;
+use crate::util::text::{UNIX_TIME_MIN, shell_quoted};
 
 /// The maximum memory that the records of a sample take.
 const SAMPLE_BYTES: u64 = 16 << 20;
@@ -124,6 +125,12 @@ pub(crate) fn read_records(
     pass.require_order(streamed.numbered.is_all() && !facts.is_textual).map_err(Declined::NeedsMemory)?;
     if let Some(why) = pass.reinterpretation(&facts) {
         return Err(Declined::NeedsMemory(why.to_owned()));
+    }
+    if let Some(field) = &facts.suspected_field {
+        let option = shell_quoted(&format!("contents.{field}=ignored"));
+        return Err(Declined::NeedsMemory(format!(
+            "The field `{field}` may affect the verdict. If it does not, add `--assume {option}`."
+        )));
     }
     let detects_keys = settings.options.keyed.is_none();
     if detects_keys && pass.detector.are_keyed() != is_keyed {

@@ -8,7 +8,8 @@ use super::fields::row::{Fields, Row};
 use super::fields::synonyms::Synonyms;
 use super::options::Settings;
 use super::schema::audit::{self, Audit, Context};
-use super::schema::clock::Clock;
+use super::schema::clock::{self, Clock};
+use super::schema::columns::Columns;
 use super::schema::conventions::Conventions;
 use super::schema::decode::{Decoded, Decoder};
 use super::schema::flatten::Nesting;
@@ -16,7 +17,7 @@ use super::schema::mapping::{Layout, Mapping, Use};
 use super::schema::profile::Sample;
 use super::schema::spelling::Spelling;
 use super::schema::unrelated::{Skipped, Unrelated};
-use super::schema::{expectations, totals};
+use super::schema::{expectations, member_lists, totals};
 use super::source::{Next, Source, Stop};
 use super::syntax::csv::Table;
 use super::syntax::jepsen_edn::{self, Piece};
@@ -266,14 +267,20 @@ impl Rows {
         let mut mapping = Mapping::infer(&fields, &sample, &settings.map, &synonyms);
         expectations::bind(&mut mapping, &fields, &sample, &settings.map);
         totals::bind(&mut mapping, &fields, &sample, &settings.map);
+        member_lists::bind(&mut mapping, &sample, &settings.map);
+        let times = Role::all().filter(|role| role.is_time()).flat_map(|role| mapping.fields(role));
+        let has_precise_exponents =
+            times.flat_map(|field| sample.values(field)).any(|time| clock::is_precise(time) == Some(true));
         let decoder = Decoder {
             clock: Clock {
+                has_precise_exponents,
                 scale: mapping.scale(&fields, &sample, settings.time_unit),
                 has_times: false,
                 previous: None,
                 user_unit: settings.time_unit,
             },
             audit: Audit::default(),
+            columns: Columns::default(),
             is_textual,
             conventions: Conventions::of(&sample, &mapping),
             used: vec![false; fields.all.len()],
@@ -350,7 +357,16 @@ impl Rows {
         let is_empty = unterminated.is_some() && row.cells.last().is_some_and(|cell| cell.value.is_nil());
         // An empty time or outcome is far more likely to be cut off than to be meant.
         let is_cut_off = is_empty && unterminated.is_some_and(|(role, _)| role.is_time() || role == Role::Outcome);
+        let ignored = &self.decoder.mapping.synonyms.ignored;
+        let is_ignored = !ignored.is_empty()
+            && self.decoder.mapping.layout == Layout::Operations
+            && ignored.iter().any(|name| name == self.decoder.mapping.function(row));
         match self.decoder.decode(row, &mut self.fields) {
+            // A function that the user excludes needs neither times nor a known outcome.
+            Err(_) if is_ignored => {
+                file.skipped.add(row);
+                Ok(Some(Found { records: Decoded::Nothing, unterminated: None }))
+            }
             Ok(records) if !is_cut_off => Ok(Some(Found { records, unterminated })),
             Err(stop) if !is_in_last_cell(row, &stop) => Err(located(row, stop)),
             _ => {

@@ -8,6 +8,7 @@ use super::assembly::sort::Numbered;
 use super::assembly::truncation::LastLine;
 use super::error::{ImportError, LoadError};
 use super::fields::roles::{FieldMap, Role};
+use super::meaning::contents::Screen;
 use super::metadata::Hints;
 use super::options::Settings;
 use super::rows::{RowFile, Rows};
@@ -49,6 +50,8 @@ pub(crate) struct Scan {
     pub(crate) numbered: Numbered,
     pub(crate) hints: Hints,
     pub(crate) no_real_time: bool,
+    /// Set if the caller does not keep the records.
+    pub(crate) screen: Option<Screen>,
     records: u64,
     has_intervals: bool,
     is_stopped: bool,
@@ -178,7 +181,12 @@ impl Scan {
             && let Some(found) = rows.next(file, settings)?
         {
             let start = self.records as usize;
+            match &mut self.screen {
+                Some(screen) => screen.add(&found.records, rows, settings),
+                None => self.is_stopped |= rows.decoder.columns.bytes > settings.memory_bytes_max,
+            }
             match found.records {
+                Decoded::Nothing => {}
                 Decoded::Event(record, has_index) => self.add(record, has_index, sink)?,
                 Decoded::Operation(records) => {
                     let [invocation, completion] = *records;
@@ -191,6 +199,9 @@ impl Scan {
             }
         }
 
+        if let Some(screen) = &mut self.screen {
+            screen.examine(rows, settings);
+        }
         if let Some(line) = file.cut_off {
             self.cut_off(number, line);
         }

@@ -19,8 +19,18 @@ pub(crate) struct Question {
     pub(crate) answers: Vec<String>,
     /// Whether there are two answers, and the second only adds constraints to the first.
     pub(crate) is_monotonic: bool,
+    /// The verdicts that each answer can call into question.
+    pub(crate) scopes: Vec<Scope>,
     /// A line to which the question applies.
     pub(crate) line: u32,
+}
+
+/// The verdicts that a reading can call into question.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Scope {
+    /// Whether the reading is only a suspicion, which can withhold a pass but cannot excuse a violation.
+    pub(crate) only_passes: bool,
+    pub(crate) only_session_models: bool,
 }
 
 /// The position of the chosen answer, by the name of its question.

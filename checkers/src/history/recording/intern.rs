@@ -18,7 +18,7 @@ const SLOTS_PER_VALUE: usize = 4;
 const NONE: u32 = u32::MAX;
 
 /// Assigns consecutive numbers to distinct values.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(crate) struct ValueInterner {
     /// The distinct values, indexed by their numbers.
     data: Vec<Datum>,
@@ -87,6 +87,11 @@ impl ValueInterner {
     /// Returns the value with the given number.
     pub(crate) fn datum(&self, number: u32) -> &Datum {
         &self.data[number as usize]
+    }
+
+    /// Returns the distinct values, indexed by their numbers.
+    pub(crate) fn values(&self) -> &[Datum] {
+        &self.data
     }
 
     /// The memory in use. The hash table takes about half as much as the entries that it indexes.

@@ -45,6 +45,8 @@ pub struct Reading {
     pub(crate) starts_empty: bool,
     /// Whether the result of an increment is known to be the new total.
     pub(crate) has_new_totals: bool,
+    /// Whether the sessions in another field have replaced the processes of the file.
+    pub(crate) has_other_sessions: bool,
     /// Nanoseconds by which the clocks of two processes may differ.
     pub(crate) clock_error: u64,
     /// The amount of real-time order to assume.

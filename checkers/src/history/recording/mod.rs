@@ -144,7 +144,9 @@ impl Record {
     /// Adds or replaces an entry of the details.
     pub(crate) fn set_detail(&mut self, name: Datum, value: Datum) {
         self.retain_details(|other| *other != name);
-        if let Datum::Map(entries) = &mut **self.details.get_or_insert_with(|| Box::new(Datum::Map(Vec::new()))) {
+        if let Datum::Map(entries) =
+            &mut **self.details.get_or_insert_with(|| Box::new(Datum::Map(Vec::with_capacity(1))))
+        {
             entries.insert(entries.partition_point(|(other, _)| *other < name), (name, value));
         }
     }

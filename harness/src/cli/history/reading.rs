@@ -17,10 +17,12 @@ const HEADER: &str = "\
 #   functions:  get, put, delete, cas, put-if-absent, put-if-present, update, increment,
 #               increment-to, or another function of a model
 #   errors:     ok, indeterminate, failed, absent or mismatch; * in a key matches any text
+#   contents:   ignored, results, conditions, sessions or nodes
 #   conditions: checked or ignored
 #   versions:   created, expected or ignored
 #   totals:     new, previous or ignored
 #   initial:    empty, preloaded or value:TEXT
+#   final_reads: last or all
 ";
 
 #[derive(Debug, Error)]
@@ -72,7 +74,7 @@ fn add_all(reading: &mut Reading, root: &Node) -> Vec<Mistake> {
     let mut mistakes = Vec::new();
     for (section, node) in sections {
         match &node.value {
-            Value::Null if matches!(section.name.as_str(), "fields" | "functions" | "errors") => {}
+            Value::Null if matches!(section.name.as_str(), "fields" | "functions" | "errors" | "contents") => {}
             Value::Map(entries) => mistakes.extend(entries.iter().filter_map(|(key, node)| {
                 add(reading, &format!("{}.{}", section.name, key.name), key.place, node).err()
             })),

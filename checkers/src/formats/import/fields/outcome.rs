@@ -161,6 +161,16 @@ pub(crate) fn is_generic_error(word: &str) -> bool {
     matches!(letters(word).as_str(), "error" | "err" | "exception")
 }
 
+/// Returns a numeric code, which may be quoted or written as a decimal.
+pub(crate) fn code(value: &Datum) -> Option<i64> {
+    match value {
+        Datum::Int(code) => Some(*code),
+        Datum::Float(code) if code.fract() == 0.0 && code.abs() < 1e6 => Some(*code as i64),
+        Datum::Str(text) if text.len() <= "200.0".len() => code(&numbers::number(text)?),
+        _ => None,
+    }
+}
+
 /// The signal of an HTTP status code.
 pub(crate) fn of_http_status(code: i64) -> Option<Signal> {
     Some(match code {
@@ -233,7 +243,7 @@ pub(crate) fn flag(value: &Datum) -> Option<bool> {
 /// The signal of a status word, a status code or an error message in a status field.
 pub(crate) fn of_status(value: &Datum) -> Option<Signal> {
     match value {
-        Datum::Int(code) => of_http_status(*code),
+        _ if let Some(code) = code(value) => of_http_status(code),
         // Nearly all records have one of these words.
         _ if value.as_name() == Some("invoke") => Some(Signal::Invoked),
         _ if value.as_name() == Some("ok") => Some(Signal::Ok),

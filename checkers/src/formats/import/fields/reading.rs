@@ -43,6 +43,9 @@ pub struct Reading {
     pub(crate) functions: BTreeMap<String, Vec<String>>,
     /// The meanings of errors and statuses. In a key, `*` matches any text.
     pub(crate) errors: SortedMap<String, Vec<ErrorMeaning>>,
+    /// The contents of each field that has no role.
+    pub(crate) contents: SortedMap<String, Vec<Contents>>,
+    pub(crate) final_reads: Vec<FinalReads>,
     pub(crate) conditions: Vec<Conditions>,
     pub(crate) versions: Vec<Versions>,
     pub(crate) totals: Vec<Totals>,
@@ -56,7 +59,7 @@ pub enum ReadingError {
     /// A reading has no entry with this name.
     #[error(
         "a reading has no entry `{0}`\nhelp: its entries are format, time_unit, keyed, fields.ROLE, functions.NAME, \
-         errors.TEXT, conditions, versions, totals and initial"
+         errors.TEXT, contents.FIELD, conditions, versions, totals, final_reads and initial"
     )]
     Name(String),
     /// The entry cannot have this value.
@@ -141,6 +144,30 @@ words! {
     }
 }
 
+words! {
+    /// The contents of a field that has no role.
+    Contents {
+        Ignored = "ignored",
+        /// The values that reads returned.
+        Results = "results",
+        /// The values, versions or tags that writes required.
+        Conditions = "conditions",
+        Sessions = "sessions",
+        /// The replicas that served the operations.
+        Nodes = "nodes",
+    }
+}
+
+words! {
+    /// The reads that count if a client marks several reads of a key as final, and names no node.
+    FinalReads {
+        /// The client repeated its read.
+        Last = "last",
+        /// The client read several replicas.
+        All = "all",
+    }
+}
+
 /// The state of each register or counter when the history begins.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Initial {
@@ -197,9 +224,13 @@ impl Reading {
             ("versions", "") => self.versions = each(meanings, Versions::parse).map_err(invalid)?,
             ("totals", "") => self.totals = each(meanings, Totals::parse).map_err(invalid)?,
             ("initial", "") => self.initial = each(meanings, Initial::parse).map_err(invalid)?,
+            ("final_reads", "") => self.final_reads = each(meanings, FinalReads::parse).map_err(invalid)?,
             (_, "") => return Err(ReadingError::Name(name.to_owned())),
             ("initial", "value") => return self.assume("initial", &[&format!("value:{found}")]),
             ("fields", role) => self.fields.assign(role, meanings)?,
+            ("contents", field) => {
+                self.contents.insert(field.to_owned(), each(meanings, Contents::parse).map_err(invalid)?);
+            }
             ("errors", text) => {
                 self.errors.insert(text.to_owned(), each(meanings, ErrorMeaning::parse).map_err(invalid)?);
             }
@@ -217,7 +248,7 @@ impl Reading {
 
     /// Whether an entry concerns the meaning of records, and not only their syntax.
     pub(crate) fn has_meanings(&self) -> bool {
-        self.names().next().is_some()
+        self.names().count() > self.contents.values().filter(|meanings| meanings[..] == [Contents::Ignored]).count()
     }
 
     /// Returns the names of the entries that concern the meaning of records.
@@ -226,10 +257,12 @@ impl Reading {
             ("conditions", self.conditions.len()),
             ("versions", self.versions.len()),
             ("totals", self.totals.len()),
+            ("final_reads", self.final_reads.len()),
             ("initial", self.initial.len()),
         ];
         (self.functions.keys().map(|name| format!("functions.{name}")))
             .chain(self.errors.keys().map(|text| format!("errors.{text}")))
+            .chain(self.contents.keys().map(|field| format!("contents.{field}")))
             .chain(general.into_iter().filter(|(_, meanings)| *meanings > 0).map(|(name, _)| name.to_owned()))
     }
 
@@ -279,9 +312,11 @@ impl Reading {
             ("fields", fields.iter().map(|(role, _)| (role.name(), with_role(*role))).collect()),
             ("functions", self.functions.iter().map(|(name, meanings)| (name, list(meanings))).collect()),
             ("errors", self.errors.iter().map(|(text, meanings)| (text, list(meanings))).collect()),
+            ("contents", self.contents.iter().map(|(field, meanings)| (field, list(meanings))).collect()),
             ("conditions", list(&self.conditions)),
             ("versions", list(&self.versions)),
             ("totals", list(&self.totals)),
+            ("final_reads", list(&self.final_reads)),
             ("initial", list(&self.initial)),
         ];
         entries.retain(|(_, value)| !value.is_null() && *value != json!({}));

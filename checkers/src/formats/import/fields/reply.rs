@@ -16,6 +16,8 @@ const KEY: &str = "{key}";
 const VALUE: &str = "{value}";
 /// The part that marks the reply to a second attempt.
 pub(crate) const RETRIED: &str = "retried";
+/// The part that marks the reply to a read that has a result although it did not succeed.
+pub(crate) const WITH_RESULT: &str = "with a result";
 
 /// The cause that a reply states. If its parts disagree, the greater cause wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

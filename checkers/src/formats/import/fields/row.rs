@@ -15,7 +15,7 @@ pub(crate) const FIELDS_MAX: usize = 1024;
 pub(crate) const NAMESPACES: [&str; 6] = ["bucket", "namespace", "table", "collection", "keyspace", "tenant"];
 
 /// A field of the file.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Field {
     /// The name in the file. A nested field has a dotted name, such as `Input.Key`.
     pub(crate) name: Box<str>,
@@ -28,17 +28,38 @@ pub(crate) struct Field {
     pub(crate) parent: Option<usize>,
     /// The role that the name suggests, with its rank.
     pub(crate) suggested: Option<(Role, u8)>,
+    is_log_level: bool,
 }
 
 impl Field {
+    /// Creates the field with the dotted name `path`, whose last part is `name`.
+    pub(crate) fn new(path: &str, name: &str, parent: Option<usize>) -> Field {
+        let word = normalize(name);
+        let level = word.trim_start_matches("log").trim_start_matches('-');
+        let is_log_level =
+            matches!(level, "level" | "lvl" | "levelname" | "level-name" | "severity" | "severity-text" | "sev");
+        Field {
+            name: path.into(),
+            pattern: pattern(path),
+            suggested: suggested_role(&word),
+            word,
+            parent,
+            is_log_level,
+        }
+    }
+
     /// The role that `--map` or the name gives the field, before its values are considered.
     pub(crate) fn role(&self, map: &FieldMap) -> Option<Role> {
         map.role_of(&self.name).or(self.suggested.map(|(role, _)| role))
     }
 
     pub(crate) fn is_log_level(&self) -> bool {
-        let word = self.word.trim_start_matches("log").trim_start_matches('-');
-        matches!(word, "level" | "lvl" | "levelname" | "level-name" | "severity" | "severity-text" | "sev")
+        self.is_log_level
+    }
+
+    /// Whether the field is one of the usual names of a process that can serve several sessions.
+    pub(crate) fn is_thread(&self) -> bool {
+        self.word.split('-').any(|word| word.starts_with("thread") || word.starts_with("worker"))
     }
 
     pub(crate) fn is_message(&self) -> bool {
@@ -138,15 +159,8 @@ impl Fields {
         if self.all.len() == FIELDS_MAX {
             return too_many(at);
         }
-        let word = normalize(name);
         self.numbers.insert(path.into(), self.all.len());
-        self.all.push(Field {
-            name: path.into(),
-            pattern: pattern(path),
-            suggested: suggested_role(&word),
-            word,
-            parent,
-        });
+        self.all.push(Field::new(path, name, parent));
         Ok(self.all.len() - 1)
     }
 

@@ -44,7 +44,7 @@ pub enum TimeUnit {
 }
 
 impl TimeUnit {
-    const ALL: [TimeUnit; 4] =
+    pub(crate) const ALL: [TimeUnit; 4] =
         [TimeUnit::Seconds, TimeUnit::Milliseconds, TimeUnit::Microseconds, TimeUnit::Nanoseconds];
 
     /// The unit with this symbol: `s`, `ms`, `us` or `ns`.
@@ -112,6 +112,8 @@ pub(crate) enum Basis {
     User,
     FieldName,
     UnixTime,
+    /// A field of durations has a unit, and agrees with the times.
+    Durations,
     Decimals,
     /// Jepsen defines its `time` field as nanoseconds.
     Convention,
@@ -224,6 +226,7 @@ impl fmt::Display for Scale {
             Scale::Numbers(unit, Basis::User) => write!(f, "{unit} (from --time-unit)"),
             Scale::Numbers(unit, Basis::FieldName) => write!(f, "{unit} (from the field name)"),
             Scale::Numbers(unit, Basis::UnixTime) => write!(f, "Unix {unit} (detected; --time-unit overrides this)"),
+            Scale::Numbers(unit, Basis::Durations) => write!(f, "{unit} (from the durations)"),
             Scale::Numbers(unit, Basis::Convention) => write!(f, "{unit}"),
             Scale::Numbers(unit, Basis::Decimals | Basis::Assumed) => {
                 write!(f, "{unit} (assumed; --time-unit overrides this)")

@@ -4,13 +4,14 @@
 
 use hearsay_support::internal::{SortedMap, SortedSet};
 
+use super::contents::Ignored;
 use crate::formats::import::fields::reading::Reading;
 use crate::formats::import::fields::synonyms::Synonyms;
-use crate::history::recording::alternatives::{Answers, Question};
+use crate::history::recording::alternatives::{Answers, Question, Scope};
 use crate::history::recording::datum::Text;
 
 /// The facts about a file that its records lack.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(super) struct Source {
     pub(super) synonyms: Synonyms,
     /// The name in the records of each function name in the file.
@@ -23,6 +24,7 @@ pub(super) struct Source {
     pub(super) unread_conditions: Option<String>,
     /// Whether only its values suggest that a field holds the results of increments.
     pub(super) is_total_guessed: bool,
+    pub(super) ignored: Ignored,
 }
 
 impl Source {
@@ -61,9 +63,25 @@ impl Choices {
         let answer = self.answers.get(name).copied();
         if answer.is_none() && meanings.len() > 1 {
             let answers = meanings.iter().map(ToString::to_string).collect();
-            self.open.push(Question { name: name.to_owned(), answers, is_monotonic, line });
+            let scopes = vec![Scope::default(); meanings.len()];
+            self.open.push(Question { scopes, name: name.to_owned(), answers, is_monotonic, line });
         }
         meanings[answer.unwrap_or(if self.prefers_last { usize::MAX } else { 0 }).min(meanings.len() - 1)].clone()
+    }
+
+    /// Like [`Choices::choose`], for meanings that can affect only some verdicts.
+    pub(super) fn choose_within<T: Clone + ToString>(
+        &mut self,
+        name: &str,
+        meanings: &[T],
+        line: u32,
+        scopes: Vec<Scope>,
+    ) -> T {
+        let meaning = self.choose(name, meanings, line, false);
+        if let Some(question) = self.open.last_mut().filter(|question| question.name == name) {
+            question.scopes = scopes;
+        }
+        meaning
     }
 
     /// Like [`Choices::choose`], for an entry that applies to the entire history. The `plausible`

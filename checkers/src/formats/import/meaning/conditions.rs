@@ -2,12 +2,13 @@
 
 use hearsay_support::internal::{SortedMap, SortedSet};
 
-use super::absence::{observed, register_name, stored};
-use super::edits::Edits;
+use super::absence::{RunningMax, observed, register_name, stored};
+use super::edits::{Edits, by_key};
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::marks::{Mark, function_in_file};
 use crate::formats::import::fields::reading::Conditions;
 use crate::formats::import::fields::reply::Reply;
+use crate::history::event::Outcome;
 use crate::history::recording::conditions::Condition;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
@@ -47,6 +48,7 @@ pub(super) fn attach<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits
     let meaning = edits.choices.settle("conditions", |all| &mut all.conditions, plausible, first.invocation.line);
 
     let tags = tagged_values(operations);
+    let mut opaque = Vec::new();
     for write in writes {
         if functions::is_cas(write.f()) && Condition::of(write).is_none() {
             edits.rename(write, "put");
@@ -61,6 +63,53 @@ pub(super) fn attach<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits
         };
         if let Some(condition) = condition {
             condition.attach(edits.record(write.invocation));
+        } else if meaning == Conditions::Checked {
+            let is_tag =
+                |tag: &&Datum| tag.as_int().is_none() && !matches!(tag, Datum::Bool(_)) && tag.as_name() != Some("*");
+            opaque.extend(Mark::ExpectedVersion.of(write).filter(is_tag).map(|tag| (write, tag)));
+        }
+    }
+    require_unused_tags(operations, &opaque, edits);
+}
+
+/// Checks writes whose tags the log does not relate to values. If two of them succeeded with one tag, both
+/// required the same value. Unless a value can return, that is a violation whatever the value was.
+pub(super) fn require_unused_tags<'r>(
+    operations: &[RecordedOperation<'r>],
+    writes: &[(&RecordedOperation<'r>, &Datum)],
+    edits: &mut Edits<'r>,
+) {
+    let mut last_users = SortedMap::new();
+    let mut rivals: SortedMap<_, Vec<_>> = SortedMap::new();
+    for &(write, tag) in writes.iter().filter(|(write, _)| write.is_ok()) {
+        if let Some(earlier) = last_users.insert((write.key(), tag), write).filter(|it| stored(it) != stored(write)) {
+            rivals.entry(write.key()).or_default().push([earlier, write]);
+        }
+    }
+    if rivals.is_empty() {
+        return;
+    }
+
+    for mut operations in by_key(operations) {
+        let Some(rivals) = rivals.get(&operations[0].key()) else { continue };
+        operations.retain(|it| it.outcome != Outcome::Fail);
+        let shown = |it: &RecordedOperation<'r>| observed(it).or(stored(it));
+        let mut seen = SortedSet::new();
+        let is_repeat = |it: &&RecordedOperation<'r>| !seen.insert(shown(it)) && stored(it).is_some();
+        let repeats = RunningMax::new(
+            operations.iter().filter(is_repeat).map(|it| (it.began.into(), it.ended.unwrap_or(u32::MAX))),
+        );
+        let is_conflict = |[first, second]: &&[&RecordedOperation<'r>; 2]| {
+            repeats.up_to(first.ended.max(second.ended).map_or(u64::MAX, u64::from)) < Some(first.began)
+        };
+
+        if let Some(pair) = rivals.iter().find(is_conflict) {
+            let earlier = operations.iter().rev().filter(|it| it.is_ok() && it.ended < Some(pair[0].began));
+            let value = earlier.filter_map(shown).next().unwrap_or(&Datum::Nil);
+            edits.note(
+                "Writes that require the same tag are checked as if they required the value before the first of them.",
+            );
+            pair.iter().for_each(|write| Condition::Value(value).attach(edits.record(write.invocation)));
         }
     }
 }

@@ -26,6 +26,10 @@ pub(super) struct Changes {
     pub(super) inserted: SortedMap<usize, Vec<Record>>,
     /// New records that precede all others.
     pub(super) prepended: Vec<Record>,
+    /// The records with other processes, which replace all records.
+    pub(super) regrouped: Option<Vec<Record>>,
+    /// Whether the order of some of those records had to be chosen arbitrarily.
+    pub(super) is_tied: bool,
     /// The new name of each function.
     pub(super) renamed: SortedMap<Text, Text>,
     /// The notes that are added if anything changes.
@@ -53,6 +57,11 @@ impl Edits<'_> {
 
     pub(super) fn record(&mut self, record: &Record) -> &mut Record {
         self.changes.replaced.entry(self.position(record)).or_insert_with(|| record.clone())
+    }
+
+    /// Returns a copy of a record with the changes that are planned so far.
+    pub(super) fn edited(&self, record: &Record) -> Record {
+        self.changes.replaced.get(&self.position(record)).unwrap_or(record).clone()
     }
 
     /// Gives both records of an operation another function and value.
@@ -98,6 +107,8 @@ impl Changes {
             replaced,
             mut inserted,
             prepended,
+            regrouped,
+            is_tied,
             renamed,
             notes,
             caveat,
@@ -117,6 +128,11 @@ impl Changes {
 
         for (position, record) in replaced {
             recording.records[position] = record;
+        }
+        if let Some(records) = regrouped {
+            recording.records = records;
+            recording.reading.tied |= is_tied;
+            recording.reading.has_other_sessions = true;
         }
         if !renamed.is_empty() || !prepended.is_empty() {
             for record in &mut recording.records {

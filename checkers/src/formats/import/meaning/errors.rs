@@ -10,8 +10,9 @@ use super::edits::Edits;
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::marks::{Mark, function_in_file};
 use crate::formats::import::fields::reading::ErrorMeaning::{self, Absent, Failed, Indeterminate, Mismatch};
-use crate::formats::import::fields::reply::{Cause, RETRIED, Reply};
+use crate::formats::import::fields::reply::{Cause, RETRIED, Reply, WITH_RESULT};
 use crate::history::event::{EventType, Outcome};
+use crate::history::recording::Record;
 use crate::history::recording::conditions::{Condition, Refusal};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
@@ -28,6 +29,25 @@ struct Group<'r> {
 impl Group<'_> {
     fn is_conditional(&self) -> bool {
         self.operations.iter().any(|it| Condition::of(it).is_some_and(|condition| condition != Condition::Present))
+    }
+
+    fn has_results(&self) -> bool {
+        self.reply.parts.iter().any(|part| part == WITH_RESULT)
+    }
+
+    /// Whether reads that did not succeed may have returned data, and not the description of an error.
+    fn may_have_succeeded(&self, written: &SortedSet<&Datum>) -> bool {
+        let is_bare = matches!(self.reply.cause, Cause::Unstated | Cause::Conflict | Cause::Mismatch);
+        let is_data = |record: &Record| match &record.value {
+            value if written.contains(value) => true,
+            Datum::Int(_) | Datum::List(_) | Datum::Set(_) => self.reply.cause != Cause::Unrelated,
+            _ => {
+                is_bare
+                    && record.error.is_none()
+                    && (record.kind == EventType::Fail || self.reply.cause != Cause::Unstated)
+            }
+        };
+        self.has_results() && self.operations.iter().filter_map(|it| it.completion).any(is_data)
     }
 
     fn needs_key(&self) -> bool {
@@ -47,6 +67,8 @@ struct Evidence<'g> {
     reporting_mismatches: SortedSet<&'g str>,
     /// Whether reads report an absent key in a way that is recognized.
     reports_absence: bool,
+    /// The arguments of all operations, if an unsuccessful read has a result.
+    written: SortedSet<&'g Datum>,
 }
 
 pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
@@ -63,6 +85,10 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
     // Next to a function that creates keys, a plain write may need its key.
     let has_inserts = source.functions.values().any(|f| functions::is_insert(f));
     let mut evidence = Evidence { reports_absence, ..Evidence::default() };
+    if groups.values().any(Group::has_results) {
+        evidence.written =
+            operations.iter().map(|it| stored(it).unwrap_or(it.argument())).filter(|it| !it.is_nil()).collect();
+    }
     for group @ Group { reply, operations } in groups.values() {
         let is_plain = !group.is_conditional() && !group.needs_key() && !has_inserts;
         match operations[0].f() {
@@ -75,7 +101,9 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
 
     let read = operations.iter().map(RecordedOperation::f).find(|f| functions::is_read(f)).unwrap_or("read");
     for (label, group) in &groups {
-        let spellings = [label, &group.reply.summary].into_iter().chain(&group.reply.parts);
+        // An entry for a reply also covers that reply with a result.
+        let general = label.trim_end_matches(&format!(": {WITH_RESULT}")).to_owned();
+        let spellings = [label, &general, &group.reply.summary].into_iter().chain(&group.reply.parts);
         let entry = source.synonyms.stated.error_entry(&spellings.map(String::as_str).collect::<Vec<_>>());
         // A word for success in one field does not outweigh a timeout in another.
         let is_outweighed = |(pattern, meanings): &(&String, &Vec<ErrorMeaning>)| {
@@ -99,7 +127,7 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
             }
         };
 
-        let is_monotonic = matches!(meanings[..], [Indeterminate, _] | [Failed, Absent | Mismatch]);
+        let is_monotonic = matches!(meanings[..], [Indeterminate, _] | [Failed, Absent | Mismatch | ErrorMeaning::Ok]);
         let line = group.operations[0].completion.map_or(0, |record| record.line);
         let meaning = edits.choices.choose(&format!("errors.{label}"), &meanings, line, is_monotonic);
         for operation in &group.operations {
@@ -112,6 +140,9 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
 fn plausible(group: &Group<'_>, evidence: &Evidence<'_>) -> Vec<ErrorMeaning> {
     let (first, reply) = (&group.operations[0], group.reply.summary.as_str());
     let recorded = if first.outcome == Outcome::Fail { Failed } else { Indeterminate };
+    if group.may_have_succeeded(&evidence.written) {
+        return vec![recorded, ErrorMeaning::Ok];
+    }
     let Some(f) = register_name(first) else { return vec![recorded] };
     let (is_conditional, needs_key) = (group.is_conditional(), group.needs_key());
     let may_be_absent = !evidence.of_plain_writes.contains(reply);

@@ -1,7 +1,7 @@
 //! Decides the state of registers and counters at the start of a history. An initial value becomes
 //! a write that precedes every operation, so that all models take it into account.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use super::absence::{observed, register_name, stored};
 use super::edits::{Edits, by_key};
@@ -52,8 +52,8 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
     // The register models themselves allow 0 in a system that never returns nil.
     let is_zero = |value: &Datum| *value == Datum::Int(0);
     let starts_at_zero = !is_counter
-        && (operations.iter().filter_map(observed).any(is_zero) || signs().any(|sign| is_zero(&sign.value)))
-        && !operations.iter().filter_map(observed).any(Datum::is_nil);
+        && !operations.iter().filter_map(observed).any(Datum::is_nil)
+        && (operations.iter().filter_map(observed).any(is_zero) || signs().any(|sign| is_zero(&sign.value)));
 
     // If one key shows a value that exactly one write has, that write is its likely source.
     let mut seen: Vec<&Datum> = signs().map(|sign| &sign.value).collect();
@@ -79,9 +79,11 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
     edits.changes.starts_empty = true;
     let write = operations.iter().map(RecordedOperation::f).find(|f| functions::is_write(f)).unwrap_or("write");
     let time = edits.recording.records.iter().filter_map(|record| record.time).min();
-    for (key, sign) in keys {
+    for ((key, sign), operations) in keys.into_iter().zip(by_key(operations)) {
         let value = match (&meaning, sign) {
             (Initial::Value(text), _) => numbers::number(text).unwrap_or_else(|| Datum::text(text)),
+            (Initial::Preloaded, Some(sign)) if sign.value.as_name() != Some(INITIAL) => sign.value,
+            (Initial::Preloaded, _) if !is_counter && let Some(value) = unwritten_result(&operations) => value.clone(),
             (Initial::Preloaded, Some(sign)) => sign.value,
             _ => continue,
         };
@@ -93,11 +95,21 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
     }
 }
 
+/// Finds the first result that no client wrote. A replica that lags may show an initial value at any time.
+fn unwritten_result<'r>(operations: &[RecordedOperation<'r>]) -> Option<&'r Datum> {
+    let written: SortedSet<&Datum> = operations.iter().filter_map(stored).collect();
+    operations.iter().filter_map(observed).find(|value| !value.is_nil() && !written.contains(value))
+}
+
 /// Finds an operation that saw a value before any write of its key was acknowledged, and that no
 /// write explains.
 fn register_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
-    let changes = operations.iter().filter(|it| it.is_ok() && register_name(it).is_some_and(|f| f != "get"));
-    let first_change = changes.filter_map(|change| change.ended).min().unwrap_or(u32::MAX);
+    let mut first_change = u32::MAX;
+    for operation in operations {
+        if operation.began < first_change && operation.is_ok() && register_name(operation).is_some_and(|f| f != "get") {
+            first_change = first_change.min(operation.ended.unwrap_or(u32::MAX));
+        }
+    }
     let early = || operations.iter().take_while(|operation| operation.began < first_change);
     let horizon = early().filter_map(|operation| operation.ended).max()?;
     let writes = || operations.iter().take_while(|it| it.began < horizon).filter(|it| stored(it).is_some());

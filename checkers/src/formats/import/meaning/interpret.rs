@@ -3,8 +3,13 @@
 use std::sync::Arc;
 
 use super::choices::{Choices, Source};
+use super::contents::{self, Ignored};
 use super::edits::{Step, plan};
-use super::{absence, batches, conditions, errors, expiry, increments, initial, leases, names, offsets, versions};
+use super::{
+    absence, batches, conditions, documents, errors, expiry, increments, initial, leases, names, offsets, siblings,
+    versions,
+};
+use crate::checker::shape::is_composite;
 use crate::datatypes::locks;
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::marks::Mark;
@@ -12,15 +17,21 @@ use crate::formats::import::fields::reading::Reading;
 use crate::formats::import::fields::roles::Role;
 use crate::formats::import::fields::synonyms::Synonyms;
 use crate::formats::import::schema::decode::Decoder;
-use crate::history::recording::alternatives::{Alternatives, Answers};
+use crate::history::recording::alternatives::{Alternatives, Answers, Scope};
 use crate::history::recording::{Record, Recording};
 
 /// Gives a recording its first plausible reading, attaches the others, and returns the meanings of
 /// all. The records must be in their final order. `decoder` decoded the rows, if the format has any.
-pub(crate) fn interpret(recording: &mut Recording, decoder: Option<&Decoder>, synonyms: &Synonyms) -> Reading {
+pub(crate) fn interpret(
+    recording: &mut Recording,
+    decoder: Option<&Decoder>,
+    synonyms: &Synonyms,
+    ignored: Ignored,
+) -> Reading {
     let has = |role: Role| decoder.is_some_and(|decoder| decoder.mapping.has(role));
     let source = Source {
         synonyms: synonyms.clone(),
+        ignored,
         functions: decoder.map(|decoder| decoder.functions.clone()).unwrap_or_default(),
         has_one_value: !has(Role::Input) && !has(Role::Result),
         is_condition_guessed: decoder.is_some_and(|decoder| decoder.mapping.is_condition_guessed),
@@ -59,9 +70,11 @@ pub(crate) fn interpret(recording: &mut Recording, decoder: Option<&Decoder>, sy
         };
 
         // Some questions arise only under the strictest answers to earlier ones.
-        let (_, strictest) = read(Answers::new(), true);
-        choices.resolved.include(strictest.resolved);
-        choices.used.extend(strictest.used);
+        if choices.open.iter().any(|question| question.scopes.contains(&Scope::default())) {
+            let (_, strictest) = read(Answers::new(), true);
+            choices.resolved.include(strictest.resolved);
+            choices.used.extend(strictest.used);
+        }
 
         let reread = Arc::new(move |answers: &Answers| {
             let (recording, choices) = read(answers.clone(), false);
@@ -87,21 +100,26 @@ fn steps(recording: &Recording, log: Option<&Decoder>, source: &Source) -> Vec<S
     let has_marks = log.is_some_and(|log| log.needs_all_records);
     let has_errors = any(|record| Mark::Reply.on(record).is_some())
         || (source.synonyms.is_enabled && any(|record| record.error.is_some() && functions::is_cas(&record.f)));
-    let has_lists = log.is_some_and(|log| {
-        any(|record| &*record.f == "add" && record.value.items().is_some())
-            || (log.mapping.key_parts.is_empty() && any(|record| record.key.iter().any(|key| key.items().is_some())))
-    });
+    let has_composites =
+        log.is_some() && any(|record| is_composite(&record.value) || record.key.as_ref().is_some_and(is_composite));
+    let has_lists = has_composites
+        && log.is_some_and(|log| {
+            any(|record| &*record.f == "add" && record.value.items().is_some())
+                || (log.mapping.key_parts.is_empty()
+                    && any(|record| record.key.iter().any(|key| key.items().is_some())))
+        });
 
     let expire: Step = match log {
         Some(log) if log.mapping.is_lease_guessed => leases::doubt_after_timeout,
         Some(_) if has_marks && any(|record| locks::acquires(&record.f) == Some(true)) => leases::release_expired,
         _ => expiry::delete_expired,
     };
-    let steps: [(bool, Step); 11] = [
+    let steps: [(bool, Step); 14] = [
         (has_marks, absence::spelled_out),
         (has(Role::Offset), offsets::attach),
         (log.is_some() || !stated.functions.is_empty() || names::table(recording, source).is_some(), names::translate),
         (has(Role::Version) || !stated.versions.is_empty(), versions::resolve),
+        (log.is_some() && (has_marks || source.ignored.has_cells()), contents::resolve),
         (has_marks || has(Role::Version) || stated.has_meanings(), conditions::attach),
         (has_errors || !stated.errors.is_empty(), errors::resolve),
         (
@@ -109,6 +127,8 @@ fn steps(recording: &Recording, log: Option<&Decoder>, source: &Source) -> Vec<S
             absence::missed_updates,
         ),
         (has_marks || !stated.totals.is_empty(), increments::apply_totals),
+        (has_composites, documents::resolve),
+        (has_composites, siblings::doubt),
         (log.is_some() || !stated.initial.is_empty(), initial::resolve),
         (has_lists, batches::doubt),
         (has_marks && has(Role::Ttl), expire),

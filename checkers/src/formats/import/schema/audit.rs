@@ -55,7 +55,7 @@ fn likely_names(role: Role) -> &'static [&'static str] {
     }
 }
 
-pub(super) fn is_metadata(field: &Field) -> bool {
+pub(crate) fn is_metadata(field: &Field) -> bool {
     field.word.split('-').any(|word| METADATA_WORDS.contains(&word))
         || matches!(field.word.as_str(), "request-id" | "req-id" | "op-id")
 }
@@ -201,6 +201,10 @@ impl Audit {
                 return Err(missing_role_error(&[(Role::Value, found)], map, "no write has a value"));
             }
             gaps.push((Role::Value, found));
+            if self.reads_with_value == 0 && !map.has(Role::Result) {
+                let fits = |usage: &Usage| usage.in_reads > 0 && usage.in_writes == 0 && usage.profile.failures == 0;
+                gaps.push((Role::Result, candidates(&|field, usage| fits(usage) && !is_metadata(field))));
+            }
         } else if self.reads > 0 && self.reads_with_value == 0 && !map.has(Role::Result) {
             let is_constant = |usage: &Usage| usage.profile.values == self.rows && !usage.profile.varies;
             let fits = |field: &Field, usage: &Usage| usage.in_reads > 0 && !is_metadata(field) && !is_constant(usage);
@@ -213,7 +217,11 @@ impl Audit {
         // the errors.
         let reports_errors = mapping.has(Role::Outcome) && (self.unsuccessful > 0 || is_edn);
         if !reports_errors && !map.has(Role::Outcome) && !map.has(Role::Error) {
-            let (outcomes, errors) = self.outcome_and_error_candidates(context);
+            let (outcomes, mut errors) = self.outcome_and_error_candidates(context);
+            // Occasional text is more likely to be the data that is missing than an error.
+            let without_failures = candidates(&|_, usage| usage.profile.failures == 0);
+            errors
+                .retain(|name| !without_failures.contains(name) || gaps.iter().all(|(_, found)| !found.contains(name)));
             gaps.push((Role::Outcome, outcomes));
             if !mapping.has(Role::Error) && !reports_success {
                 gaps.push((Role::Error, errors));
@@ -253,7 +261,8 @@ impl Audit {
             let may_repeat = *repeats || self.completions < OPERATIONS_FOR_REPEATS || profile.values < self.rows;
             is_everywhere && profile.varies && may_repeat && !is_metadata(field) && !field.is_timeout()
         };
-        if is_unassigned(Role::Key) && self.transactions == 0 {
+        let has_views = mapping.view_function.is_some();
+        if is_unassigned(Role::Key) && self.transactions == 0 && !has_views {
             let is_named = |field: &Field| !is_edn || KEY_WORDS.contains(&field.word.as_str());
             let mut found = candidates(&|field, usage| identifies(field, usage) && is_named(field));
             // A namespace alone, or a name without its namespace, would merge different objects.
@@ -269,7 +278,7 @@ impl Audit {
             }
             gaps.push((Role::Key, found));
         }
-        if is_unassigned(Role::Process) && !has_several_files {
+        if is_unassigned(Role::Process) && !has_several_files && !(has_views && mapping.has(Role::Node)) {
             gaps.push((Role::Process, candidates(&identifies)));
         }
 
@@ -345,7 +354,7 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
     let functions = leftover(&|profile| profile.most(profile.functions));
     // Elle's histories of transactions may omit the function.
     let may_omit_function = has_event_types && mapping.layout == Layout::Events && functions.is_empty();
-    if !mapping.has(Role::Function) && !may_omit_function {
+    if !mapping.has(Role::Function) && !may_omit_function && mapping.view_function.is_none() {
         gaps.push((Role::Function, functions));
     }
 
@@ -369,7 +378,7 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
         if !mapping.has(Role::Start) && !implies_start {
             gaps.push((Role::Start, times.clone()));
         }
-        if !mapping.has(Role::End) && !mapping.has(Role::Duration) {
+        if !mapping.has(Role::End) && !mapping.has(Role::Duration) && !mapping.has_instants {
             gaps.push((Role::End, times));
         }
     }
@@ -484,7 +493,7 @@ pub(crate) fn check_map(fields: &Fields, mapping: &Mapping, map: &FieldMap) -> R
             ));
         };
 
-        if mapping.uses[field].role() != Some(*role) {
+        if mapping.uses[field].role() != Some(*role) && !(mapping.has_instants && *role == Role::Time) {
             let help = match mapping.layout {
                 _ if role.is_built_in() => {
                     "remove it; only the built-in models use this role, in application logs with suitable functions"

@@ -13,6 +13,8 @@ use crate::history::recording::datum::Datum;
 
 const HOUR: u64 = 3_600_000_000_000;
 const DAY: u64 = 24 * HOUR;
+/// The number of digits that `%e` prints. Spreadsheets show fewer.
+const SHOWN_DIGITS: i64 = 7;
 
 /// Converts the times of one history to nanoseconds, using the same scale for all rows.
 #[derive(Debug)]
@@ -20,6 +22,8 @@ pub(crate) struct Clock {
     /// `None` until the first time is seen.
     pub(crate) scale: Option<Scale>,
     pub(crate) has_times: bool,
+    /// Whether some time with an exponent is too precise to have been rounded for display.
+    pub(crate) has_precise_exponents: bool,
     pub(crate) user_unit: Option<TimeUnit>,
     /// The previous time of day, counted from the midnight that starts the first day.
     pub(crate) previous: Option<u64>,
@@ -40,6 +44,16 @@ fn is_never(value: &Datum) -> bool {
     }
 }
 
+/// Whether a number with an exponent has all its integer digits, or more digits than programs show by
+/// default. Returns `None` for other values.
+pub(crate) fn is_precise(value: &Datum) -> Option<bool> {
+    let Datum::Exact(text) = value else { return None };
+    let (mantissa, exponent) = text.split_once(['e', 'E'])?;
+    let digits = mantissa.bytes().filter(u8::is_ascii_digit).count() as i64;
+    let exponent: i64 = exponent.parse().ok()?;
+    Some(digits > exponent.min(SHOWN_DIGITS) || exponent < SHOWN_DIGITS - 1)
+}
+
 impl Clock {
     /// The time that a role gives, in nanoseconds.
     pub(crate) fn time(&mut self, slots: &Slots<'_>, role: Role, mapping: &Mapping) -> Parsed<Option<u64>> {
@@ -55,8 +69,19 @@ impl Clock {
             return Ok(Some(time.cast_unsigned()));
         }
 
-        if let Some(problem) = cell::rounded(&cell.value).filter(|_| slots.row.is_text) {
-            return syntax_error(cell.at, problem);
+        if !self.has_precise_exponents && is_precise(&cell.value) == Some(false) {
+            let is_instant =
+                slots.cell(Role::Start).zip(slots.cell(Role::End)).is_some_and(|(start, end)| start.value == end.value);
+            let coarse = || {
+                format!(
+                    "{} has too few digits to order the operations\nhelp: write the times with all their digits",
+                    cell.value
+                )
+            };
+            if let Some(problem) = cell::rounded(&cell.value).filter(|_| slots.row.is_text).or(is_instant.then(coarse))
+            {
+                return syntax_error(cell.at, problem);
+            }
         }
         let with_point = slots.row.has_decimal_comma.then(|| decimal_point(&cell.value, true));
         let value = with_point.as_ref().unwrap_or(&cell.value);
@@ -159,6 +184,7 @@ impl Clock {
                 end_cell.map_or(0, |cell| cell.at),
                 "this operation ends before it starts\nhelp: check the fields with `hearsay inspect`",
             ),
+            (Some(start), ..) if mapping.has_instants => Ok((start, Some(start))),
             (Some(start), end, duration) => {
                 Ok((start, end.or(duration.map(|duration| start.saturating_add(duration)))))
             }

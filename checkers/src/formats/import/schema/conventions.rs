@@ -20,6 +20,8 @@ pub(crate) struct Conventions {
     pub(crate) stores_error_text: bool,
     /// Whether a put-if-absent has a result such as `OK`. An empty result may then be its refusal.
     pub(crate) acknowledges_inserts: bool,
+    /// Whether reads have a value next to their result. An empty result is then nil, and not that value.
+    pub(crate) reads_have_expectations: bool,
     /// A placeholder such as `ErrNone` that the error field has when there is no error.
     pub(crate) no_error: Option<Datum>,
     /// For each field with flags or counts, and each function: whether some row has a positive value.
@@ -71,6 +73,8 @@ impl Conventions {
                 conventions.stores_error_text |=
                     arguments.iter().any(|argument| outcome::of_error_result(argument).is_some());
             }
+            let has = |role: Role| values(row, &[role]).iter().any(is_filled);
+            conventions.reads_have_expectations |= functions::is_read(f) && has(Role::Result) && has(Role::Value);
             for error in values(row, &[Role::Error]) {
                 let (rows, has_result) = errors.entry(error).or_default();
                 *rows += 1;

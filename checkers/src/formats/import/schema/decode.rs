@@ -6,6 +6,7 @@ use hearsay_support::internal::SortedMap;
 
 use super::audit::Audit;
 use super::clock::Clock;
+use super::columns::Columns;
 use super::conventions::Conventions;
 use super::effects;
 use super::mapping::{Layout, Mapping, Use};
@@ -35,6 +36,8 @@ pub(crate) enum Decoded {
     Event(Record, bool),
     /// An invocation and its completion. Boxing keeps the enum as small as one record.
     Operation(Box<[Record; 2]>),
+    /// The row is skipped.
+    Nothing,
 }
 
 /// Decodes the rows of one history.
@@ -43,6 +46,7 @@ pub(crate) struct Decoder {
     pub(crate) mapping: Mapping,
     pub(crate) clock: Clock,
     pub(crate) audit: Audit,
+    pub(crate) columns: Columns,
     /// Whether keys and values are text, as in application logs, instead of typed data, as in
     /// Jepsen's histories.
     pub(crate) is_textual: bool,
@@ -141,12 +145,14 @@ impl Decoder {
             let has_index = self.event(&mut record, input, result, &mut slots)?;
             self.add_reply(&mut record, name, &mut slots, fields);
             self.observe(None, &record, &slots);
+            self.keep_ignored_cells(&mut record, &mut slots, fields);
             return Ok(Decoded::Event(record, has_index));
         }
 
         let invocation = self.operation(&mut record, input, result, &mut slots)?;
         self.add_reply(&mut record, name, &mut slots, fields);
         self.observe(Some(&invocation), &record, &slots);
+        self.keep_ignored_cells(&mut record, &mut slots, fields);
         Ok(Decoded::Operation(Box::new([invocation, record])))
     }
 
@@ -166,6 +172,24 @@ impl Decoder {
                 self.audit.add_leftover(cell.field, &cell.value, record);
             }
         }
+    }
+
+    /// Moves the cells that filled no role into their columns, and links the record to them.
+    #[inline]
+    fn keep_ignored_cells(&mut self, record: &mut Record, slots: &mut Slots<'_>, fields: &Fields) {
+        if !self.mapping.synonyms.is_enabled {
+            return;
+        }
+        for cell in slots.row.cells.iter_mut().filter(|cell| !cell.value.is_nil()) {
+            let used = self.mapping.uses[cell.field];
+            // The cells that fill these roles have been taken, so another field outranked this one.
+            let is_outranked =
+                matches!(used.role(), Some(Role::Process | Role::Node | Role::Value | Role::Input | Role::Result));
+            if used == Use::Leftover || is_outranked {
+                self.columns.add(cell, fields);
+            }
+        }
+        self.columns.finish_row(record);
     }
 
     /// Notes the expected value or version of a write. `name` is its function in the file.
@@ -230,6 +254,7 @@ impl Decoder {
                 let listed = self.functions.get(&name);
                 is_listed = listed.is_some();
                 let f = listed.cloned().unwrap_or_else(|| match self.mapping.synonyms.decode(&name) {
+                    f if self.mapping.view_function.as_deref() == Some(f) => fields.names.get("view"),
                     same if std::ptr::eq(same, &*name) => name.clone(),
                     other => fields.names.get(other),
                 });
@@ -239,6 +264,9 @@ impl Decoder {
                     slots.take(Role::Result);
                 }
                 (name, f)
+            }
+            (Datum::Nil, _) if self.mapping.view_function.as_deref() == Some("") => {
+                (fields.names.get("view"), fields.names.get("view"))
             }
             (code, _) if let Some(f) = self.mapping.synonyms.decode_code(&code) => {
                 (fields.names.get(&code.to_string()), fields.names.get(f))

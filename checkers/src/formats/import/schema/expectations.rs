@@ -18,7 +18,7 @@ use crate::history::recording::datum::Datum;
 const CANDIDATES_MAX: usize = 8;
 
 /// Whether a cell is neither empty nor a default.
-pub(super) fn is_filled(value: &Datum) -> bool {
+pub(crate) fn is_filled(value: &Datum) -> bool {
     let is_false = |text: &str| numbers::is_nil(text) || text.eq_ignore_ascii_case("false");
     !matches!(value, Datum::Nil | Datum::Bool(false) | Datum::Int(..=0)) && !value.as_name().is_some_and(is_false)
 }

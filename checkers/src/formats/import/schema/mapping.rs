@@ -13,7 +13,7 @@ use crate::formats::import::fields::outcome::{self, Signal};
 use crate::formats::import::fields::roles::{FieldMap, Role, split_unit};
 use crate::formats::import::fields::row::{Field, Fields, Row};
 use crate::formats::import::fields::synonyms::{IN_LOGS, Synonyms, standard_name};
-use crate::formats::import::fields::time::{Basis, Scale, Stamp, TimeUnit};
+use crate::formats::import::fields::time::{Basis, Scale, Stamp, TimeUnit, in_unit};
 use crate::formats::import::metadata::HINTS_FIELD;
 use crate::history::recording::conditions::Condition;
 use crate::history::recording::datum::Datum;
@@ -103,6 +103,10 @@ pub(crate) struct Mapping {
     pub(crate) is_total_guessed: bool,
     /// Whether several groups consume messages that have no offsets.
     pub(crate) has_consumer_groups: bool,
+    /// Whether each row is an observation with a single time, such as a sample of a member list.
+    pub(crate) has_instants: bool,
+    /// The function of the rows that hold member lists. It is empty if they have none.
+    pub(crate) view_function: Option<String>,
 }
 
 impl Mapping {
@@ -119,6 +123,8 @@ impl Mapping {
             unread_amounts: None,
             is_total_guessed: false,
             has_consumer_groups: false,
+            has_instants: false,
+            view_function: None,
         };
         mapping.resolve_type_fields(fields, sample, map);
         mapping.resolve_return_fields(fields, map);
@@ -408,8 +414,34 @@ impl Mapping {
             }
             _ if let Some(unit) = unit => Some(Scale::Numbers(unit, Basis::User)),
             (_, Some(unit)) => Some(Scale::Numbers(unit, Basis::FieldName)),
+            (Some(Scale::Numbers(_, Basis::Decimals | Basis::Assumed)), None)
+                if let Some(unit) = self.unit_of_durations(fields, sample) =>
+            {
+                Some(Scale::Numbers(unit, Basis::Durations))
+            }
             (scale, None) => scale,
         }
+    }
+
+    /// Returns the unit in which the times agree with a field of durations whose unit is known.
+    fn unit_of_durations(&self, fields: &Fields, sample: &Sample) -> Option<TimeUnit> {
+        let start = self.fields(Role::Start).next()?;
+        let end = self.fields(Role::End).next()?;
+        let length = |row: &Row, field: usize, unit: TimeUnit| {
+            in_unit(Stamp::parse(&decimal_point(row.get(field)?, row.has_decimal_comma))?, unit)
+        };
+        let agrees = |field: usize, own: TimeUnit, unit: TimeUnit| {
+            let is_close = |row: &Row| {
+                let elapsed = length(row, end, unit)?.checked_sub(length(row, start, unit)?)?;
+                Some(length(row, field, own)?.abs_diff(elapsed) < elapsed.div_ceil(10))
+            };
+            sample.rows.iter().filter(|row| is_close(row) == Some(true)).count() * 2 > sample.rows.len()
+        };
+
+        (0..self.uses.len()).filter(|field| self.uses[*field] == Use::Leftover).find_map(|field| {
+            let own = split_unit(&fields.all[field].word).1?;
+            TimeUnit::ALL.into_iter().find(|unit| agrees(field, own, *unit))
+        })
     }
 }
 
@@ -508,8 +540,9 @@ fn has_grpc_codes(field: &Field, number: usize, sample: &Sample) -> bool {
     if !field.word.ends_with("status") && !field.word.ends_with("code") && field.word != "rc" {
         return false;
     }
-    let has = |code: i64| sample.values(number).any(|value| *value == Datum::Int(code));
-    let are_codes = || sample.values(number).all(|value| matches!(value, Datum::Nil | Datum::Int(0..=16)));
+    let has = |code: i64| sample.values(number).any(|value| outcome::code(value) == Some(code));
+    let are_codes =
+        || sample.values(number).all(|value| value.is_nil() || matches!(outcome::code(value), Some(0..=16)));
     let is_status = matches!(field.word.as_str(), "status" | "status-code" | "code");
     field.name.to_lowercase().contains("grpc")
         || (matches!(field.word.as_str(), "rc" | "error-code" | "err-code") && are_codes() && has(14))

@@ -2,12 +2,14 @@
 
 pub(crate) mod audit;
 pub(crate) mod clock;
+pub(crate) mod columns;
 pub(crate) mod conventions;
 pub(crate) mod decode;
 mod effects;
 pub(crate) mod expectations;
 pub(crate) mod flatten;
 pub(crate) mod mapping;
+pub(crate) mod member_lists;
 pub(crate) mod profile;
 mod slots;
 pub(crate) mod spelling;

@@ -48,7 +48,7 @@ impl Profile {
         }
 
         let text = value.as_name();
-        let status = text.map_or_else(|| value.as_int().and_then(outcome::of_http_status), outcome::of_word);
+        let status = outcome::code(value).map_or_else(|| text.and_then(outcome::of_word), outcome::of_http_status);
         let message = status.or_else(|| text.and_then(outcome::of_message));
         self.texts += u64::from(text.is_some());
         self.functions += u64::from(text.is_some_and(functions::is_function));

@@ -11,6 +11,7 @@ use crate::formats::import::fields::roles::Role;
 use crate::formats::import::fields::row::{Fields, Row};
 use crate::formats::import::fields::{functions, numbers};
 use crate::formats::import::schema::effects;
+use crate::formats::import::schema::expectations::is_filled;
 use crate::formats::import::schema::mapping::{Binding, Style, Use};
 use crate::formats::import::schema::slots::{Slot, Slots, flag_text};
 use crate::formats::import::source::{Parsed, syntax_error};
@@ -42,6 +43,11 @@ impl Decoder {
 
             if binding.role.is_shared() {
                 self.used[cell.field] = true;
+                if self.is_textual
+                    && let Some(code) = outcome::code(&cell.value)
+                {
+                    cell.value = Datum::Int(code);
+                }
                 let is_flag = || outcome::flag(&cell.value).is_some() && binding.style != Style::Grpc;
                 let text = || if is_flag() { flag_text(cell.field, &cell.value, fields) } else { text_of(&cell.value) };
                 let stated = self.stated_signal(&cell.value, text).filter(|_| {
@@ -170,7 +176,7 @@ impl Decoder {
         let mut signal = slots.signal.unwrap_or(Signal::Ok);
         let f = &*record.f;
         if functions::returns_value(f) {
-            if !result.is_nil() {
+            if !result.is_nil() || self.conventions.reads_have_expectations {
                 record.value = result;
             }
             let may_be_error =
@@ -292,6 +298,11 @@ impl Decoder {
             return;
         }
 
+        if record.kind != EventType::Ok && functions::returns_value(&record.f) && has_result(record, slots) {
+            slots.reply.push((reply::WITH_RESULT.to_owned(), Some(Cause::Unstated)));
+            self.needs_all_records = true;
+        }
+
         let may_observe = |(text, cause): &reply::Part| match cause.unwrap_or_else(|| Cause::of_text(text)) {
             Cause::Absent | Cause::SomethingMissing | Cause::Unchanged => true,
             Cause::Unrecognized => !functions::is_write(&record.f),
@@ -310,6 +321,15 @@ impl Decoder {
             Mark::Function.set(record, Datum::Str(name));
         }
     }
+}
+
+/// Whether a read that did not succeed seems to have returned something. A test may mark a read as failed
+/// because it expected another result.
+fn has_result(record: &Record, slots: &Slots<'_>) -> bool {
+    let value = &record.value;
+    let has_value = is_filled(value) && !numbers::may_mean_absent(value);
+    let expects_value = slots.cell(Role::Expected).is_some_and(|cell| is_filled(&cell.value));
+    slots.signal < Some(Signal::NotFound) && (has_value || (expects_value && record.error.is_none()))
 }
 
 /// A gRPC status code, which may be quoted, and its signal.

@@ -1,0 +1,86 @@
+//! Examines the ignored fields of a log that is not held in memory, one window of events at a time.
+//!
+//! A window cannot settle what a field holds. It only shows that the log needs all its records.
+
+use hearsay_support::internal::SortedSet;
+
+use super::log::{Cells, Ignored, Log};
+use super::questions::Survey;
+use crate::formats::import::importer::fill_completions;
+use crate::formats::import::options::Settings;
+use crate::formats::import::rows::Rows;
+use crate::formats::import::schema::decode::Decoded;
+use crate::formats::import::schema::expectations::is_filled;
+use crate::history::recording::Recording;
+use crate::history::recording::datum::Datum;
+
+const WINDOW_ROWS: usize = 4_096;
+const WINDOW_BYTES: u64 = 4 << 20;
+
+#[derive(Debug, Default)]
+pub(crate) struct Screen {
+    /// Whether any ignored field had a value.
+    pub(crate) has_cells: bool,
+    /// The first field that may affect the verdict.
+    pub(crate) suspect: Option<String>,
+    window: Recording,
+    rows: usize,
+    bytes: u64,
+    /// The fields that both reads and changes have filled.
+    two_sided: SortedSet<Box<str>>,
+}
+
+impl Screen {
+    /// Adds the records of the row that `rows` has just decoded.
+    #[inline]
+    pub(crate) fn add(&mut self, decoded: &Decoded, rows: &mut Rows, settings: &Settings) {
+        self.has_cells |= rows.decoder.columns.rows > 0;
+        if !self.has_cells {
+            return;
+        }
+        if let Decoded::Event(record, _) = decoded {
+            self.bytes += record.bytes();
+            self.window.records.push(record.clone());
+        }
+        self.rows += 1;
+        if self.rows == WINDOW_ROWS || self.bytes + rows.decoder.columns.bytes > WINDOW_BYTES {
+            self.examine(rows, settings);
+        }
+    }
+
+    /// Examines the current window, and starts the next.
+    pub(crate) fn examine(&mut self, rows: &mut Rows, settings: &Settings) {
+        let ignored = Ignored::take(rows, &settings.map);
+        let mut window = std::mem::take(&mut self.window);
+        self.rows = 0;
+        self.bytes = 0;
+        if self.suspect.is_some() || !ignored.has_cells() {
+            return;
+        }
+
+        fill_completions(&mut window.records);
+        let operations = window.operations().unwrap_or_default().all;
+        let stated = &settings.synonyms.stated;
+        let log = Log::new(&operations, &ignored);
+        let survey = Survey::new(&log, stated);
+        let mut open = log.fields().filter(|cells| !stated.contents.contains_key(&*cells.field.name));
+        let suspect = open.find(|cells| {
+            may_refer_to_other_windows(&log, cells, &mut self.two_sided) || !survey.suspicions(cells).is_empty()
+        });
+        self.suspect = suspect.map(|cells| cells.field.name.to_string());
+    }
+}
+
+/// Whether only reads or only changes fill the field, with values that could be data or versions.
+fn may_refer_to_other_windows(log: &Log<'_, '_>, cells: &Cells<'_, '_>, two_sided: &mut SortedSet<Box<str>>) -> bool {
+    let filled = || cells.all.iter().filter(|cell| cell.entry.operation.is_ok() && is_filled(cell.value));
+    if filled().any(|cell| cell.entry.is_read) && filled().any(|cell| !cell.entry.is_read) {
+        two_sided.insert(cells.field.name.clone());
+    }
+    let has_side = |is_read: bool| log.entries.iter().any(|entry| entry.is_read == is_read && entry.operation.is_ok());
+    let is_one_sided = filled().next().is_some_and(|cell| {
+        has_side(!cell.entry.is_read) || cells.all.len() < log.entries.len() / 2 || log.entries.len() < WINDOW_ROWS / 4
+    }) && !two_sided.contains(&cells.field.name);
+    let is_label = cells.distinct() * 16 < cells.all.len() || cells.are_all(|value| matches!(value, Datum::Bool(_)));
+    is_one_sided && !is_label && !(cells.are_common() && cells.describes_requests())
+}

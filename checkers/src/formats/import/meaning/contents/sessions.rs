@@ -1,0 +1,139 @@
+//! Recognizes a field with sessions that continue from one process to another.
+//!
+//! A session has one operation at a time. In a concurrent log, few other fields have that property. In a
+//! sequential log all fields have it, so the form of the values and finally the name have to decide.
+
+use super::log::{Cell, Cells, Log};
+use crate::formats::import::assembly::intervals;
+use crate::formats::import::fields::reply::text_of;
+use crate::formats::import::fields::roles::Role;
+use crate::formats::import::meaning::edits::Edits;
+use crate::history::recording::{Process, Record};
+use crate::util::hash::{PairInterner, PairMap};
+
+/// If unrelated values would overlap this often, the lack of overlaps is no accident.
+const OVERLAPS_MIN: f64 = 5.0;
+
+/// Whether the field is at least as likely to hold the sessions as the processes are.
+pub(super) fn rivals_processes(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> bool {
+    log.ignored.has_threads && cells.suggests(Role::Process) && !cells.field.is_thread()
+}
+
+/// Returns the line on which a session would move to another process, if the field could hold sessions.
+pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
+    let mut owners = vec![None; cells.distinct()];
+    let moves =
+        |cell: &&Cell<'_, '_>| *owners[cell.number as usize].get_or_insert(cell.entry.process) != cell.entry.process;
+    let follows_process = || cells.depend_on(&|entry| entry.process);
+    let divides = || cells.all.first().filter(|_| rivals_processes(log, cells) && !follows_process());
+    let line = cells.all.iter().find(moves).or_else(divides)?.entry.operation.invocation.line;
+    if cells.field.is_thread() || !cells.are_names() {
+        return None;
+    }
+
+    let overlaps = find_overlaps(log, cells).into_iter().filter(|overlaps| *overlaps).count();
+    if cells.suggests(Role::Process) {
+        return (overlaps * 4 <= cells.all.len()).then_some(line);
+    }
+    let by_chance = expected_overlaps(log, cells);
+    if by_chance >= OVERLAPS_MIN || overlaps > 0 {
+        return (overlaps as f64 * 20.0 <= by_chance).then_some(line);
+    }
+
+    let varies = cells.distinct() > 1;
+    let is_rare = cells.all.len() * 2 < log.entries.len() || cells.distinct() * 3 > cells.all.len() * 2;
+    if is_rare
+        || cells.describes_requests()
+        || cells.suggests(Role::Node)
+        || (varies && cells.depend_on(&|entry| entry.is_read.into()))
+    {
+        return None;
+    }
+    let is_plausible = match (log.ignored.has_threads, follows_process()) {
+        (true, true) => never_return(cells, &|cell| cell.number.into(), &|cell| cell.entry.process),
+        (true, false) => !cells.are_common() || cells.are_all(|value| value.as_int() > Some(0)),
+        (false, true) => false,
+        // Phases follow each other, and shards follow the keys.
+        (false, false) => {
+            !cells.are_common()
+                && !never_return(cells, &|_| 0, &|cell| cell.number.into())
+                && !cells.depend_on(&|entry| entry.key)
+        }
+    };
+    is_plausible.then_some(line)
+}
+
+/// Makes each session a process. An operation that overlaps another of its session keeps its process.
+pub(super) fn apply(log: &Log<'_, '_>, cells: &Cells<'_, '_>, edits: &mut Edits<'_>) {
+    let name = |value| Process::Named(format!("{} {}", cells.field.name, text_of(value)).into());
+    let names: Vec<Process> = cells.values.values().iter().map(name).collect();
+    let mut records: Vec<Record> = edits.recording.records.iter().map(|record| edits.edited(record)).collect();
+    for (cell, _) in cells.all.iter().zip(find_overlaps(log, cells)).filter(|(_, overlaps)| !overlaps) {
+        let operation = cell.entry.operation;
+        for record in operation.completion.into_iter().flat_map(|completion| [operation.invocation, completion]) {
+            records[edits.position(record)].process = names[cell.number as usize].clone();
+        }
+    }
+
+    // The processes decide the order of records with equal times.
+    if log.ignored.has_intervals {
+        let pairs = log.operations.iter().filter_map(|it| Some([it.invocation, it.completion?]));
+        records = pairs.flatten().map(|record| records[edits.position(record)].clone()).collect();
+        edits.changes.is_tied = intervals::order(&mut records);
+    }
+    edits.changes.regrouped = Some(records);
+}
+
+/// Returns the start and the end of the period in which an operation occupies its session.
+fn period(log: &Log<'_, '_>, cell: &Cell<'_, '_>) -> [u64; 2] {
+    let operation = cell.entry.operation;
+    if log.ignored.has_intervals {
+        let start = operation.invoked_at().unwrap_or(0);
+        return [start, operation.ended_at().unwrap_or(start)];
+    }
+    // The records are in one vector, so their addresses are in the order of the events.
+    [operation.invocation, operation.completion.unwrap_or(operation.invocation)]
+        .map(|record| std::ptr::from_ref(record).addr() as u64)
+}
+
+/// Returns for each cell whether its operation began during another operation with the same value.
+fn find_overlaps(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Vec<bool> {
+    let mut ends = vec![0; cells.distinct()];
+    let overlaps = |cell: &Cell<'_, '_>| {
+        let [start, end] = period(log, cell);
+        let overlaps = start < ends[cell.number as usize];
+        if !overlaps {
+            ends[cell.number as usize] = end;
+        }
+        overlaps
+    };
+    cells.all.iter().map(overlaps).collect()
+}
+
+/// Estimates the number of overlaps if the values had nothing to do with the times.
+fn expected_overlaps(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> f64 {
+    let mut frequencies = vec![0.0; cells.distinct()];
+    cells.all.iter().for_each(|cell| frequencies[cell.number as usize] += 1.0);
+    let equal_pairs: f64 = frequencies.iter().map(|count| count * (count - 1.0)).sum();
+
+    let periods: Vec<[u64; 2]> = cells.all.iter().map(|cell| period(log, cell)).collect();
+    let later = |(at, [_, end]): (usize, &[u64; 2])| {
+        periods[at + 1..].iter().take(16).take_while(|[start, _]| start < end).count()
+    };
+    let concurrent_pairs: usize = periods.iter().enumerate().map(later).sum();
+    concurrent_pairs as f64 * equal_pairs / (periods.len() as f64).powi(2)
+}
+
+/// Whether, within each `group`, an `attribute` never returns to a value that it has left.
+fn never_return(
+    cells: &Cells<'_, '_>,
+    group: &dyn Fn(&Cell<'_, '_>) -> u64,
+    attribute: &dyn Fn(&Cell<'_, '_>) -> u64,
+) -> bool {
+    let mut seen = PairInterner::default();
+    let mut last = PairMap::default();
+    cells.all.iter().all(|cell| {
+        let (number, is_new) = seen.number(group(cell), attribute(cell));
+        std::mem::replace(last.get_or_insert(group(cell), 0, number), number) == number || is_new
+    })
+}
