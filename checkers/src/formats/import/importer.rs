@@ -82,6 +82,16 @@ pub(crate) struct StreamFacts {
     pub(crate) has_unterminated_line: bool,
 }
 
+impl StreamFacts {
+    /// Whether each row is a complete operation whose meaning does not depend on the other rows.
+    pub(crate) fn has_plain_rows(&self) -> bool {
+        self.description.has_one_record_per_operation
+            && !self.has_hints
+            && !self.has_ignored_cells
+            && !self.has_unterminated_line
+    }
+}
+
 fn describe(scan: &Scan, settings: &Settings) -> Description {
     let mut description = Description { formats: scan.formats.clone(), is_standard: true, ..Description::default() };
     let Settings { options, time_unit, map, synonyms, .. } = settings.clone();
@@ -291,7 +301,9 @@ impl Settings {
             (recording.reading.tied, recording.reading.paired_by_index) = (tied, true);
         }
         if is_textual {
-            fill_completions(&mut recording.records);
+            if !has_intervals {
+                fill_completions(&mut recording.records);
+            }
             let has_result_field = rows.is_some_and(|rows| rows.decoder.mapping.has(Role::Result));
             let warnings = numbers::settle(&mut recording.records, has_result_field);
             recording.notes.extend(warnings);

@@ -64,6 +64,8 @@ pub(crate) struct Sample {
     pub(crate) is_keyed: bool,
     /// Whether the file is an application log, whose values have no fixed types.
     pub(crate) is_textual: bool,
+    /// See [`StreamFacts::has_plain_rows`].
+    pub(crate) has_plain_rows: bool,
 }
 
 /// Everything that a well-ordered file contains besides its client records.
@@ -99,7 +101,7 @@ pub(crate) fn read_sample(
     recording.reading.numbered = !streamed.numbered.is_empty();
     let is_keyed = settings.options.keyed.unwrap_or_else(|| recording.looks_keyed());
     recording.take_keys(Some(is_keyed));
-    Ok(Sample { recording, is_keyed, is_textual: facts.is_textual })
+    Ok(Sample { recording, is_keyed, is_textual: facts.is_textual, has_plain_rows: facts.has_plain_rows() })
 }
 
 /// Passes the client records of a well-ordered file to `sink`, with their keys split off if

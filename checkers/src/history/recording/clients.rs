@@ -150,3 +150,28 @@ impl<'r, T: Default> ByProcess<'r, T> {
         &mut self.dense[number]
     }
 }
+
+/// Numbers processes in the order of their first appearance.
+#[derive(Debug, Default)]
+pub(crate) struct ProcessNumbers {
+    clients: ByProcess<'static, Option<u32>>,
+    names: SortedMap<Text, Option<u32>>,
+    pub(crate) count: u32,
+}
+
+impl ProcessNumbers {
+    /// Returns the number of a process, or `None` for `Process::Unnamed`.
+    #[inline]
+    pub(crate) fn of(&mut self, process: &Process) -> Option<u32> {
+        let number = match process {
+            Process::Unnamed => return None,
+            Process::Client(client) => self.clients.of_number(*client),
+            Process::Named(name) => self.names.entry(name.clone()).or_default(),
+        };
+        if number.is_none() {
+            *number = Some(self.count);
+            self.count += 1;
+        }
+        *number
+    }
+}

@@ -43,7 +43,7 @@ pub(super) struct Request<'a> {
 
 impl Request<'_> {
     /// Whether all requested models are among these.
-    fn asks_only_for(&self, supported: &[&str]) -> bool {
+    pub(super) fn asks_only_for(&self, supported: &[&str]) -> bool {
         self.models.iter().all(|name| find(name).is_some_and(|checker| supported.contains(&checker.name)))
     }
 
@@ -167,7 +167,7 @@ impl Collector for TransactionCollector {
 
 /// Collects `read` and `write` operations on scalar values. It only proves linearizability, because
 /// the explanation of a violation quotes the records.
-struct RegisterCollector {
+pub(super) struct RegisterCollector {
     builder: RegistersBuilder,
     has_nil_read: bool,
     has_zero_read: bool,
@@ -177,7 +177,7 @@ struct RegisterCollector {
 
 impl RegisterCollector {
     /// Returns `None` unless registers start empty and a read of nil means that a key was absent.
-    fn new(sample: &Recording, options: &CheckOptions) -> Option<RegisterCollector> {
+    pub(super) fn new(sample: &Recording, options: &CheckOptions) -> Option<RegisterCollector> {
         let nil_reads = options.nil_reads.unwrap_or_else(|| nil_reads::default_for_recording(sample));
         let is_plain = sample.operations().ok()?.all.iter().all(has_plain_value);
         (nil_reads == NilReads::Absent && !begins_as_zero(sample)).then(|| RegisterCollector {

@@ -9,7 +9,8 @@
 //! ensure this:
 //!
 //! 1. The usual model selection runs on the first records, and chooses the compact form.
-//! 2. The importer gives up if the file needs sorting or any other repair.
+//! 2. The importer gives up if the file needs sorting or any other repair. Only the plain rows of an
+//!    application's log are sorted (`rows`).
 //! 3. Each later operation must have a shape that cannot change the selection (`collectors`).
 //!
 //! [`Record`]: crate::record::Record
@@ -17,6 +18,7 @@
 //! [`strongest_by`]: crate::strongest_by
 
 mod collectors;
+mod rows;
 mod window;
 
 use std::io::{self, Read};
@@ -77,7 +79,8 @@ impl CompactCheck {
     }
 }
 
-/// Checks a Jepsen-style history of transactions, registers, a set or a log in little memory.
+/// Checks a Jepsen-style history of transactions, registers, a set or a log in little memory. An
+/// application's log is supported if it has one row for each read or write of a register.
 ///
 /// `open` is called several times and returns the file from its start. `bytes` is the size of the
 /// file. If `models` is empty, the default models are checked. `options` is called before each
@@ -105,15 +108,20 @@ pub fn check_compact<'r>(
     models: &[String],
     options: &dyn Fn() -> CheckOptions,
 ) -> Option<CompactCheck> {
-    if !matches!(format_of(&mut open().ok()?, settings).ok()?, Format::Edn | Format::Json | Format::Log) {
+    if !matches!(format_of(&mut open().ok()?, settings).ok()?, Format::Edn | Format::Json | Format::Log | Format::Csv) {
         return None;
     }
-    let sample = read_sample(&mut open().ok()?, settings, SAMPLE_RECORDS).ok().filter(|sample| !sample.is_textual)?;
+    let sample = read_sample(&mut open().ok()?, settings, SAMPLE_RECORDS).ok()?;
     let (request, bytes_max) = (Request { models, options }, settings.memory_bytes_max);
     let operations = bytes / OPERATION_FILE_BYTES;
-    let mut collector = collectors::select(&sample.recording, usize::try_from(operations).ok()?, request)?;
     // Unused capacity takes only address space, whereas a vector that grows leaves copies behind.
-    collector.reserve(operations.min(bytes_max / LIMIT_BYTES_PER_RESERVATION).min(RESERVATIONS_MAX) as usize);
+    let reserved = operations.min(bytes_max / LIMIT_BYTES_PER_RESERVATION).min(RESERVATIONS_MAX) as usize;
+    if sample.is_textual {
+        let mut reader = open().ok().filter(|_| sample.has_plain_rows)?;
+        return rows::check(&mut reader, &sample.recording, reserved, settings, request);
+    }
+    let mut collector = collectors::select(&sample.recording, usize::try_from(operations).ok()?, request)?;
+    collector.reserve(reserved);
 
     let mut window = Window::default();
     let summary = read_records(&mut open().ok()?, settings, sample.is_keyed, &mut |record, place| {

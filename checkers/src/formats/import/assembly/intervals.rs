@@ -3,41 +3,95 @@
 //! Only times order such operations. The order of the rows means nothing, so operations with equal
 //! times overlap.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::OrderBy;
 
-use super::sort::{permute, sort_by_time};
+use super::sort::{Event, permute, resolve_ties};
 use crate::history::event::EventType;
+use crate::history::recording::clients::ProcessNumbers;
 use crate::history::recording::{Process, Record};
+
+/// The facts that order an operation.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Interval {
+    pub(crate) start: u64,
+    pub(crate) end: u64,
+    /// The number of the process. The numbers count from 0 without gaps.
+    pub(crate) process: Option<u32>,
+    /// The type of the completion.
+    pub(crate) kind: EventType,
+}
+
+impl Interval {
+    pub(crate) fn new(invocation: &Record, completion: &Record, process: Option<u32>) -> Interval {
+        Interval {
+            start: invocation.time.unwrap_or(0),
+            end: completion.time.unwrap_or(0),
+            process,
+            kind: completion.kind,
+        }
+    }
+}
+
+/// Returns the events in their order. Event `2 * n` starts interval `n`, and the next number ends it.
+///
+/// Also returns whether the order of some events with equal times had to be chosen arbitrarily.
+pub(crate) fn schedule(intervals: &mut [Interval]) -> (Vec<u32>, bool) {
+    let mut sorted: Vec<u32> = (0..intervals.len() as u32).collect();
+    sorted.order_by_pair(|at| (intervals[*at as usize].start, intervals[*at as usize].end));
+
+    // A client may give up on an operation and log that only after it has started the next one.
+    let processes = intervals.iter().filter_map(|interval| interval.process).max().map_or(0, |last| last + 1);
+    let mut next_starts = vec![u64::MAX; processes as usize];
+    for at in sorted.iter().rev() {
+        let interval = &mut intervals[*at as usize];
+        let Some(process) = interval.process else { continue };
+        let next_start = std::mem::replace(&mut next_starts[process as usize], interval.start);
+        if interval.kind == EventType::Info {
+            interval.end = interval.end.min(next_start);
+        }
+    }
+
+    // The starts are already in order, so only the ends are sorted, and then merged with them.
+    let interval = |event: u32| &intervals[sorted[event as usize / 2] as usize];
+    let count = sorted.len() as u32;
+    let mut ends: Vec<(u64, u32)> = (0..count).map(|at| (interval(2 * at).end, 2 * at + 1)).collect();
+    ends.sort_unstable();
+    let mut ends = ends.into_iter().peekable();
+    let mut events = Vec::with_capacity(2 * sorted.len());
+    for start in (0..count).map(|at| (interval(2 * at).start, 2 * at)) {
+        while let Some(end) = ends.next_if(|end| *end < start) {
+            events.push(end);
+        }
+        events.push(start);
+    }
+    events.extend(ends);
+
+    let tied = resolve_ties(&mut events, &|at| Event { process: interval(at).process, begins: at % 2 == 0 });
+    (events.iter().map(|(_, event)| sorted[*event as usize / 2] * 2 + event % 2).collect(), tied)
+}
 
 /// Sorts and numbers records that come in pairs of an invocation and its completion.
 ///
 /// Returns whether the order of some records with equal times had to be chosen arbitrarily.
 pub(crate) fn order(records: &mut [Record]) -> bool {
-    let mut pairs: Vec<u32> = (0..records.len() as u32).step_by(2).collect();
-    pairs.sort_by_cached_key(|pair| (records[*pair as usize].time, records[*pair as usize + 1].time));
-    permute(records, pairs.into_iter().flat_map(|pair| [pair, pair + 1]).collect());
+    let mut numbers = ProcessNumbers::default();
+    let mut intervals = Vec::with_capacity(records.len() / 2);
+    for [invocation, completion] in records.as_chunks().0 {
+        intervals.push(Interval::new(invocation, completion, numbers.of(&invocation.process)));
+    }
+    let (events, tied) = schedule(&mut intervals);
 
-    // A client may give up on an operation and log that only after it has started the next one.
-    let mut next_starts: SortedMap<Process, Option<u64>> = SortedMap::new();
-    for (number, [invocation, completion]) in records.as_chunks_mut().0.iter_mut().enumerate().rev() {
-        (invocation.index, completion.index) = (number as u64, number as u64);
-        if invocation.process != Process::Unnamed
-            && let Some(next_start) = next_starts.insert(invocation.process.clone(), invocation.time)
-            && completion.kind == EventType::Info
-        {
-            completion.time = completion.time.min(next_start);
+    for (position, event) in (0..).zip(&events) {
+        let at = *event as usize;
+        records[at].index = position;
+        if at % 2 == 1 {
+            records[at].time = Some(intervals[at / 2].end);
+            // Without a process, the shared index is the only link between a completion and its invocation.
+            if records[at].process == Process::Unnamed {
+                records[at].index = records[at - 1].index;
+            }
         }
     }
-
-    let tied = sort_by_time(records);
-    // Without a process, the shared index is the only link between a completion and its invocation.
-    let mut invocations = vec![0; records.len() / 2];
-    for (position, record) in (0..).zip(records) {
-        let invocation = &mut invocations[record.index as usize];
-        if record.kind == EventType::Invoke {
-            *invocation = position;
-        }
-        record.index = if record.process == Process::Unnamed { *invocation } else { position };
-    }
+    permute(records, events);
     tied
 }

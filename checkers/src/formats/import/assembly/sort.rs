@@ -17,7 +17,7 @@ use hearsay_support::internal::{OrderBy, SortedMap};
 
 use crate::formats::import::fields::time::date;
 use crate::history::event::EventType;
-use crate::history::recording::clients::{ByProcess, Clients, LazyClients};
+use crate::history::recording::clients::{ByProcess, Clients, LazyClients, ProcessNumbers};
 use crate::history::recording::{Process, Record, Recording};
 use crate::util::text::UNIX_TIME_MIN;
 
@@ -161,17 +161,20 @@ fn indices(records: &[Record], clients: &Clients) -> Indices {
 
 const UNKNOWN_ORDER: &str = "so the order between processes is unknown";
 
+/// Returns the note for a history whose first record has this Unix time.
+pub(crate) fn origin_note(start: u64) -> Option<String> {
+    date(start).map(|date| format!("Times are shown relative to {date}."))
+}
+
 /// Sorts the records, and adds notes about any reordering.
 pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
     if recording.no_real_time {
         return;
     }
 
-    if recording.records.iter().find_map(|record| record.time).is_some_and(|time| time >= UNIX_TIME_MIN)
-        && let Some(start) = recording.records.iter().filter_map(|record| record.time).min()
-        && let Some(date) = date(start)
-    {
-        recording.notes.push(format!("Times are shown relative to {date}."));
+    if recording.records.iter().find_map(|record| record.time).is_some_and(|time| time >= UNIX_TIME_MIN) {
+        let start = recording.records.iter().filter_map(|record| record.time).min();
+        recording.notes.extend(start.and_then(origin_note));
     }
 
     let mut order = OrderTracker::default();
@@ -352,26 +355,54 @@ fn by_time(recording: &mut Recording, clients: &Clients) {
 
 /// Sorts records by time. Returns whether the order of some records with equal times had to be
 /// chosen arbitrarily.
-pub(crate) fn sort_by_time(records: &mut [Record]) -> bool {
+fn sort_by_time(records: &mut [Record]) -> bool {
     let mut order = keys(records, |record| record.time);
     order.sort_unstable();
-    let mut tied = false;
-    for same in order.chunk_by_mut(|one, other| one.0 == other.0).filter(|same| same.len() > 1) {
-        tied |= invocations_first(records, same);
-    }
+    let mut numbers = ProcessNumbers::default();
+    let events: Vec<Event> = records
+        .iter()
+        .map(|record| Event { process: numbers.of(&record.process), begins: record.kind == EventType::Invoke })
+        .collect();
+    let tied = resolve_ties(&mut order, &|at| events[at as usize]);
     permute(records, order.into_iter().map(|(_, at)| at).collect());
+    tied
+}
+
+/// The facts that order a record among those with the same time.
+#[derive(Clone, Copy)]
+pub(super) struct Event {
+    pub(super) process: Option<u32>,
+    pub(super) begins: bool,
+}
+
+/// Orders the entries with equal times in a sorted list of times and positions. Returns whether some order
+/// had to be chosen arbitrarily.
+pub(super) fn resolve_ties(order: &mut [(u64, u32)], event: &dyn Fn(u32) -> Event) -> bool {
+    let mut tied = false;
+    for same in order.chunk_by_mut(|one, other| one.0 == other.0) {
+        match *same {
+            [_] => {}
+            // Most ties are between two processes, and need no queues.
+            [(_, first), (_, second)] if event(first).process != event(second).process => {
+                if event(second).begins && !event(first).begins {
+                    same.swap(0, 1);
+                }
+            }
+            _ => tied |= invocations_first(event, same),
+        }
+    }
     tied
 }
 
 /// Orders records with equal times so that as many operations as possible overlap. Returns whether
 /// some operations that may overlap still do not.
-fn invocations_first(records: &[Record], same: &mut [(u64, u32)]) -> bool {
+fn invocations_first(event: &dyn Fn(u32) -> Event, same: &mut [(u64, u32)]) -> bool {
     let time = same[0].0;
-    let mut waiting: SortedMap<(&Process, u32), VecDeque<u32>> = SortedMap::new();
+    let mut waiting: SortedMap<(Option<u32>, u32), VecDeque<u32>> = SortedMap::new();
     for (_, at) in same.iter() {
-        let process = &records[*at as usize].process;
+        let process = event(*at).process;
         // A record without a process is independent of all others.
-        let own = if *process == Process::Unnamed { at + 1 } else { 0 };
+        let own = if process.is_none() { at + 1 } else { 0 };
         waiting.entry((process, own)).or_default().push_back(*at);
     }
     let mut queues: Vec<VecDeque<u32>> = waiting.into_values().collect();
@@ -380,7 +411,7 @@ fn invocations_first(records: &[Record], same: &mut [(u64, u32)]) -> bool {
 
     let mut put = same.iter_mut();
     let mut place = |at: u32| *put.next().expect("every record has a position") = (time, at);
-    let begins = |at: u32| records[at as usize].kind == EventType::Invoke;
+    let begins = |at: u32| event(at).begins;
     let (mut ended, mut tied) = (false, false);
     while !queues.is_empty() {
         for queue in &mut queues {

@@ -5,7 +5,7 @@
 //! values are then equal exactly when their texts are equal, whether or not the file quoted them.
 //! [`settle`] makes the exceptions that depend on the complete history.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::functions::{base, is_read, returns_value};
 use super::marks::Mark;
@@ -143,8 +143,23 @@ fn is_result(record: &Record) -> bool {
 ///
 /// `has_result_field` says that results and arguments come from different fields.
 pub(crate) fn settle(records: &mut [Record], has_result_field: bool) -> Vec<String> {
-    let has = |functions: &[&str]| records.iter().any(|record| functions.contains(&base(&record.f)));
-    let reads_lists = records.iter().any(|record| is_result(record) && record.value.items().is_some());
+    let mut names: SortedSet<&str> = SortedSet::new();
+    let mut reads_lists = false;
+    let mut has_other_numbers = false;
+    for record in records.iter() {
+        if !matches!(&*record.f, "read" | "write" | "get" | "put") {
+            names.insert(base(&record.f));
+        }
+        reads_lists |= record.value.items().is_some() && is_result(record);
+        let data = [Some(&record.value), record.key.as_ref(), Mark::Expected.on(record)];
+        has_other_numbers |= data.iter().any(|value| matches!(value, Some(Datum::Float(_) | Datum::Exact(_))));
+    }
+    if names.is_empty() && !has_other_numbers {
+        return Vec::new();
+    }
+
+    let has = |functions: &[&str]| functions.iter().any(|f| names.contains(f));
+
     let concatenates = has(&["append"]) && !reads_lists && records.iter().any(|record| is_read(&record.f));
     let calculates =
         has(&["inc", "incr", "increment", "dec", "decr", "decrement", "transfer", "extract-min", "extract-max"])
