@@ -102,3 +102,35 @@ impl<T: Copy + Ord> Index<T> {
         begun > self.ended_before(target, span.began) + itself
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn counts_match_a_comparison_of_all_pairs(
+            parts in prop::collection::vec((0..2_u8, 0..6_u32, 0..3_u32, any::<bool>()), 0..10),
+        ) {
+            let span = |(id, (target, began, length, is_ok))| (target, Span { id, began, ended: began + length, is_ok });
+            let all: Spans<u8> = (0..).zip(parts).map(span).collect();
+            let counted = &all[all.len() / 3..];
+            let others = &all[..all.len() * 2 / 3];
+            let count = |relates: fn(&Span, &Span) -> bool| {
+                let has_partner = |(target, a): &&(u8, Span)| {
+                    others.iter().any(|(other, b)| other == target && a.id != b.id && relates(a, b))
+                };
+                counted.iter().filter(has_partner).count() as u64
+            };
+
+            let overlapping = count(|a, b| (a.is_ok || b.is_ok) && a.began <= b.ended && b.began <= a.ended);
+            prop_assert_eq!(concurrent(counted, others), overlapping);
+            prop_assert_eq!(following(counted, others), count(|a, b| a.is_ok && b.is_ok && b.ended < a.began));
+            prop_assert_eq!(concurrent_or_following(counted, others), count(|a, b| a.is_ok && b.began <= a.ended));
+            let preceding = count(|a, b| a.is_ok && b.is_ok && a.began <= b.ended);
+            prop_assert_eq!(concurrent_or_preceding(counted, others), preceding);
+        }
+    }
+}

@@ -119,8 +119,14 @@ fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee, is_run: bool) -> u64 
 
     let keys = graph.registers.keys.len();
     // For each key, the time at which the first change was acknowledged. `OPEN` means never.
+    // Outside a run, only a delete needs that time, and it has to follow a value.
     let mut first_acknowledged = vec![OPEN; keys];
-    for (at, node) in graph.nodes.iter().enumerate().filter(|(_, node)| !node.is_read) {
+    for (at, node) in graph
+        .nodes
+        .iter()
+        .enumerate()
+        .filter(|(at, node)| if is_run { !node.is_read } else { !graph.op(*at as u32).absent })
+    {
         let first = &mut first_acknowledged[node.key as usize];
         let op = graph.op(at as u32);
         *first = (*first).min(if op.outcome == Outcome::Ok { op.completed } else { OPEN });

@@ -343,7 +343,7 @@ fn each_history_selects_the_right_model() {
             "a register",
             ok(0, "write", "1", "1") + &ok(0, "read", "nil", "1") + &ok(1, "read", "nil", "1"),
             "read-your-writes",
-            Judgement::Unknown,
+            Judgement::Holds,
         ),
         ("a queue", ok(0, "enqueue", "1", "1") + &ok(0, "dequeue", "nil", "1"), "queue", Judgement::Holds),
     ];

@@ -7,4 +7,5 @@ mod semantics;
 mod sessions;
 mod staleness;
 mod stream;
+mod tied_times;
 mod two_atomic;

@@ -125,7 +125,7 @@ pub(crate) fn check_guarantee_with(
 
     // A run chooses its workload, so it has to test the keys that are overwritten.
     if !case.is_run() {
-        counts.possibly_stale += counts.possibly_absent;
+        counts.possibly_stale = counts.constrained;
     }
     counts.record_evidence(&mut verdict);
     found.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
@@ -290,8 +290,8 @@ struct Counts {
     /// The number of reads whose reader had to know that some version was already overwritten.
     possibly_stale: u64,
     possibly_stale_near_faults: u64,
-    /// The number of other reads whose reader had to know a value.
-    possibly_absent: u64,
+    /// The number of reads for which an earlier operation ruled out some result.
+    constrained: u64,
     /// The number of reads during or shortly after a fault.
     near_faults: u64,
     stale: u64,
@@ -311,7 +311,7 @@ impl Counts {
             reads: history.reads.len() as u64,
             writes: (history.writes.len() + history.deletes.len()) as u64,
             possibly_stale: graph.possibly_stale.len() as u64,
-            possibly_absent: graph.possibly_absent.len() as u64,
+            constrained: graph.constrained.len() as u64,
             possibly_stale_near_faults: graph.possibly_stale.iter().filter(|read| is_near(read)).count() as u64,
             near_faults: history.reads.iter().filter(|read| is_near(read)).count() as u64,
             stale: graph.stale.len() as u64,
@@ -325,7 +325,7 @@ impl Counts {
         self.reads += other.reads;
         self.writes += other.writes;
         self.possibly_stale += other.possibly_stale;
-        self.possibly_absent += other.possibly_absent;
+        self.constrained += other.constrained;
         self.possibly_stale_near_faults += other.possibly_stale_near_faults;
         self.near_faults += other.near_faults;
         self.stale += other.stale;

@@ -152,8 +152,8 @@ pub(crate) struct VersionGraph<'k> {
     /// The reads that could have been stale. The reader already had to know some version, and that
     /// version had overwritten an acknowledged write.
     pub(crate) possibly_stale: Vec<u32>,
-    /// The other reads whose reader had to know a value, so that they could have missed the key.
-    pub(crate) possibly_absent: Vec<u32>,
+    /// The reads for which an earlier operation ruled out some result, even if only an absent key.
+    pub(crate) constrained: Vec<u32>,
     has_assumptions: bool,
 }
 
@@ -183,7 +183,7 @@ impl<'k> VersionGraph<'k> {
             inferred: Vec::new(),
             stale: Vec::new(),
             possibly_stale: Vec::new(),
-            possibly_absent: Vec::new(),
+            constrained: Vec::new(),
             has_assumptions: !assumed.is_empty(),
         };
 
@@ -472,6 +472,14 @@ impl<'k> VersionGraph<'k> {
         let (mut session_newest, mut session_begun) = (0, 0);
         let mut previous: Option<Visit> = None;
         let mut knows_value = false;
+        let mut has_used_value = false;
+        let with_values = history
+            .writes
+            .iter()
+            .chain(&history.reads)
+            .map(|at| history.operation(*at))
+            .filter(|it| it.value.is_some());
+        let first_value = with_values.filter_map(|operation| operation.completed).min().unwrap_or(u64::MAX);
         let mut session_seen = false;
         for at in 0..self.visits.len() {
             let visit = self.visits[at];
@@ -483,6 +491,7 @@ impl<'k> VersionGraph<'k> {
             if !same_session {
                 (session_newest, session_begun, session_seen) = (0, 0, false);
                 knows_value = false;
+                has_used_value = false;
             }
             if !same_session || before.is_some_and(|before| before.node != visit.node) {
                 run_start = at;
@@ -518,16 +527,19 @@ impl<'k> VersionGraph<'k> {
                 }
                 if seen && first_acknowledged.is_some_and(|acknowledged| acknowledged < newest.max(session_begun)) {
                     self.possibly_stale.push(visit.operation);
-                } else if follows_value {
-                    self.possibly_absent.push(visit.operation);
+                }
+                if follows_value {
+                    self.constrained.push(visit.operation);
                 }
             }
 
+            has_used_value |= operation.value.is_some();
             if required.binds(is_read) && (operation.value.is_some() || !is_read) {
                 session_newest = session_newest.max(node.earliest);
                 session_begun = session_begun.max(node.begun);
                 session_seen = true;
-                knows_value |= operation.value.is_some();
+                // A delete rules out only the values that preceded it.
+                knows_value |= has_used_value || first_value < operation.invoked;
             }
         }
     }
