@@ -143,3 +143,15 @@ fn input_beyond_the_address_space_limit_is_refused() {
         ProcessOutput::from(output.expect("bash runs")).expect_code(64).expect_output(expected);
     }
 }
+
+#[test]
+fn a_suspected_field_stays_open_in_a_saved_reading_until_the_user_settles_it() {
+    let workdir = TestDirectory::new();
+    let log = "client,op,key,value,seen,start,end\n0,put,x,a,,1,2\n0,put,x,b,,3,4\n1,get,x,b,a,5,6\n";
+    workdir.file("log.csv", log);
+    workdir.run(&["inspect", "log.csv", "--save-reading", "reading.yaml"]).expect_code(0);
+    let check = |more: &[&str]| workdir.run(&[&["check", "log.csv", "--reading", "reading.yaml"], more].concat());
+    check(&[]).expect_code(2).expect_output("contents.seen=results");
+    check(&["--assume", "contents.seen=results"]).expect_code(1);
+    check(&["--assume", "contents.seen=ignored"]).expect_code(0);
+}

@@ -7,7 +7,7 @@ use super::log_conventions::{REGISTER, assert_both, assert_table, forms};
 use Judgement::{Holds, Unknown, Violated};
 
 /// Returns the verdict on a log, and its resolved reading.
-fn check(log: &str, model: &str, reading: Reading) -> (Verdict, Reading) {
+pub(super) fn check(log: &str, model: &str, reading: Reading) -> (Verdict, Reading) {
     let mut settings = Settings::default();
     settings.use_reading(reading);
     settings.interpret_for_built_in_models(&[]);
@@ -16,7 +16,7 @@ fn check(log: &str, model: &str, reading: Reading) -> (Verdict, Reading) {
     (judge(&case, &[model], &CheckOptions::default()).unwrap().remove(0), description.reading)
 }
 
-fn assuming(assumptions: &[&str]) -> Reading {
+pub(super) fn assuming(assumptions: &[&str]) -> Reading {
     let mut reading = Reading::default();
     for (name, meaning) in assumptions.iter().map(|it| it.rsplit_once('=').unwrap()) {
         reading.assume(name, &[meaning]).unwrap();
@@ -25,7 +25,7 @@ fn assuming(assumptions: &[&str]) -> Reading {
 }
 
 #[track_caller]
-fn assert_assuming(table: &str, model: &str, assumptions: &[&str], expected: Judgement) {
+pub(super) fn assert_assuming(table: &str, model: &str, assumptions: &[&str], expected: Judgement) {
     for log in forms(table) {
         let (verdict, _) = check(&log, model, assuming(assumptions));
         assert_eq!(verdict.judgement, expected, "{log}{:?}", verdict.explanation);
@@ -37,6 +37,12 @@ fn assert_assuming(table: &str, model: &str, assumptions: &[&str], expected: Jud
 #[track_caller]
 fn assert_ambiguous(table: &str, model: &str, expected: [Judgement; 2]) {
     assert_table(table, model, Unknown);
+    assert_options(table, model, expected);
+}
+
+/// Like [`assert_ambiguous`], but without a conversion, which keeps only the doubts about the default models.
+#[track_caller]
+pub(super) fn assert_options(table: &str, model: &str, expected: [Judgement; 2]) {
     for log in forms(table) {
         let (verdict, resolved) = check(&log, model, Reading::default());
         assert_eq!(check(&log, model, resolved).0.judgement, Unknown, "{log}");

@@ -30,7 +30,7 @@ fn check(file: &str, model: &str, memory_bytes_max: u64) -> Result<(Route, Judge
 /// Asserts the verdict of all records, and that a tight limit leads to the same verdict by `route`.
 /// Without a route, the tight limit must lead to `unknown`.
 #[track_caller]
-fn assert_routes(file: &str, model: &str, expected: Judgement, route: Option<Route>) {
+pub(super) fn assert_routes(file: &str, model: &str, expected: Judgement, route: Option<Route>) {
     assert_eq!(check(file, model, 1 << 30).unwrap(), (Route::Records, expected));
     let limited = route.map_or((Route::Streamed, Judgement::Unknown), |route| (route, expected));
     assert_eq!(check(file, model, TIGHT).unwrap(), limited);

@@ -50,8 +50,11 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
     candidates.truncate(CANDIDATES_MAX);
     let has_conditions = mapping.has(Role::ExpectedVersion);
     let of_writes = candidates.iter().copied().filter(|_| has_conditions);
-    let versions: Vec<usize> =
-        mapping.fields(Role::Version).chain(in_reads).chain(of_writes).take(CANDIDATES_MAX).collect();
+    let versions: Vec<usize> = mapping
+        .fields(Role::Version)
+        .chain(in_reads.into_iter().chain(of_writes).filter(|it| rows.identifies_values(*it)))
+        .take(CANDIDATES_MAX)
+        .collect();
     let source = |field: usize, fits: fn(Overlap) -> bool| {
         Some((field, *versions.iter().find(|it| **it != field && fits(rows.overlap(field, &[**it])))?))
     };
@@ -61,8 +64,12 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
         sent.filter(is_only_in_writes).and_then(|field| source(field, |overlap| overlap.own * 2 <= overlap.found));
     let has_no_values = |field: &usize| rows.overlap(*field, &rows.values).found == 0;
     let named = named.or_else(|| source(expected.filter(has_no_values)?, Overlap::is_condition));
-    let guessed =
-        || candidates.iter().filter(|_| is_open(Role::Expected)).find_map(|it| source(*it, Overlap::is_condition));
+    let guessed = || {
+        candidates
+            .iter()
+            .filter(|it| is_open(Role::Expected) && !rows.is_measurement(**it))
+            .find_map(|it| source(*it, Overlap::is_condition))
+    };
 
     let mut roles = Vec::new();
     if let Some((field, version)) = named.or_else(guessed).filter(|_| is_open(Role::ExpectedVersion)) {
@@ -74,8 +81,9 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
         );
     } else if is_open(Role::Expected) && is_open(Role::ExpectedVersion) {
         let is_flag = |field: usize| sample.profile(field).all(sample.profile(field).flags);
-        let field =
-            candidates.iter().find(|field| !is_flag(**field) && rows.overlap(**field, &rows.values).is_condition());
+        let field = candidates.iter().find(|field| {
+            !is_flag(**field) && !rows.is_measurement(**field) && rows.overlap(**field, &rows.values).is_condition()
+        });
         roles.extend(field.map(|field| (*field, Role::Expected)));
     }
     candidates.retain(|field| roles.iter().all(|(bound, _)| bound != field));
@@ -117,6 +125,7 @@ impl Overlap {
 /// The sampled rows.
 struct Rows<'s> {
     mapping: &'s Mapping,
+    all: &'s [Row],
     /// The writes and deletes.
     writes: Vec<&'s Row>,
     others: Vec<&'s Row>,
@@ -133,7 +142,7 @@ impl<'s> Rows<'s> {
         };
         let (writes, others) = sample.rows.iter().partition(is_write);
         let values = [Role::Value, Role::Input, Role::Result].into_iter().flat_map(|role| mapping.fields(role));
-        Rows { mapping, writes, others, values: values.collect() }
+        Rows { mapping, all: &sample.rows, writes, others, values: values.collect() }
     }
 
     fn key(&self, row: &'s Row) -> Vec<Option<&'s Datum>> {
@@ -156,6 +165,66 @@ impl<'s> Rows<'s> {
             overlap.own += usize::from(source == Some(&value(row)));
         }
         overlap
+    }
+
+    /// Whether a field could hold versions: each of its cells accompanies one value of the key, and reads
+    /// repeat the cells of writes. A request number or a latency does neither.
+    fn identifies_values(&self, field: usize) -> bool {
+        let distinct: SortedSet<_> =
+            self.all.iter().filter_map(|row| row.get(field).filter(|it| !it.is_nil())).collect();
+        if distinct.len() == self.all.len() && !self.others.is_empty() {
+            return false;
+        }
+
+        let tagged = |row: &&'s Row| {
+            Some((self.key(row), filled(row, field)?, self.values.iter().find_map(|it| filled(row, *it))?))
+        };
+        let mut values = SortedMap::new();
+        let mut written = SortedSet::new();
+        let mut fits = Vec::new();
+        for (key, tag, value) in self.writes.iter().filter(|row| !self.is_unsuccessful(row)).filter_map(tagged) {
+            written.insert((key.clone(), value));
+            fits.push(*values.entry((key, tag)).or_insert(value) == value);
+        }
+        let writes = fits.len();
+        for (key, tag, value) in self.others.iter().filter_map(tagged) {
+            let is_new = !values.contains_key(&(key.clone(), tag)) && written.contains(&(key.clone(), value));
+            fits.push(*values.entry((key, tag)).or_insert(value) == value && !is_new);
+        }
+        let misfits = |part: &[bool]| part.iter().filter(|fits| !**fits).count();
+        misfits(&fits[..writes]) * 3 <= writes && misfits(&fits[writes..]) * 4 <= fits.len() - writes
+    }
+
+    /// Whether a field of plain writes has numbers such as sizes, which equal values or versions by chance.
+    /// They repeat often, or the first operation on most keys has one.
+    fn is_measurement(&self, field: usize) -> bool {
+        let with_number = |row: &&&Row| filled(row, field).is_some_and(|cell| cell.as_int().is_some());
+        let writes: Vec<&Row> = self.writes.iter().filter(with_number).copied().collect();
+        let is_conditional = |row: &&Row| {
+            functions::is_cas(self.mapping.function(row))
+                || self.states(row, Cause::may_observe)
+                || self.has_no_effect(row)
+        };
+        if writes.is_empty() || writes.iter().any(is_conditional) {
+            return false;
+        }
+
+        let distinct: SortedSet<_> = writes.iter().map(|row| (self.key(row), row.get(field))).collect();
+        let first_rows: SortedMap<_, _> = self.all.iter().rev().map(|row| (self.key(row), row)).collect();
+        distinct.len() * 2 < writes.len() || first_rows.values().filter(with_number).count() * 2 >= first_rows.len()
+    }
+
+    fn is_unsuccessful(&self, row: &Row) -> bool {
+        let mut statuses = self.mapping.fields(Role::Outcome).filter_map(|field| outcome::of_status(row.get(field)?));
+        let mut errors = self.mapping.fields(Role::Error).filter_map(|field| outcome::of_error(row.get(field)?));
+        statuses.any(|signal| !signal.is_success()) || errors.next().is_some() || self.has_no_effect(row)
+    }
+
+    /// Whether a flag or a count says that the write changed nothing.
+    fn has_no_effect(&self, row: &Row) -> bool {
+        let mut replies =
+            [Role::Applied, Role::Result, Role::Outcome].into_iter().flat_map(|role| self.mapping.fields(role));
+        replies.any(|field| row.get(field).and_then(outcome::effect) == Some(false))
     }
 
     /// Whether the field is a flag of writes that seem to need an absent key: some of them were

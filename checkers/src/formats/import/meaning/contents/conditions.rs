@@ -182,7 +182,7 @@ fn requirements<'l, 'r>(
     let is_shared = |cell: &&Cell<'_, '_>| {
         *users.get_or_insert(cell.entry.key, cell.number.into(), cell.entry.process) != cell.entry.process
     };
-    if cells.distinct() == 1 || cells.distinct() == cells.all.len() || !writes.iter().any(is_shared) {
+    if cells.distinct() == cells.all.len() || cells.depend_on(&|entry| entry.key) || !writes.iter().any(is_shared) {
         return None;
     }
     let reads = cells.all.iter().filter(|cell| cell.entry.is_read);

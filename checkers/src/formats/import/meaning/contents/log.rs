@@ -216,6 +216,17 @@ impl<'l, 'r> Cells<'l, 'r> {
         })
     }
 
+    /// Whether the values look like retries: most are 0 or most are 1, and a few changes have more.
+    pub(super) fn are_counts(&self) -> bool {
+        let Some(least @ (0 | 1)) = self.values.values().iter().map(Datum::as_int).min().flatten() else {
+            return false;
+        };
+        let mut higher = self.all.iter().filter(|cell| cell.value.as_int() > Some(least));
+        self.all.len() > 2 * FEW
+            && higher.clone().count() * 3 < self.all.len()
+            && higher.any(|cell| !cell.entry.is_read)
+    }
+
     /// Whether operations with the same `attribute` always have the same value.
     pub(super) fn depend_on(&self, attribute: &dyn Fn(&Entry<'_, '_>) -> u64) -> bool {
         let mut seen = PairMap::default();

@@ -1,7 +1,7 @@
 //! Recognizes a field that tells replicas apart. Without it, the final read at one replica would replace
 //! the final read at another.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::log::{Cell, Cells, Log};
 use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
@@ -151,7 +151,14 @@ fn could_name_nodes(log: &Log<'_, '_>, cells: &Cells<'_, '_>, disputes: &Dispute
         return true;
     }
     if cells.are_common() {
-        return !cells.describes_requests() && !disputes.are_retries(log, cells) && !are_lengths(cells);
+        // A test reads every replica at the end, whereas a measurement takes other values too.
+        let late: SortedSet<u32> =
+            disputes.0.iter().flat_map(|key| &key.positions).filter_map(|at| Some(cells.get(*at)?.number)).collect();
+        return late.len() * 3 >= cells.distinct() * 2
+            && !cells.describes_requests()
+            && !disputes.are_retries(log, cells)
+            && !are_lengths(cells)
+            && !cells.are_counts();
     }
 
     // Next to different nodes, a property of each client describes that client.

@@ -69,6 +69,12 @@ pub(in super::super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits:
             _ => {
                 let suspicions = survey.suspicions(&cells);
                 let Some(&(_, line)) = suspicions.first() else { continue };
+                let is_stated = stated.conditions == [Conditions::Checked] && suspicions[0].0 == Contents::Conditions;
+                if is_stated {
+                    edits.choices.used.insert("conditions".to_owned());
+                    conditions::apply(&log, &cells, &survey.sources, edits);
+                    continue;
+                }
                 (
                     [Contents::Ignored]
                         .into_iter()

@@ -121,7 +121,24 @@ fn exceeds_chance(log: &Log<'_, '_>, cells: &Cells<'_, '_>, reads: &[&Cell<'_, '
                 .zip(read.entry.value.as_int())
                 .is_some_and(|(own, other)| own.abs_diff(other) <= other.unsigned_abs() / 2)
     };
-    let fits = recent == reads.len() || equal * 2 >= reads.len() || reads.iter().all(is_total);
+    let is_early = |read: &&Cell<'_, '_>| {
+        read.value != read.entry.value
+            && (read.entry.changes == 0
+                || log
+                    .writer(read.entry.key, read.value)
+                    .is_some_and(|it| Some(it.operation.began) > read.entry.operation.ended))
+    };
+    let is_serial_number = cells.distinct() == log.entries.len();
+    if is_serial_number || reads.iter().any(is_early) {
+        return false;
+    }
+    let fits = recent == reads.len()
+        || equal * 3 >= reads.len() * 2
+        || reads.iter().all(|read| read.value == read.entry.value || is_total(read));
     let is_constant = distinct == 1 && (reads.len() > FEW || (cells.distinct() == 1 && changes().count() > 0));
-    is_of_reads && fits && !is_constant && (distinct > 2 || !cells.describes_requests()) && !cells.are_durations()
+    is_of_reads
+        && fits
+        && !is_constant
+        && (equal > 2 && distinct > 2 && recent == reads.len() || !cells.describes_requests())
+        && !cells.are_durations()
 }

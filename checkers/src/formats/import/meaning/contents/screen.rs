@@ -77,10 +77,9 @@ fn may_refer_to_other_windows(log: &Log<'_, '_>, cells: &Cells<'_, '_>, two_side
     if filled().any(|cell| cell.entry.is_read) && filled().any(|cell| !cell.entry.is_read) {
         two_sided.insert(cells.field.name.clone());
     }
-    let has_side = |is_read: bool| log.entries.iter().any(|entry| entry.is_read == is_read && entry.operation.is_ok());
-    let is_one_sided = filled().next().is_some_and(|cell| {
-        has_side(!cell.entry.is_read) || cells.all.len() < log.entries.len() / 2 || log.entries.len() < WINDOW_ROWS / 4
-    }) && !two_sided.contains(&cells.field.name);
+    // A window may have only writes, for example while a test loads its keys.
+    let is_in_all = cells.all.len() == log.entries.len() && log.entries.len() >= WINDOW_ROWS / 4;
+    let is_one_sided = filled().next().is_some() && !is_in_all && !two_sided.contains(&cells.field.name);
     let is_label = cells.distinct() * 16 < cells.all.len() || cells.are_all(|value| matches!(value, Datum::Bool(_)));
     is_one_sided && !is_label && !(cells.are_common() && cells.describes_requests())
 }

@@ -8,6 +8,7 @@ use crate::formats::import::assembly::intervals;
 use crate::formats::import::fields::reply::text_of;
 use crate::formats::import::fields::roles::Role;
 use crate::formats::import::meaning::edits::Edits;
+use crate::history::recording::datum::Datum;
 use crate::history::recording::{Process, Record};
 use crate::util::hash::{PairInterner, PairMap};
 
@@ -26,7 +27,8 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
         |cell: &&Cell<'_, '_>| *owners[cell.number as usize].get_or_insert(cell.entry.process) != cell.entry.process;
     let follows_process = || cells.depend_on(&|entry| entry.process);
     let divides = || cells.all.first().filter(|_| rivals_processes(log, cells) && !follows_process());
-    let line = cells.all.iter().find(moves).or_else(divides)?.entry.operation.invocation.line;
+    let moved: Vec<_> = cells.all.iter().filter(moves).collect();
+    let line = moved.first().copied().or_else(divides)?.entry.operation.invocation.line;
     if cells.field.is_thread() || !cells.are_names() {
         return None;
     }
@@ -40,19 +42,20 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
         return (overlaps as f64 * 20.0 <= by_chance).then_some(line);
     }
 
-    let varies = cells.distinct() > 1;
     let is_rare = cells.all.len() * 2 < log.entries.len() || cells.distinct() * 3 > cells.all.len() * 2;
-    if is_rare
-        || cells.describes_requests()
-        || cells.suggests(Role::Node)
-        || (varies && cells.depend_on(&|entry| entry.is_read.into()))
-    {
+    if is_rare || cells.are_counts() || cells.describes_requests() || cells.suggests(Role::Node) || is_derived(cells) {
         return None;
     }
     let is_plausible = match (log.ignored.has_threads, follows_process()) {
         (true, true) => never_return(cells, &|cell| cell.number.into(), &|cell| cell.entry.process),
         (true, false) => !cells.are_common() || cells.are_all(|value| value.as_int() > Some(0)),
         (false, true) => false,
+        (false, false)
+            if moved.len().max(switches(cells)) * 4 <= cells.all.len()
+                && !cells.are_all(|value| matches!(value, Datum::Int(..10))) =>
+        {
+            true
+        }
         // Phases follow each other, and shards follow the keys.
         (false, false) => {
             !cells.are_common()
@@ -61,6 +64,31 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
         }
     };
     is_plausible.then_some(line)
+}
+
+/// Whether the field follows from the function, measures the value, or repeats the key.
+fn is_derived(cells: &Cells<'_, '_>) -> bool {
+    let has_key = |cell: &Cell<'_, '_>| {
+        cell.entry.operation.key().is_some_and(|key| text_of(cell.value).contains(&format!("/{}", text_of(key))))
+    };
+    let is_size = || {
+        cells.are_common()
+            && cells.depend_on(&|entry| if entry.value.is_nil() { 0 } else { text_of(entry.value).len() as u64 })
+    };
+    cells.all.iter().all(has_key)
+        || (cells.distinct() > 1 && (cells.depend_on(&|entry| entry.is_read.into()) || is_size()))
+}
+
+/// Counts the operations that have another value than the previous operation of their process.
+fn switches(cells: &Cells<'_, '_>) -> usize {
+    let mut last = PairMap::default();
+    cells
+        .all
+        .iter()
+        .filter(|cell| {
+            std::mem::replace(last.get_or_insert(cell.entry.process, 0, cell.number), cell.number) != cell.number
+        })
+        .count()
 }
 
 /// Makes each session a process. An operation that overlaps another of its session keeps its process.

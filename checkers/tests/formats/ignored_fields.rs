@@ -1,0 +1,153 @@
+//! Violations that only a field without a role reveals, and similar fields that reveal nothing.
+
+use hearsay_checkers::Judgement::{Holds, Unknown, Violated};
+use hearsay_checkers::import::Reading;
+use hearsay_checkers::stream::Route;
+
+use super::log_conventions::{REGISTER, assert_both, assert_table};
+use super::readings::{assert_assuming, assert_options, check};
+use super::routes::assert_routes;
+
+const OWN_WRITES: &str = "read-your-writes";
+
+/// Gives every row a key and a status, unless the table has them. Other fields could otherwise fill these roles.
+fn completed(table: &str) -> String {
+    let mut rows: Vec<String> = table.split("; ").map(str::to_owned).collect();
+    for (name, cell) in [(",key", ",k"), (",status", ",200")].into_iter().filter(|(name, _)| !table.contains(name)) {
+        rows.iter_mut().enumerate().for_each(|(at, row)| *row += if at == 0 { name } else { cell });
+    }
+    rows.join("; ")
+}
+
+/// Checks that a table holds with `?` replaced by `correct`, and depends on its reading with `broken`.
+#[track_caller]
+fn assert_hidden(table: &str, model: &str, correct: &str, broken: &str) {
+    let table = completed(table);
+    assert_table(&table.replace('?', correct), model, Holds);
+    assert_options(&table.replace('?', broken), model, [Holds, Violated]);
+}
+
+#[test]
+fn a_field_may_hold_the_results_of_reads() {
+    for name in ["zq", "note", "result", "v"] {
+        assert_hidden(&format!("op,value,{name}; put,a,; get,a,a; put,b,; get,b,?"), REGISTER, "b", "a");
+    }
+    for (rows, model, correct, broken) in [
+        ("put,a,; get,a,a; put,b,; get,b,?", REGISTER, "b", ""),
+        ("put,a,; get,a,a; put,b,; get,b,?", REGISTER, "b", "garbage"),
+        ("put,a,OK; put,b,OK; get,b,?", REGISTER, "b", "a"),
+        ("put,a,; get,a,a; delete,,; get,,?", REGISTER, "missing", "a"),
+        ("put,1,; get,1,1; put,2,; get,2,?", REGISTER, "2.0", "1.0"),
+        ("put,1,1; put,2,2; get,2,?", REGISTER, "2", "1"),
+        ("increment,5,; increment,3,; get,8,?", "counter", "8", "5"),
+        ("add,1,; get,[1],[1]; get,[1],?", "set-full", "[1]", "[]"),
+        ("enqueue,a,; enqueue,b,; dequeue,a,a; dequeue,b,?", "queue", "b", "a"),
+    ] {
+        assert_hidden(&format!("op,value,zq; {rows}"), model, correct, broken);
+    }
+    assert_both("op,value,result; put,a,; get,a,a; put,b,; get,b,?", REGISTER, "b", "");
+}
+
+#[test]
+fn a_suspected_field_does_not_excuse_a_violation() {
+    assert_table(&completed("op,value,zq; put,a,; get,a,a; put,b,; get,a,b"), REGISTER, Violated);
+}
+
+#[test]
+fn a_failed_read_may_have_a_result() {
+    for status in ["FAIL", "error", "mismatch"] {
+        assert_hidden(&format!("op,value,status; put,a,OK; get,a,OK; put,b,OK; get,?,{status}"), REGISTER, "", "a");
+    }
+    assert_hidden("op,value,expected,status; put,a,,OK; get,a,a,OK; get,,a,?", REGISTER, "timeout", "FAIL");
+    assert_hidden("op,value,zq,status; put,a,,OK; get,a,a,OK; put,b,,OK; get,b,?,FAIL", REGISTER, "", "a");
+    assert_table("op,value,status; put,a,200; get,a,200; get,oops,500; get,0,500", REGISTER, Holds);
+}
+
+#[test]
+fn a_field_may_hold_conditions_without_any_refusal() {
+    for (table, correct, broken) in [
+        ("op,value,zq,gen; put,a,,0; put,b,0,1; put,c,?,2; get,c,,2", "1", "0"),
+        ("op,value,zq,version; put,a,,0; put,b,0,1; put,c,?,2; get,c,,2", "1", "0"),
+        ("op,value,if_tag,tag; put,a,,x; put,b,x,y; put,c,?,z; get,c,,z", "y", "x"),
+        ("op,value,note; put,a,; put,b,a; put,c,?; get,c,", "b", "a"),
+        ("op,value,zq; put,a,; put,b,e1f; put,c,?; get,c,", "e2a", "e1f"),
+        ("op,value,zq; put,a,; put,b,n = 1; put,c,n = ?; get,c,", "2", "1"),
+        ("op,value,zq; put,a,; get,a,71; put,b,71; put,c,?; get,c,93", "82", "71"),
+        ("op,key,value,zq; put,j,a,true; put,k,b,true; put,j,c,false; put,k,d,?; get,k,d,", "false", "true"),
+    ] {
+        let table = completed(table);
+        assert_hidden(&table, REGISTER, correct, broken);
+        assert_assuming(&table.replace('?', broken), REGISTER, &["conditions=ignored"], Holds);
+    }
+}
+
+#[test]
+fn a_count_that_equals_request_numbers_is_no_condition() {
+    assert_table(&completed("op,value,zq,n; put,a,2,1; get,a,,2; put,b,2,3; put,c,3,4; get,c,,5"), REGISTER, Holds);
+}
+
+#[test]
+fn a_tag_admits_one_write_unless_its_value_returns() {
+    assert_both("op,value,if_match; put,a,; put,b,e1; put,c,?; get,c,", REGISTER, "e2", "e1");
+    assert_table("op,value,if_match; put,a,; put,b,e1; put,a,e2; put,c,e1; get,c,", REGISTER, Holds);
+    assert_table("op,value,if_match; put,a,; put,b,*; put,c,*; get,c,", REGISTER, Holds);
+}
+
+#[test]
+fn a_field_may_hold_sessions() {
+    for name in ["session_id", "zq"] {
+        let table = format!("thread,{name},op,value; t1,s1,put,a; t1,s1,put,b; t1,s1,get,b; t2,s1,get,?");
+        assert_hidden(&table, OWN_WRITES, "b", "a");
+    }
+    let table = "zq,op,value; ann,put,a; bob,get,a; ann,put,b; bob,get,a; ann,get,b; ann,get,?";
+    assert_hidden(table, OWN_WRITES, "b", "a");
+
+    let pooled = &completed("thread,session,op,value; t1,s1,put,a; t1,s1,put,b; t1,s1,get,b; t1,s2,get,a");
+    assert_options(pooled, OWN_WRITES, [Violated, Holds]);
+    assert_table(pooled, REGISTER, Violated);
+}
+
+#[test]
+fn a_nested_session_may_move_within_one_millisecond() {
+    let log = r#"{"thread":1,"ctx":{"zq":"s1"},"op":"put","value":"a","start_ms":1,"end_ms":2}
+        {"thread":1,"ctx":{"zq":"s1"},"op":"get","value":"a","start_ms":2,"end_ms":3}
+        {"thread":1,"ctx":{"zq":"s1"},"op":"put","value":"b","start_ms":3,"end_ms":4}
+        {"thread":2,"ctx":{"zq":"s1"},"op":"get","value":"a","start_ms":4,"end_ms":5}"#;
+    let (verdict, _) = check(log, OWN_WRITES, Reading::default());
+    assert!(verdict.explanation.concat().contains("contents.ctx.zq=sessions`, the model is violated"), "{verdict:?}");
+}
+
+#[test]
+fn a_field_may_tell_replicas_apart() {
+    for [first, second] in [["7001", "7002"], ["east", "west"], ["1", "2"]] {
+        let rows = format!("h,{first},increment,5; h,{second},increment,3; h,{second},get,?; h,{first},get,8");
+        assert_hidden(&format!("host,zq,op,value; {rows}"), "eventual", "8", "3");
+    }
+    let table = "thread,dc,op,value,final; 1,eu,put,a,; 1,eu,put,b,; 1,us,get,?,true; 1,eu,get,b,true";
+    assert_hidden(table, "acknowledged-writes", "b", "a");
+    assert_hidden(&table.replace("us", "eu"), "acknowledged-writes", "b", "a");
+}
+
+#[test]
+fn a_client_may_poll_until_its_replica_converges() {
+    for [a, b, c, d] in
+        [["r1", "r2", "r3", "r4"], ["1", "1", "1", "2"], ["INFO", "INFO", "WARN", "INFO"], ["1.5", "1.5", "2.5", "1.5"]]
+    {
+        let rows = format!("1,c,{a},increment,5; 1,c,{b},increment,3; 1,c,{c},get,3; 1,c,{d},get,8");
+        assert_table(&completed(&format!("thread,key,zq,op,value; {rows}")), "eventual", Holds);
+    }
+}
+
+#[test]
+fn a_field_that_first_appears_late_is_examined_by_every_route() {
+    let operation = |f: &str, value: u64, more: &str| {
+        let argument = if f == "put" { format!("v{value}") } else { String::new() };
+        let start = format!(r#"{{"client":1,"op":"{f}","key":"k","id":"{f}{value}","event""#);
+        format!("{start}:\"invoke\",\"value\":\"{argument}\"}}\n{start}:\"ok\",\"value\":\"v{value}\"{more}}}\n")
+    };
+    let log: String = (0..2_600).map(|value| operation("put", value, "") + &operation("get", value, "")).collect();
+    let short: String = log.split_inclusive('\n').take(1_000).collect();
+    assert_routes(&short, REGISTER, Holds, Some(Route::Streamed));
+    assert_routes(&(short + &operation("get", 249, r#","zq":"v7""#)), REGISTER, Unknown, None);
+    assert_routes(&(log + &operation("get", 2_599, r#","zq":"v7""#)), REGISTER, Unknown, None);
+}
