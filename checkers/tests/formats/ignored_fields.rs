@@ -87,6 +87,13 @@ fn a_count_that_equals_request_numbers_is_no_condition() {
 }
 
 #[test]
+fn a_guessed_version_proves_no_violation() {
+    let table = completed("op,value,zq,n; put,a,,7; put,b,7,?; put,c,?,9; get,c,,9");
+    assert_table(&table.replace('?', "8"), REGISTER, Holds);
+    assert_table(&table.replace('?', "3"), REGISTER, Unknown);
+}
+
+#[test]
 fn a_tag_admits_one_write_unless_its_value_returns() {
     assert_both("op,value,if_match; put,a,; put,b,e1; put,c,?; get,c,", REGISTER, "e2", "e1");
     assert_table("op,value,if_match; put,a,; put,b,e1; put,a,e2; put,c,e1; get,c,", REGISTER, Holds);

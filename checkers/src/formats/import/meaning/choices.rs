@@ -20,6 +20,8 @@ pub(super) struct Source {
     pub(super) has_one_value: bool,
     /// Whether only its values suggest that a field holds the conditions of writes.
     pub(super) is_condition_guessed: bool,
+    /// Whether only its values suggest that a field holds versions.
+    pub(super) is_version_guessed: bool,
     /// A field that seems to hold conditions in a form that has no role.
     pub(super) unread_conditions: Option<String>,
     /// Whether only its values suggest that a field holds the results of increments.

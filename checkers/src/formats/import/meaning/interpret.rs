@@ -35,6 +35,7 @@ pub(crate) fn interpret(
         functions: decoder.map(|decoder| decoder.functions.clone()).unwrap_or_default(),
         has_one_value: !has(Role::Input) && !has(Role::Result),
         is_condition_guessed: decoder.is_some_and(|decoder| decoder.mapping.is_condition_guessed),
+        is_version_guessed: decoder.is_some_and(|decoder| decoder.mapping.is_version_guessed),
         unread_conditions: decoder.and_then(|decoder| decoder.mapping.unread_conditions.clone()),
         is_total_guessed: decoder.is_some_and(|decoder| decoder.mapping.is_total_guessed),
     };

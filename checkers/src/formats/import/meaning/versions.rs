@@ -27,7 +27,11 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
         |it: &RecordedOperation<'_>| Mark::MayMiss.of(it).is_some() || Condition::of(it) == Some(Condition::Present);
     let has_updates = operations.iter().any(|it| stored(it).is_some() && is_update(it));
     let may_expect = |it: &RecordedOperation<'_>| !has_updates || is_update(it) || stored(it).is_none();
-    let plausible = plausible(operations, may_expect);
+    let plausible = if edits.source.is_version_guessed {
+        &[Versions::Created, Versions::Ignored]
+    } else {
+        plausible(operations, may_expect)
+    };
     let meaning = edits.choices.settle("versions", |all| &mut all.versions, plausible, first.invocation.line);
 
     // Programs log 0 in a field that a function does not use.

@@ -101,6 +101,7 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
 
     for (field, role) in roles {
         mapping.is_condition_guessed |= role != Role::Version && mapping.uses[field] == Use::Leftover;
+        mapping.is_version_guessed |= role == Role::Version && mapping.is_condition_guessed;
         mapping.bind(field, role);
     }
 }

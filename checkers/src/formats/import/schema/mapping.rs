@@ -95,6 +95,8 @@ pub(crate) struct Mapping {
     pub(crate) is_lease_guessed: bool,
     /// Whether only its values suggest that a field has the conditions of writes.
     pub(crate) is_condition_guessed: bool,
+    /// Whether only its values suggest that a field has versions.
+    pub(crate) is_version_guessed: bool,
     /// A field that seems to hold conditions in a form that has no role, such as an expression.
     pub(crate) unread_conditions: Option<String>,
     /// A field without a role that may hold the amounts of increments.
@@ -119,6 +121,7 @@ impl Mapping {
             synonyms: synonyms.clone(),
             is_lease_guessed: false,
             is_condition_guessed: false,
+            is_version_guessed: false,
             unread_conditions: None,
             unread_amounts: None,
             is_total_guessed: false,
