@@ -124,3 +124,13 @@ proptest! {
         prop_assert_eq!(compact.linearizations(&models[0], &options), linearizations(&case, &models[0], &options));
     }
 }
+
+#[test]
+fn the_compact_form_declines_a_process_that_overlaps_itself() {
+    for (client, is_accepted) in [(2, true), (1, false)] {
+        let log = format!("{HEADER}\n1,write,k,a,ok,1,2\n1,read,k,a,ok,3,6\n{client},read,k,a,ok,4,5\n");
+        let open = &mut || Ok(Box::new(log.as_bytes()) as Box<dyn Read>);
+        let compact = check_compact(open, log.len() as u64, &Settings::default(), &[], &CheckOptions::default);
+        assert_eq!(compact.is_some(), is_accepted);
+    }
+}
