@@ -180,6 +180,7 @@ services:
   reader:
     image: tools
     scale: 2
+    environment: {NAME: file}
     depends_on: {writer: {condition: service_healthy}}
     volumes: ["files:/files:ro", "./source/file:/note:ro", "./compose.yaml:/private:ro"]
     command: [sh, -ec, 'grep image /files/file; grep written /files/file; grep changed /note;
@@ -201,6 +202,9 @@ fn imported_services_share_files_and_keep_them_through_a_power_cut() {
 
     let run = project.run("power-cut: {nodes: all, for: 100ms, weight: 0}");
     run.expect_code(0).expect_output("disk faults do not affect the shared volume `files`");
+    let check = "role: reader, check: ['{in_image}', sh, -c, 'grep written /files/$NAME']";
+    project.0.file("campaign.yaml", &read("campaign.yaml").replace("check: ['true']", check));
+    output(&mut project.hearsay(&["run", "campaign.yaml"])).expect_code(0);
     project.check_unprivileged().expect_code(0);
     assert_eq!(read("source/file"), "host\n");
 }

@@ -26,7 +26,7 @@ const POWER_CUT: Fault = Fault { name: "power-cut", seconds: 1, count: 2 };
 const PAUSE: Fault = Fault { name: "pause", seconds: 3, count: 1 };
 const PARTITION: Fault = Fault { name: "partition", seconds: 3, count: 1 };
 const ON_CONNECTIONS: [Fault; 3] = [
-    Fault { name: "lost-replies", seconds: 3, count: 1 },
+    Fault { name: "lost-replies", seconds: 2, count: 2 },
     Fault { name: "connection-reset", seconds: 2, count: 1 },
     Fault { name: "connection-drop", seconds: 1, count: 1 },
 ];

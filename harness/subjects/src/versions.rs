@@ -115,6 +115,8 @@ impl NodeVersions {
         for version in [&mut self.original].into_iter().chain(&mut self.upgraded) {
             if let Some((image, role)) = version.image.as_mut().zip(version.role.as_ref()) {
                 image.share_with_nodes(sandbox, subject, role, disk)?;
+                let with_files = version.clients_image.as_ref().and_then(|root| root.with_shared_files_of(image));
+                version.clients_image = with_files.or(version.clients_image.take());
             }
         }
         Ok(())

@@ -110,6 +110,12 @@ impl Host {
         spawn: impl FnOnce(Command) -> io::Result<T> + Send,
     ) -> io::Result<T> {
         self.sync_filter = None;
+        if let Some(user) = self.image.as_ref().and_then(|root| root.image().adopted_user.as_ref()) {
+            let note = format!(
+                "# The entry point starts as `{user}`. If it needs steps that only root takes, move them to `prepare`.\n"
+            );
+            crate::logs::begin_section(log, &note)?;
+        }
         let has_only_root = self.image.as_ref().is_some_and(|root| root.has_one_user() && root.user().is_none());
         self.switches = has_only_root.then(|| Arc::new(UserSwitches::new(log)));
 

@@ -51,6 +51,8 @@ pub struct Image {
     tmpfs: BTreeSet<PathBuf>,
     read_only: BTreeSet<PathBuf>,
     pub(crate) stdin_open: bool,
+    /// The name of the user, if it was found in the node's start script.
+    pub(crate) adopted_user: Option<String>,
     /// The programs that are replaced with [`users::SWITCH_SCRIPT`].
     switching_programs: Vec<PathBuf>,
 }
@@ -92,6 +94,7 @@ impl Image {
             tmpfs: BTreeSet::new(),
             read_only: BTreeSet::new(),
             stdin_open: false,
+            adopted_user: None,
             switching_programs: Vec::new(),
         })
     }

@@ -61,6 +61,14 @@ impl ImageRoot {
         self.shared.push((source.into(), target.into()));
     }
 
+    /// Returns a separate root that also shows the files which `node` shares with other nodes, if it shares any.
+    #[doc(hidden)]
+    pub fn with_shared_files_of(&self, node: &ImageRoot) -> Option<ImageRoot> {
+        let mut root = ImageRoot { storage: node.storage.join("for-programs"), keeps_owners: true, ..self.clone() };
+        root.shared.extend(node.shared.iter().filter(|(_, target)| node.image.shared.contains(target)).cloned());
+        node.keeps_owners.then_some(root)
+    }
+
     /// Like [`ImageRoot::share`], but keeps the image's own files at `target` available as
     /// [`ImageRoot::volume_contents`].
     pub fn share_as_volume(&mut self, source: &str, target: &str) {

@@ -64,6 +64,7 @@ impl Image {
 
         for user in scripts.iter().flat_map(|script| switched_users(script)) {
             if self.set_user(user).is_ok() && self.process.user.uid != 0 {
+                self.adopted_user = Some(user.to_owned());
                 return;
             }
         }

@@ -199,6 +199,11 @@ impl Launcher {
         };
 
         let mut subject = Subject { folder: self.directory.clone(), ..places.filled_with(members) };
+        if image.is_some() {
+            let top_level = subject.environment.clone();
+            subject.environment = subject.for_node(self.node).environment.clone();
+            subject.environment.extend(top_level);
+        }
         subject.environment.extend(self.variables.iter().map(|(name, value)| (name.to_string(), value.clone())));
         let variables = [
             ("HEARSAY_DRIVER", number.to_string()),

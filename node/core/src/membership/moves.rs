@@ -1,6 +1,6 @@
 //! Spreads the new address of a member that joined later. The initial members are in every configuration file.
 //!
-//! Of two entries for a member, the one with the greater address bytes wins. A node whose entry differs from its
+//! A merge keeps the entry of a member that has the greater address bytes. A node whose entry differs from its
 //! `join.address` therefore prefixes that address with a marker and the number of its moves. Addresses are not
 //! part of a view, so each node passes a change on to its peers, and repeats it on every new link.
 
