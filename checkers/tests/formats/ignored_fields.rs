@@ -24,6 +24,7 @@ fn completed(table: &str) -> String {
 fn assert_hidden(table: &str, model: &str, correct: &str, broken: &str) {
     let table = completed(table);
     assert_table(&table.replace('?', correct), model, Holds);
+    assert_table(&table.replace('?', broken), model, Unknown);
     assert_options(&table.replace('?', broken), model, [Holds, Violated]);
 }
 
@@ -35,6 +36,7 @@ fn a_field_may_hold_the_results_of_reads() {
     for (rows, model, correct, broken) in [
         ("put,a,; get,a,a; put,b,; get,b,?", REGISTER, "b", ""),
         ("put,a,; get,a,a; put,b,; get,b,?", REGISTER, "b", "garbage"),
+        ("put,v1,; get,v1,; put,v2,; get,v2,; get,v2,?", REGISTER, "", "v9"),
         ("put,a,OK; put,b,OK; get,b,?", REGISTER, "b", "a"),
         ("put,a,; get,a,a; delete,,; get,,?", REGISTER, "missing", "a"),
         ("put,1,; get,1,1; put,2,; get,2,?", REGISTER, "2.0", "1.0"),
@@ -69,6 +71,7 @@ fn a_field_may_hold_conditions_without_any_refusal() {
         ("op,value,zq,gen; put,a,,0; put,b,0,1; put,c,?,2; get,c,,2", "1", "0"),
         ("op,value,zq,version; put,a,,0; put,b,0,1; put,c,?,2; get,c,,2", "1", "0"),
         ("op,value,if_tag,tag; put,a,,x; put,b,x,y; put,c,?,z; get,c,,z", "y", "x"),
+        ("op,value,zq; put,a,true; put,b,false; put,c,false; put,d,false; put,e,?; get,e,", "false", "true"),
         ("op,value,note; put,a,; put,b,a; put,c,?; get,c,", "b", "a"),
         ("op,value,zq; put,a,; put,b,e1f; put,c,?; get,c,", "e2a", "e1f"),
         ("op,value,zq; put,a,; put,b,n = 1; put,c,n = ?; get,c,", "2", "1"),
@@ -109,6 +112,10 @@ fn a_field_may_hold_sessions() {
     let table = "zq,op,value; ann,put,a; bob,get,a; ann,put,b; bob,get,a; ann,get,b; ann,get,?";
     assert_hidden(table, OWN_WRITES, "b", "a");
 
+    let log = "client,zq,op,key,value,start,end\na,s1,put,k,a,1,2\na,s1,get,k,a,3,4\na,s1,put,k,b,5,6\n\
+        c,s2,get,k,a,7,8\nb,s1,get,k,a,9,10\n";
+    assert_eq!(check(log, OWN_WRITES, Reading::default()).0.judgement, Unknown);
+
     let pooled = &completed("thread,session,op,value; t1,s1,put,a; t1,s1,put,b; t1,s1,get,b; t1,s2,get,a");
     assert_options(pooled, OWN_WRITES, [Violated, Holds]);
     assert_table(pooled, REGISTER, Violated);
@@ -128,6 +135,7 @@ fn a_nested_session_may_move_within_one_millisecond() {
 fn a_field_may_tell_replicas_apart() {
     for [first, second] in [["7001", "7002"], ["east", "west"], ["1", "2"]] {
         let rows = format!("h,{first},increment,5; h,{second},increment,3; h,{second},get,?; h,{first},get,8");
+        assert_hidden(&format!("host,zone,op,value; {rows}"), "eventual", "8", "3");
         assert_hidden(&format!("host,zq,op,value; {rows}"), "eventual", "8", "3");
     }
     let table = "thread,dc,op,value,final; 1,eu,put,a,; 1,eu,put,b,; 1,us,get,?,true; 1,eu,get,b,true";
@@ -137,9 +145,13 @@ fn a_field_may_tell_replicas_apart() {
 
 #[test]
 fn a_client_may_poll_until_its_replica_converges() {
-    for [a, b, c, d] in
-        [["r1", "r2", "r3", "r4"], ["1", "1", "1", "2"], ["INFO", "INFO", "WARN", "INFO"], ["1.5", "1.5", "2.5", "1.5"]]
-    {
+    for [a, b, c, d] in [
+        ["c4ca4238", "c4ca4238", "c81e728d", "eccbc87e"],
+        ["r1", "r2", "r3", "r4"],
+        ["1", "1", "1", "2"],
+        ["INFO", "INFO", "WARN", "INFO"],
+        ["1.5", "1.5", "2.5", "1.5"],
+    ] {
         let rows = format!("1,c,{a},increment,5; 1,c,{b},increment,3; 1,c,{c},get,3; 1,c,{d},get,8");
         assert_table(&completed(&format!("thread,key,zq,op,value; {rows}")), "eventual", Holds);
     }

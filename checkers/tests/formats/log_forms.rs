@@ -119,3 +119,10 @@ fn full_member_lists_must_agree() {
         }
     }
 }
+
+#[test]
+fn an_old_list_of_a_node_that_left_proves_nothing() {
+    let line =
+        |(time, node, c)| format!("{{'time':{time},'node':'{node}','zq':{{'a':'alive','b':'alive','c':'{c}'}}}}\n");
+    assert_log(&[(1, "c", "alive"), (90, "a", "left"), (91, "b", "left")].map(line).concat(), "views", Unknown);
+}

@@ -82,6 +82,10 @@ proptest! {
         // Without results or errors, another field could have those roles.
         let mut reading = Reading::default();
         reading.assume("fields.outcome", &["status"]).unwrap();
+        // In a few rows, two clients of one pod look like a session that reconnects.
+        if steps.len() < 30 {
+            reading.assume("contents.pod", &["ignored"]).unwrap();
+        }
         prop_assume!(rows.iter().any(|row| row.contains("read") && !row.contains(",,")));
 
         for model in ["linearizable", "read-your-writes", "monotonic-reads"] {

@@ -40,7 +40,7 @@ fn assert_ambiguous(table: &str, model: &str, expected: [Judgement; 2]) {
     assert_options(table, model, expected);
 }
 
-/// Like [`assert_ambiguous`], but without a conversion, which keeps only the doubts about the default models.
+/// Like [`assert_ambiguous`], but without a conversion.
 #[track_caller]
 pub(super) fn assert_options(table: &str, model: &str, expected: [Judgement; 2]) {
     for log in forms(table) {

@@ -110,10 +110,13 @@ fn possibly_stopped(recording: &Recording) -> SortedSet<String> {
 
     let age = |at: usize| Some(newest.record.time?.saturating_sub(recording.records[at].time?));
     let previous = rounds.iter().rev().nth(1).copied();
+    // The samples of the live members show how long a round takes.
+    let round = newest.active.iter().filter_map(|peer| age(*replies.get(peer)?.last()?)).max().filter(|age| *age > 0);
+    let round_max = round.map_or(ROUND_NANOS_MAX, |age| age.saturating_mul(20).min(ROUND_NANOS_MAX));
     let missed_round = |own: &[usize]| {
         let last = own[own.len() - 1];
         let is_recent = age(last) <= Some(previous.and_then(age).unwrap_or(0) / 2);
-        !is_recent && (Some(last) < previous || own.len() < rounds.len() || age(last) > Some(ROUND_NANOS_MAX))
+        !is_recent && (Some(last) < previous || own.len() < rounds.len() || age(last) > Some(round_max))
     };
     let stopped = replies
         .iter()

@@ -119,7 +119,7 @@ fn hints(recording: &Recording) -> Hints {
     let has_nil_reads = recording.records.iter().any(nil_reads::is_nil_read);
     Hints {
         ambiguous: recording.reading.caveat.is_some(),
-        undecided: recording.reading.is_undecided || readings_disagree(recording),
+        undecided: recording.reading.is_undecided || readings_disagree(recording) || hides_weak_violation(recording),
         sessions_only: recording.no_real_time,
         tied: recording.reading.tied,
         unkeyed: recording.looks_keyed(),
@@ -135,6 +135,32 @@ fn readings_disagree(recording: &Recording) -> bool {
         verdicts.iter().any(|verdict| verdict.reason() == Some(Reason::Ambiguous))
             && verdicts.iter().all(|verdict| verdict.judgement != Judgement::Violated)
     }
+}
+
+/// Whether the written reading would pass a weak model only because the ignored fields are lost.
+fn hides_weak_violation(recording: &Recording) -> bool {
+    const WEAK_MODELS: [&str; 7] = [
+        "read-your-writes",
+        "monotonic-reads",
+        "monotonic-writes",
+        "writes-follow-reads",
+        "causal",
+        "eventual",
+        "acknowledged-writes",
+    ];
+    let mut questions = recording.reading.alternatives.iter().flat_map(|others| &others.questions);
+    if !questions.any(|question| question.name.starts_with("contents.") || question.name == "final_reads") {
+        return false;
+    }
+
+    let passes = |recording: Recording| {
+        let case = Case { recording: Some(recording), ..Case::default() };
+        let verdicts = judge(&case, &WEAK_MODELS, &CheckOptions::default()).unwrap_or_default();
+        verdicts.iter().filter(|verdict| verdict.judgement == Judgement::Holds).count()
+    };
+    let mut written = recording.clone();
+    written.reading.alternatives = None;
+    passes(written) > passes(recording.clone())
 }
 
 /// Whether a reader would recognize the pairs and split them back into the same keys and values.

@@ -29,12 +29,14 @@ const LISTED_MAX: usize = 8;
 /// Words in the names of fields that describe a request but cannot identify its key, process, value
 /// or outcome.
 #[rustfmt::skip]
-const METADATA_WORDS: [&str; 44] = [
-    "attempt", "attempts", "az", "bytes", "cache", "cached", "caller", "comment", "comments", "consistency", "correlation",
-    "datacenter", "dc", "debug", "duration", "elapsed", "env", "environment", "hostname", "ip", "latency", "length", "level",
-    "logger", "message", "msg", "note", "notes", "port", "region", "remark", "retried", "retries", "retry", "rtt", "run",
-    "service", "severity", "size", "span", "tag", "tags", "trace", "zone",
+const METADATA_WORDS: [&str; 39] = [
+    "attempt", "attempts",  "bytes", "cache", "cached", "caller", "comment", "comments", "consistency", "correlation",
+      "debug", "duration", "elapsed", "env", "environment", "hostname", "ip", "latency", "length", "level",
+    "logger", "message", "msg", "note", "notes", "port",  "remark", "retried", "retries", "retry", "rtt", "run",
+    "service", "severity", "size", "span", "tag", "tags", "trace", 
 ];
+/// Further metadata, which can tell replicas apart.
+const LOCATION_WORDS: [&str; 5] = ["az", "datacenter", "dc", "region", "zone"];
 
 /// Names that suggest a key. In a Jepsen history, the key is normally part of the value, so only
 /// these names count.
@@ -55,8 +57,13 @@ fn likely_names(role: Role) -> &'static [&'static str] {
     }
 }
 
+pub(crate) fn is_location(field: &Field) -> bool {
+    field.word.split('-').any(|word| LOCATION_WORDS.contains(&word))
+}
+
 pub(crate) fn is_metadata(field: &Field) -> bool {
     field.word.split('-').any(|word| METADATA_WORDS.contains(&word))
+        || is_location(field)
         || matches!(field.word.as_str(), "request-id" | "req-id" | "op-id")
 }
 

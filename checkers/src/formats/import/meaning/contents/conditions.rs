@@ -143,7 +143,7 @@ fn marks_creations(log: &Log<'_, '_>, writes: &[&Cell<'_, '_>]) -> bool {
     let (creating, others): (Vec<&Cell<'_, '_>>, Vec<_>) =
         writes.iter().copied().filter(|cell| is_set(cell)).partition(|cell| cell.entry.previous.is_nil());
     let all = || log.entries.iter().filter(|entry| !entry.is_read && entry.operation.is_ok() && !entry.value.is_nil());
-    creating.len() > others.len()
+    (creating.len() > others.len() || (!creating.is_empty() && all().count() > FEW * others.len()))
         && creating.len() == all().filter(|entry| entry.previous.is_nil()).count()
         && all().count() >= creating.len() + 2 * others.len()
 }

@@ -11,6 +11,7 @@ use crate::formats::import::fields::reply::text_of;
 use crate::formats::import::fields::roles::{Role, split_unit};
 use crate::formats::import::meaning::absence::register_name;
 use crate::formats::import::meaning::edits::Edits;
+use crate::formats::import::schema::audit::is_location;
 use crate::history::recording::datum::{Datum, Text};
 use crate::history::recording::summary::OperationSummary;
 
@@ -90,6 +91,11 @@ impl Disputes {
         replaced.filter(is_doubtful).collect()
     }
 
+    /// Returns the numbers of the values that a field has in the late reads.
+    fn late_values(&self, cells: &Cells<'_, '_>) -> SortedSet<u32> {
+        self.0.iter().flat_map(|key| &key.positions).filter_map(|at| Some(cells.get(*at)?.number)).collect()
+    }
+
     /// Whether the field counts the attempts of a reader, which stops at the first final result.
     pub(super) fn are_retries(&self, log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> bool {
         let count = |at: usize| cells.get(at).map_or(Some(0), |cell| cell.value.as_int());
@@ -142,6 +148,7 @@ fn could_name_nodes(log: &Log<'_, '_>, cells: &Cells<'_, '_>, disputes: &Dispute
         || is_process
         || cells.field.is_message()
         || !cells.are_names()
+        || are_digests(cells, disputes)
     {
         return false;
     }
@@ -152,10 +159,8 @@ fn could_name_nodes(log: &Log<'_, '_>, cells: &Cells<'_, '_>, disputes: &Dispute
     }
     if cells.are_common() {
         // A test reads every replica at the end, whereas a measurement takes other values too.
-        let late: SortedSet<u32> =
-            disputes.0.iter().flat_map(|key| &key.positions).filter_map(|at| Some(cells.get(*at)?.number)).collect();
-        return late.len() * 3 >= cells.distinct() * 2
-            && !cells.describes_requests()
+        return disputes.late_values(cells).len() * 3 >= cells.distinct() * 2
+            && (is_location(cells.field) || !cells.describes_requests())
             && !disputes.are_retries(log, cells)
             && !are_lengths(cells)
             && !cells.are_counts();
@@ -165,6 +170,17 @@ fn could_name_nodes(log: &Log<'_, '_>, cells: &Cells<'_, '_>, disputes: &Dispute
     let node = |cell: &Cell<'_, '_>| final_reads::node(cell.entry.operation).cloned();
     let has_nodes = cells.all.iter().any(|cell| node(cell) != node(&cells.all[0]));
     !has_nodes || !(cells.describes_requests() || cells.depend_on(&|entry| entry.process))
+}
+
+/// Whether the values are hexadecimal, like tags and trace IDs, and some change has a value that no late read has.
+/// A test would read the replica of that change too.
+fn are_digests(cells: &Cells<'_, '_>, disputes: &Disputes) -> bool {
+    let is_digest = |value: &Datum| {
+        let digits = text_of(value).replace(['-', '"'], "");
+        digits.len() >= 8 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
+    };
+    let late = disputes.late_values(cells);
+    cells.are_all(is_digest) && cells.all.iter().any(|cell| !cell.entry.is_read && !late.contains(&cell.number))
 }
 
 /// Whether the field has the number of elements that each read returned.

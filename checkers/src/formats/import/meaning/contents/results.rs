@@ -18,26 +18,37 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
         cell.entry.is_read && (cell.entry.operation.is_ok() || is_written(log, cell)) && !is_absent(log, cell)
     };
     let reads: Vec<&Cell<'_, '_>> = cells.all.iter().filter(has_result).collect();
+    // A field of mismatches can hold values that nobody wrote, in the form of the expected values.
+    let is_rare = reads.len() == cells.all.len() && reads.len() * FEW < log.entries.len();
+    let is_corrupt = |read: &Cell<'_, '_>| {
+        let texts = read.value.as_name().zip(read.entry.value.as_name());
+        let stem = |text: &str| text.replace(|letter: char| letter.is_ascii_digit(), "");
+        is_rare && texts.is_some_and(|(own, expected)| stem(own) == stem(expected))
+    };
     let is_plausible = if cells.are_common() {
         exceeds_chance(log, cells, &reads)
     } else {
-        reads.iter().filter(|read| read.value == read.entry.value || is_written(log, read)).count() * 2 >= reads.len()
+        reads.iter().filter(|read| read.value == read.entry.value || is_written(log, read) || is_corrupt(read)).count()
+            * 2
+            >= reads.len()
             && reads.iter().any(|read| read.value.items() != Some(&[]))
     };
     if reads.is_empty() || !is_plausible {
         return None;
     }
 
+    let is_partial = is_partial(cells);
     let differs = |at: &usize| {
         let entry = &log.entries[*at];
-        result(log, cells, *at).is_some_and(|result| result != entry.value || !entry.operation.is_ok())
+        result(log, cells, is_partial, *at).is_some_and(|result| result != entry.value || !entry.operation.is_ok())
     };
     (0..log.entries.len()).find(differs).map(|at| log.operations[at].invocation.line)
 }
 
 pub(super) fn apply(log: &Log<'_, '_>, cells: &Cells<'_, '_>, edits: &mut Edits<'_>) {
+    let is_partial = is_partial(cells);
     for (at, operation) in log.operations.iter().enumerate() {
-        let result = result(log, cells, at).filter(|result| Some(*result) != operation.result());
+        let result = result(log, cells, is_partial, at).filter(|result| Some(*result) != operation.result());
         if let Some((result, completion)) = result.zip(operation.completion) {
             let record = edits.record(completion);
             Mark::remove_all(record);
@@ -48,14 +59,20 @@ pub(super) fn apply(log: &Log<'_, '_>, cells: &Cells<'_, '_>, edits: &mut Edits<
     }
 }
 
+/// Whether an empty cell says nothing, because the field has only the mismatches or describes some requests.
+fn is_partial(cells: &Cells<'_, '_>) -> bool {
+    cells.describes_requests() || !cells.all.iter().any(|cell| cell.entry.is_read && cell.value == cell.entry.value)
+}
+
 /// Returns the result that the field gives an operation. A read that did not succeed needs a written value.
-fn result<'l>(log: &'l Log<'_, '_>, cells: &Cells<'l, '_>, at: usize) -> Option<&'l Datum> {
+fn result<'l>(log: &'l Log<'_, '_>, cells: &Cells<'l, '_>, is_partial: bool, at: usize) -> Option<&'l Datum> {
     let entry = Some(&log.entries[at]).filter(|entry| entry.is_read)?;
     match cells.get(at) {
         Some(cell) if !entry.operation.is_ok() && !is_filled(cell.value) => None,
         Some(cell) if let Some(writer) = log.writer(entry.key, cell.value) => Some(writer.value),
         _ if !entry.operation.is_ok() => None,
         Some(cell) if !is_absent(log, cell) => Some(cell.value),
+        None if is_partial => None,
         _ => Some(&Datum::Nil),
     }
 }

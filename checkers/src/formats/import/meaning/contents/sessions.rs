@@ -3,6 +3,8 @@
 //! A session has one operation at a time. In a concurrent log, few other fields have that property. In a
 //! sequential log all fields have it, so the form of the values and finally the name have to decide.
 
+use hearsay_support::internal::SortedSet;
+
 use super::log::{Cell, Cells, Log};
 use crate::formats::import::assembly::intervals;
 use crate::formats::import::fields::reply::text_of;
@@ -47,9 +49,13 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
         return None;
     }
     let is_plausible = match (log.ignored.has_threads, follows_process()) {
-        (true, true) => never_return(cells, &|cell| cell.number.into(), &|cell| cell.entry.process),
+        (false, true) if cells.distinct() == 1 || cells.are_all(|value| matches!(value, Datum::Int(..10))) => false,
+        // A session leaves a process behind, whereas the clients of one host take turns.
+        (_, true) => {
+            let handovers = SortedSet::from_iter(moved.iter().map(|cell| cell.entry.process)).len();
+            2 * returns(cells, &|cell| cell.number.into(), &|cell| cell.entry.process) <= handovers
+        }
         (true, false) => !cells.are_common() || cells.are_all(|value| value.as_int() > Some(0)),
-        (false, true) => false,
         (false, false)
             if moved.len().max(switches(cells)) * 4 <= cells.all.len()
                 && !cells.are_all(|value| matches!(value, Datum::Int(..10))) =>
@@ -59,7 +65,7 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
         // Phases follow each other, and shards follow the keys.
         (false, false) => {
             !cells.are_common()
-                && !never_return(cells, &|_| 0, &|cell| cell.number.into())
+                && returns(cells, &|_| 0, &|cell| cell.number.into()) > 0
                 && !cells.depend_on(&|entry| entry.key)
         }
     };
@@ -152,16 +158,17 @@ fn expected_overlaps(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> f64 {
     concurrent_pairs as f64 * equal_pairs / (periods.len() as f64).powi(2)
 }
 
-/// Whether, within each `group`, an `attribute` never returns to a value that it has left.
-fn never_return(
+/// Counts how often, within each `group`, an `attribute` returns to a value that it has left.
+fn returns(
     cells: &Cells<'_, '_>,
     group: &dyn Fn(&Cell<'_, '_>) -> u64,
     attribute: &dyn Fn(&Cell<'_, '_>) -> u64,
-) -> bool {
+) -> usize {
     let mut seen = PairInterner::default();
     let mut last = PairMap::default();
-    cells.all.iter().all(|cell| {
+    let is_return = |cell: &&Cell<'_, '_>| {
         let (number, is_new) = seen.number(group(cell), attribute(cell));
-        std::mem::replace(last.get_or_insert(group(cell), 0, number), number) == number || is_new
-    })
+        std::mem::replace(last.get_or_insert(group(cell), 0, number), number) != number && !is_new
+    };
+    cells.all.iter().filter(is_return).count()
 }
