@@ -2,6 +2,7 @@
 
 use std::io::Read;
 
+use super::assembly::completions::fill_completions;
 use super::assembly::sort::{self, Numbered};
 use super::assembly::truncation::{self, Finding};
 use super::assembly::{intervals, merge};
@@ -11,8 +12,9 @@ use super::fields::reading::Reading;
 use super::fields::roles::{FieldMap, Role};
 use super::fields::synonyms::Synonyms;
 use super::fields::time::{Basis, Scale, TimeUnit};
-use super::fields::{functions, numbers, synonyms};
-use super::meaning::contents::{Ignored, Screen};
+use super::fields::{numbers, synonyms};
+use super::meaning::contents::Screen;
+use super::meaning::ignored::Ignored;
 use super::meaning::interpret::interpret;
 use super::metadata::Hints;
 use super::options::Settings;
@@ -23,7 +25,6 @@ use crate::checker::per_key;
 use crate::checker::vocabulary::{Mismatch, Problem};
 use crate::history::event::EventType;
 use crate::history::jsonl::cut_off_warning;
-use crate::history::recording::clients::ByProcess;
 use crate::history::recording::format::Format;
 use crate::history::recording::{Record, Recording};
 use crate::selection::applicable;
@@ -159,32 +160,6 @@ fn field_notes(scan: &Scan, description: &Description) -> Vec<String> {
         notes.push(format!("Ignored fields: {}{more}.", names.join(", ")));
     }
     notes
-}
-
-/// Copies the function and the argument of each invocation to a completion that omits them.
-pub(super) fn fill_completions(records: &mut [Record]) {
-    let mut open: ByProcess<'_, Option<usize>> = ByProcess::default();
-    let mut incomplete = Vec::new();
-    for (position, record) in records.iter().enumerate() {
-        let Some(open) = open.of(&record.process) else { continue };
-        if record.kind == EventType::Invoke {
-            *open = Some(position);
-        } else if let Some(invocation) = open.take()
-            && (record.f.is_empty() || (record.value.is_nil() && functions::needs_value(&record.f)))
-        {
-            incomplete.push((invocation, position));
-        }
-    }
-    for (invocation, completion) in incomplete {
-        let (f, argument) = (records[invocation].f.clone(), records[invocation].value.clone());
-        let completion = &mut records[completion];
-        if completion.value.is_nil() && functions::needs_value(&f) && &*f != "txn" {
-            completion.value = argument;
-        }
-        if completion.f.is_empty() {
-            completion.f = f;
-        }
-    }
 }
 
 impl Settings {

@@ -104,6 +104,22 @@ fn a_forced_kill_explains_a_model_that_the_run_did_not_check() {
 }
 
 #[test]
+fn an_exposed_refused_write_explains_a_violation_and_spoils_no_pass() {
+    let fact = Fact::RefusedWriteExposed(NodeId(1));
+    let delays = Delays::default();
+    let facts = Facts { incidents: vec![fact.clone().into()], ..Facts::default() };
+    let mut circumstances = Circumstances::new(None, None, &delays);
+    circumstances.facts = Some(&facts);
+
+    let mut problems = vec![fact.into()];
+    circumstances.assign_blame(&mut [], &mut problems);
+    assert_eq!(problems, []);
+    let mut verdicts = [violated("linearizable", "stale-read")];
+    circumstances.assign_blame(&mut verdicts, &mut problems);
+    assert_eq!(verdicts[0].outcome, Unknown);
+}
+
+#[test]
 fn a_stall_explains_a_failure_only_if_it_is_near_and_long_enough() {
     for (subject, checker, kind, near) in [
         ("etcd", "linearizable", "stale-read", Violation),
@@ -170,7 +186,6 @@ fn a_failure_of_the_harness_explains_only_its_consequences() {
 
     for (fact, expected) in [
         (Fact::KilledAtStop(NodeId(1), Duration::from_secs(6)), [AsExpected, Unknown, Unknown]),
-        (Fact::RefusedWriteExposed(NodeId(1)), [AsExpected, Unknown, Unknown]),
         (Fact::NotLaunched("n1".to_owned()), [HarnessFailed, Violation, HarnessFailed]),
     ] {
         let with_fact = |verdict| outcome("etcd", &Delays::default(), Some(verdict), vec![fact.clone().into()]);

@@ -4,7 +4,7 @@
 
 use hearsay_support::internal::{SortedMap, SortedSet};
 
-use super::contents::Ignored;
+use super::ignored::Ignored;
 use crate::formats::import::fields::reading::Reading;
 use crate::formats::import::fields::synonyms::Synonyms;
 use crate::history::recording::alternatives::{Answers, Question, Scope};

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use super::choices::{Choices, Source};
-use super::contents::{self, Ignored};
+use super::contents;
 use super::edits::{Step, plan};
+use super::ignored::Ignored;
 use super::{
     absence, batches, conditions, documents, errors, expiry, increments, initial, leases, names, offsets, siblings,
     versions,

@@ -10,6 +10,7 @@ mod documents;
 mod edits;
 mod errors;
 mod expiry;
+pub(crate) mod ignored;
 mod increments;
 mod initial;
 pub(crate) mod interpret;

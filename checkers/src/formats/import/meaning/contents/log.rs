@@ -4,15 +4,14 @@ use hearsay_support::internal::OrderBy;
 
 use crate::checker::read_results::is_read;
 use crate::formats::import::fields::marks::Mark;
-use crate::formats::import::fields::roles::{FieldMap, Role, split_unit};
+use crate::formats::import::fields::roles::{Role, split_unit};
 use crate::formats::import::fields::row::Field;
 use crate::formats::import::fields::time::Stamp;
 use crate::formats::import::fields::{functions, outcome};
 use crate::formats::import::meaning::absence::stored;
-use crate::formats::import::rows::Rows;
+use crate::formats::import::meaning::ignored::Ignored;
 use crate::formats::import::schema::audit::is_metadata;
-use crate::formats::import::schema::columns::{Column, Columns};
-use crate::formats::import::schema::mapping::Layout;
+use crate::formats::import::schema::columns::Column;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::intern::ValueInterner;
 use crate::history::recording::pairing::RecordedOperation;
@@ -20,36 +19,6 @@ use crate::util::hash::PairMap;
 
 /// Up to this many cells are too few for statistics.
 pub(super) const FEW: usize = 4;
-
-/// The ignored fields of a log, and the facts about its other fields that limit their meanings.
-#[derive(Debug, Default)]
-pub(crate) struct Ignored {
-    pub(super) columns: Columns,
-    /// The roles that the user assigned. No other field is suspected of having them.
-    pub(super) map: FieldMap,
-    /// Whether the processes are threads, which may serve several sessions.
-    pub(super) has_threads: bool,
-    /// Whether each row is a complete operation.
-    pub(super) has_intervals: bool,
-}
-
-impl Ignored {
-    /// Takes the cells that were decoded so far.
-    pub(crate) fn take(rows: &mut Rows, map: &FieldMap) -> Ignored {
-        let is_thread = |field: usize| rows.decoder.used[field] && rows.fields.all[field].is_thread();
-        let has_threads = rows.decoder.mapping.fields(Role::Process).any(is_thread);
-        let has_intervals = rows.layout() == Layout::Operations;
-        Ignored { columns: std::mem::take(&mut rows.decoder.columns), map: map.clone(), has_threads, has_intervals }
-    }
-
-    pub(crate) fn has_cells(&self) -> bool {
-        self.columns.rows > 0
-    }
-
-    pub(crate) fn bytes(&self) -> u64 {
-        self.columns.bytes
-    }
-}
 
 /// An operation, with numbers in place of its data.
 pub(super) struct Entry<'l, 'r> {

@@ -11,6 +11,5 @@ mod results;
 mod screen;
 mod sessions;
 
-pub(crate) use log::Ignored;
 pub(super) use questions::resolve;
 pub(crate) use screen::Screen;

@@ -4,9 +4,10 @@
 
 use hearsay_support::internal::SortedSet;
 
-use super::log::{Cells, Ignored, Log};
+use super::log::{Cells, Log};
 use super::questions::Survey;
-use crate::formats::import::importer::fill_completions;
+use crate::formats::import::assembly::completions::fill_completions;
+use crate::formats::import::meaning::ignored::Ignored;
 use crate::formats::import::options::Settings;
 use crate::formats::import::rows::Rows;
 use crate::formats::import::schema::decode::Decoded;
