@@ -2,16 +2,17 @@
 
 use hearsay_checkers::transactions::Anomaly;
 use hearsay_checkers::{checkers, nearest};
-use hearsay_workloads::{LIMITS, RESTARTS};
+use hearsay_workloads::{ASSERTIONS, COMMAND, LIMITS, RESTARTS};
 
 use super::findings::problem_names;
 
 /// The checkers that are not in the registry, because they do not read the history.
-const OTHER_CHECKERS: [&str; 6] = [LIMITS, RESTARTS, "forbidden-logs", "lost-writes", "membership", "model-program"];
+const OTHER_CHECKERS: [&str; 8] =
+    [ASSERTIONS, COMMAND, LIMITS, RESTARTS, "forbidden-logs", "lost-writes", "membership", "model-program"];
 
 /// The kinds of violation other than the anomalies of transactions.
 const KINDS: &str = "G2 acquired-twice append-order asymmetric causal-reverse contradiction corrupt-reply created \
-    cyclic-causal-order disconnected duplicate duplicated ended-by-itself equal-no-longer equal-token \
+    cyclic-causal-order disagreement disconnected duplicate duplicated ended-by-itself equal-no-longer equal-token \
     failed-write-kept failed-write-read falling-token final-read-differs flawed-tables former-member hints-left \
     impossible-sum inconsistent-offsets initial-read int-nonmonotonic-poll int-nonmonotonic-send int-poll-skip \
     int-send-skip log-too-long long-fork lost lost-append lost-sibling lost-update lost-write low-success \
@@ -40,6 +41,8 @@ pub fn stop_on_warning(argument: &str) -> Option<String> {
     }
     let (unknown, suggestion) = match argument.split_once(": ") {
         Some((checker, _)) if !checkers().any(|name| name == checker) => (checker, nearest(checker, checkers())),
+        // The user names the tests and the assertions.
+        Some((ASSERTIONS | COMMAND, _)) => return None,
         Some((_, kind)) if has_prefix(kind) || kinds().any(|name| name == kind) => return None,
         Some((_, kind)) => (kind, nearest(kind, kinds())),
         None => (argument, nearest(argument, all())),
@@ -83,6 +86,7 @@ mod tests {
             "linearizable: stale-read",
             "convergence: not violated",
             "forbidden-logs: logged-panic",
+            "command: test_shop.py::test_totals",
             "too-many-hints-dropped",
             "a fault did not take effect",
             "a node died: index # is out of bounds",
