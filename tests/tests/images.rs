@@ -257,7 +257,8 @@ fn roles_configure_images_as_in_docker() {
     let power_cut = "power-cut: {nodes: all, for: 300ms, torn: false, weight: 0}";
     run_with(SERVICES, power_cut).expect_code(0);
     let log = fs::read_to_string(place.latest().join("logs/n1.log")).expect("the log exists");
-    assert!(log.starts_with("user 70 at box in /declared\nfrom the image\nfrom the host\n"), "{log}");
+    assert!(log.starts_with("# The entry point starts as `db`."), "{log}");
+    assert!(log.contains("user 70 at box in /declared\nfrom the image\nfrom the host\n"), "{log}");
     assert!(mounted.iter().all(|(path, text)| fs::read_to_string(path).is_ok_and(|found| found == *text)));
 
     run_with(&SERVICES.replace("always", "'no'"), power_cut).expect_code(1);

@@ -86,7 +86,8 @@ fn a_driver_gets_names_because_it_outlives_an_address() {
     require!(python);
     let place = workspace("none", "address-change: {target: broker, nodes: one, for: 2s}", 40);
     let driver = "workload.command.run=[sh, -c, 'test {n1}$BROKER = n1n1 && exec sleep 600']";
-    place.run(&["run", "campaign.yaml", "--seed", "1", "--set", driver]).expect_code(0);
+    let without_traffic = "workload.command.requires_traffic=false";
+    place.run(&["run", "campaign.yaml", "--seed", "1", "--set", driver, "--set", without_traffic]).expect_code(0);
 }
 
 #[test]
