@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::{ProcessOutput, TestDirectory, require};
 use serde_json::Value;
 
@@ -61,6 +62,8 @@ fn broadcasts_must_reach_every_node() {
 
 #[test]
 fn replicas_must_converge() {
+    // Clients that stall skip the writes that need a repair.
+    reserve(Load::Heavy);
     require!(python);
 
     let workload = "register: {keys: 1, key_life: 500ms, clients: 2, rate: 20, mix: {write: 1}, client_timeout: 10s}";

@@ -134,7 +134,9 @@ fn thousands_of_operations_can_be_checked() {
     let case = Case { recording: Some(Recording { records, ..Recording::default() }), ..Case::default() };
 
     let command = format!("python3 '{}'", models().join("stack.py").display());
-    let verdict = judge_by_program(&command, &case, &CheckOptions::default(), ProgramLimits::default());
+    // At this test's low priority, Python can take longer to start than the default limit allows.
+    let limits = ProgramLimits { answer_ms_max: 120_000 };
+    let verdict = judge_by_program(&command, &case, &CheckOptions::default(), limits);
     let verdict = verdict.expect("the program starts");
     assert_eq!(verdict.judgement, Judgement::Holds, "{:?}", verdict.explanation);
 }

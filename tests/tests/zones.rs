@@ -50,7 +50,7 @@ fn a_subject_knows_its_zone_and_keeps_its_latency_after_a_link_fault() {
          faults: {between: 200ms, kinds: [links: {target: east, from: west, latency: 5ms, for: 3s}]}\n",
     );
     run(&workdir, "run sites.yaml --seed 1").expect_code(0).expect_output("east (n1 n3)");
-    run(&workdir, "run sites.yaml --seed 1 --set zones.latency=0s").expect_code(1);
+    run(&workdir, "run sites.yaml --seed 1 --set zones.latency=0s").expect_code(2).expect_output("AssertionError");
 }
 
 #[test]
