@@ -24,7 +24,7 @@ const UNVERIFIED_CHARS_MAX: usize = 80;
 /// A longer list of a fault's nodes moves to the evidence column, so that it does not widen every
 /// row.
 const NODES_CHARS_MAX: usize = 24;
-/// The same limit for nodes with roles. It leaves room for a link between two services.
+/// The limit for a list of nodes with roles. It leaves room for a link between two services.
 const LABELED_NODES_CHARS_MAX: usize = 36;
 
 pub(crate) const OPPORTUNITIES_HEADING: &str = "Opportunities to fail";

@@ -41,7 +41,7 @@ pub(crate) fn bind(mapping: &mut Mapping, sample: &Sample, map: &FieldMap) {
     };
     let found: Vec<_> = (0..mapping.uses.len()).filter(may_hold_lists).filter_map(with_reporter).collect();
 
-    // Of several lists, only the user knows which one has the live members.
+    // Only the user knows which of several lists has the live members.
     if let [(field, node)] = found[..] {
         let names: SortedSet<&str> = with_lists(field)
             .map(|row| mapping.function(row))
