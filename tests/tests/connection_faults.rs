@@ -79,6 +79,33 @@ fn idempotent_retries_pass_even_if_a_link_is_idle() {
 }
 
 #[test]
+fn a_fault_is_repeated_for_a_service_that_starts_to_call_late() {
+    require!(python, tun);
+
+    // The worker is ready at once, but it calls only after the planned fault has been healed.
+    let worker = "until grep -rqs --include faults.jsonl heal .; do sleep 0.1; done\n\
+        for _ in $(seq 9999); do\n\
+          (exec 3<>/dev/tcp/n1/80; printf 'GET / HTTP/1.0\\n\\n' >&3; cat <&3 >/dev/null) || touch $1; sleep 0.1\n\
+        done";
+    for (mark, code) in [("lost", 1), ("retried", 0)] {
+        let place = TestDirectory::new();
+        place.file("worker.sh", worker);
+        let subject = format!(
+            "subject: shop\nroles:\n  db: {{nodes: 1, start: [python3, -m, http.server, '80'], ready: {{tcp: 'n1:80'}}}}\n  \
+             worker: {{nodes: 1, clients: false, start: [bash, worker.sh, {mark}], ready: {{command: ['true']}}}}\n"
+        );
+        place.file("subject.yaml", &subject);
+        place.file(
+            "campaign.yaml",
+            "campaign: shop\nsubject: subject.yaml\nworkload: {command: {check: [test, '!', -e, lost]}}\n\
+             phases: {warmup: 100ms, faults: 2s, healed: 1s}\nfaults:\n  between: 100ms\n  \
+             kinds: [connection-reset: {target: db, from: worker, replies: 100%, for: 1s, weight: 0}]\n",
+        );
+        place.run(&["run", "campaign.yaml"]).expect_code(code).expect_output("repeated");
+    }
+}
+
+#[test]
 fn a_drop_may_find_nothing_if_the_callers_connect_for_each_request() {
     require!(python, tun);
 

@@ -80,7 +80,13 @@ impl Nemesis<'_> {
         // If the servers use only another protocol, a fault on TCP must not pass for a test of them.
         if spared_connections && healed.get("non_tcp_packets").is_none() {
             report.left_out = true;
-            self.kinds_with_replies.extend((healed.get("replies") > Some(0)).then(|| report.name.clone()));
+            if healed.get("replies") > Some(0) {
+                self.kinds_with_replies.push(report.name.clone());
+                // Connections that are too short for a drop will remain so.
+                self.without_replies.retain(|other| *other != index || healed.get("connections_dropped").is_none());
+            } else {
+                self.without_replies.insert(index);
+            }
             report.bit_evidence = match healed.get("connections_dropped") {
                 Some(_) => "skipped: no connection was established".to_owned(),
                 None => format!("skipped: too little traffic ({} replies, none affected)", healed.shown("replies")),

@@ -18,6 +18,7 @@
 
 mod backups;
 mod gaps;
+mod repeats;
 mod sole_copies;
 mod triggers;
 mod waits;
@@ -104,6 +105,8 @@ pub(super) struct Nemesis<'a> {
     met_traffic: SortedMap<String, bool>,
     /// The names of the faults on connections that saw replies but affected none.
     kinds_with_replies: Vec<String>,
+    /// The faults on connections that saw no reply, by index.
+    without_replies: BTreeSet<usize>,
     triggers: Triggers<'a>,
     has_restores: bool,
     /// The backups that are still to be made, from [`backups::schedule`].
@@ -147,6 +150,7 @@ impl<'a> Nemesis<'a> {
             partitions_probed: Vec::new(),
             met_traffic: SortedMap::new(),
             kinds_with_replies: Vec::new(),
+            without_replies: BTreeSet::new(),
             triggers: Triggers::of(plan),
             has_restores: plan.faults.iter().any(|planned| planned.backup_ms().is_some()),
             backups: backups::schedule(&plan.faults, plan.subject.is_some()),
@@ -232,6 +236,7 @@ impl<'a> Nemesis<'a> {
                 self.await_service(next_ms.saturating_sub(at_ms)).await;
             }
         }
+        self.repeat_idle_faults().await?;
         self.await_last_writes().await;
         Ok(ScheduleEnd::Complete)
     }
