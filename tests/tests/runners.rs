@@ -253,6 +253,48 @@ fn jest_reports_its_tests() {
 }
 
 #[test]
+fn mocha_reports_its_tests() {
+    require!(python);
+    if !skip::require_tool("mocha", "mocha") {
+        return;
+    }
+    let suite = format!("const test = it; {JS_SUITE}");
+    let failure = "bad failed: Error: charged twice";
+    expect_results(
+        &[("suite.js", &suite), ("broken.js", "require('absent')")],
+        Some(("mocha -t 0 suite.js", failure)),
+        &[
+            ("mocha -t 0 --no-warnings -g good suite.js", "1 passed"),
+            ("mocha -t 0 --parallel -j 2 -g bad suite.js", failure),
+            ("mocha -g absent suite.js", "0 passed"),
+            ("mocha -g pays suite.js", "error: `fixture"),
+            ("mocha broken.js", "error: it exited with code 1, but no test failed"),
+        ],
+    );
+}
+
+#[test]
+fn vitest_and_bats_report_their_tests() {
+    require!(python);
+    if !skip::require_tool("vitest", "vitest") || !skip::require_tool("bats", "bats") {
+        return;
+    }
+    let script = "@test good {\ntrue\n}\n@test bad {\nfalse\n}\n";
+    expect_results(
+        &[("suite.test.js", JS_SUITE), ("broken.test.js", "import 'absent'"), ("a.bats", script)],
+        None,
+        &[
+            ("vitest run --globals suite -t good", "1 passed"),
+            ("vitest run --globals suite -t bad", "suite.test.js.bad failed: charged twice"),
+            ("vitest run broken", "error: `broken.test.js`"),
+            ("bats -f good a.bats", "1 passed"),
+            ("bats a.bats", "bad failed"),
+            ("bats -f absent a.bats", "0 passed"),
+        ],
+    );
+}
+
+#[test]
 fn node_reports_its_tests() {
     require!(python);
     if !skip::require_tool("node", "nodejs") {

@@ -80,7 +80,8 @@ impl Launcher {
 
     /// Waits for the nodes that a restart policy has started again since the cluster recovered.
     async fn await_restarts(&self) {
-        let (places, deadline) = (&self.operator.places, Instant::now() + Duration::from_millis(self.spec.timeout_ms));
+        let places = &self.operator.places;
+        let deadline = Instant::now() + Duration::from_millis(self.spec.timeout_ms);
         let may_restart = |node: &NodeId| places.subject.restart_policy(*node) != RestartPolicy::No;
         for node in places.members.current().iter().map(|(node, _)| *node).filter(may_restart) {
             while *self.order.borrow() != Order::Cancel
@@ -129,7 +130,7 @@ impl Launcher {
             Order::Finish { deadline, .. } if needs_time && Instant::now() + timeout / 2 < deadline => Order::Run,
             order => order,
         };
-        let excuse = is_check.then(|| self.watch_check());
+        let disturbance = is_check.then(|| self.watch_check());
         let (ending, is_signalled) = supervise(self.operator.endpoints.spawn(command)?, order).await?;
 
         let time = began.elapsed().as_nanos() as u64;
@@ -140,7 +141,7 @@ impl Launcher {
 
         let has_failed =
             matches!(ending, Ending::Exited(1..)) || tests.as_ref().is_some_and(|it| !it.failed.is_empty());
-        match excuse.filter(|_| has_failed).and_then(|excuse| excuse()) {
+        match disturbance.filter(|_| has_failed).and_then(|describe| describe()) {
             Some(reason) => program.record_results(Ending::Error(reason), None, time, &output),
             None => program.record_results(ending, tests, time, &output),
         }

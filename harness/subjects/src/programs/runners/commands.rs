@@ -33,8 +33,8 @@ impl Invocation {
 
     pub(super) fn runs(&self, runner: &Runner) -> bool {
         let candidates = match self.program.as_str() {
-            // Maven accepts several goals.
-            "mvn" | "mvnw" => &self.arguments[..],
+            // A build tool accepts several goals.
+            "mvn" | "mvnw" | "gradle" | "gradlew" => &self.arguments[..],
             // The arguments after a script belong to the script.
             "node" | "nodejs" | "tsx" => {
                 let follows_option = |index: usize| index > 0 && self.arguments[index - 1].starts_with('-');
@@ -44,8 +44,21 @@ impl Invocation {
             }
             _ => self.operands().get(..1).unwrap_or_default(),
         };
-        let has_action = runner.actions.is_empty() || candidates.iter().any(|it| runner.actions.contains(&it.as_str()));
+        // Gradle excludes the task after `-x`.
+        let is_excluded = |action: &str| self.program.starts_with("gradle") && self.values("-x").any(|it| it == action);
+        let is_action = |word: &String| runner.actions.contains(&word.as_str()) && !is_excluded(word);
+        let has_action = runner.actions.is_empty() || candidates.iter().any(is_action);
         runner.programs.contains(&self.program.as_str()) && has_action
+    }
+
+    /// Returns the directory of the project that a build tool builds.
+    pub(super) fn project(&self) -> PathBuf {
+        let mut paths = ["-f", "--file", "-p", "--project-dir"].into_iter().flat_map(|option| self.values(option));
+        let mut project = self.directory.join(paths.next().unwrap_or("."));
+        if project.is_file() {
+            project.pop();
+        }
+        project
     }
 
     /// Returns the values of an option, in the form `--option value` or `--option=value`.

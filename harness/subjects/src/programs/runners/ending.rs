@@ -135,7 +135,9 @@ impl Ended<'_> {
         } else if is_silent && self.is_signalled {
             Some("SIGTERM ended it before it reported a test. Set `stop: wait` or `repeat: true`".to_owned())
         } else if is_silent {
-            Some(format!("it reported no test. If it did run tests, name the source of its results in `{key}`"))
+            Some(format!(
+                "it reported no test, as a cached build does. If it did run tests, name the source of its results in `{key}`"
+            ))
         } else {
             (events.has(Kind::RequestFailed) && !events.has(Kind::RequestPassed))
                 .then(|| "every request failed".to_owned())

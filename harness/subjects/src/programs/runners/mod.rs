@@ -34,16 +34,17 @@ pub(super) use events::without_colors;
 use events::{Events, Kind};
 use table::{HOOK_OPTIONS, OnSignal, Report, Runner, runners};
 
-const HOOKS: [(&str, &str); 6] = [
+const HOOKS: [(&str, &str); 7] = [
     ("sitecustomize.py", include_str!("hooks/sitecustomize.py")),
     ("preload.cjs", include_str!("hooks/preload.cjs")),
     ("report.cjs", include_str!("hooks/report.cjs")),
     ("jest.cjs", include_str!("hooks/jest.cjs")),
+    ("mocha.cjs", include_str!("hooks/mocha.cjs")),
     ("node-test.cjs", include_str!("hooks/node-test.cjs")),
     ("go-exec.sh", include_str!("hooks/go-exec.sh")),
 ];
 const K6_SUMMARY: &str = "K6_SUMMARY_EXPORT";
-/// The depth to which the modules of a Maven project are searched.
+/// The depth to which the modules of a project are searched.
 const MODULE_DEPTH_MAX: usize = 4;
 const REPORT_BYTES_MAX: u64 = 1 << 30;
 const SCRIPT_BYTES_MAX: u64 = 64 << 10;
@@ -105,7 +106,7 @@ impl<'a> Collector<'a> {
         let commands = invocations(words, directories.working);
         let runners = Vec::from_iter(runners().into_iter().filter(|runner| match source {
             // The build directories of an image are not visible here.
-            ResultSource::Auto if is_in_image && runner.report == Report::Surefire => false,
+            ResultSource::Auto if is_in_image && matches!(runner.report, Report::BuildFiles(_)) => false,
             ResultSource::Auto => commands.iter().any(|command| command.runs(runner)),
             named => discriminant(named) == discriminant(&runner.source),
         }));
@@ -117,14 +118,13 @@ impl<'a> Collector<'a> {
             let pattern = literal(Path::new(pattern)).replace("[*]", "*");
             patterns.push(Path::new(&literal(directories.working)).join(pattern).display().to_string());
         }
-        for command in commands.iter().filter(|_| runners.iter().any(|runner| runner.report == Report::Surefire)) {
-            let mut project =
-                command.directory.join(command.values("-f").chain(command.values("--file")).next().unwrap_or("."));
-            if project.is_file() {
-                project.pop();
+        for runner in &runners {
+            let Report::BuildFiles(pattern) = runner.report else { continue };
+            let pattern = pattern.replace("{id}", &id);
+            for project in commands.iter().map(Invocation::project) {
+                let at_depth = |depth| format!("{}/{}{pattern}", literal(&project), "*/".repeat(depth));
+                patterns.extend((0..=MODULE_DEPTH_MAX).map(at_depth));
             }
-            let at_depth = |depth| format!("{}/{}*/*-reports/*{id}*", literal(&project), "*/".repeat(depth));
-            patterns.extend((0..=MODULE_DEPTH_MAX).map(at_depth));
         }
 
         let paths = words.iter().flat_map(|word| word.split([' ', ';'])).map(|word| directories.working.join(word));
@@ -214,7 +214,7 @@ impl<'a> Collector<'a> {
                 Report::Libtest => streams::read_libtest(ended.output, &mut events),
                 Report::Tap => streams::read_tap(ended.output, !ended.is_signalled, &mut events),
                 Report::Go => streams::read_go_packages(ended.output, &mut events),
-                Report::Hook | Report::Surefire | Report::Junit | Report::ExitCode => {}
+                Report::Hook | Report::BuildFiles(_) | Report::Junit | Report::ExitCode => {}
             }
         }
 

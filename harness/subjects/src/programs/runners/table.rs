@@ -11,8 +11,8 @@ pub(super) enum Report {
     Go,
     Libtest,
     Tap,
-    /// JUnit files with a unique suffix in the project's build directories.
-    Surefire,
+    /// The JUnit files that match this pattern in any module of the project.
+    BuildFiles(&'static str),
     Junit,
     /// Only the exit code is known, unless the campaign names a report.
     ExitCode,
@@ -31,6 +31,7 @@ pub(super) enum OnSignal {
 
 #[derive(Debug)]
 pub(super) struct Runner {
+    /// The value of `run_results` and `check_results` that selects the runner. With `Auto`, only its command does.
     pub(super) source: ResultSource,
     /// The names of the runner's programs.
     pub(super) programs: &'static [&'static str],
@@ -54,12 +55,12 @@ const fn runner(source: ResultSource, programs: &'static [&'static str], actions
     Runner { source, programs, actions, options: None, report: Report::Hook, on_signal: OnSignal::Dies }
 }
 
-pub(super) fn runners() -> [Runner; 13] {
-    use ResultSource::{Cargo, Go, Jest, Junit, K6, Locust, Maven, Node, Pytest, Tap, Unittest};
+pub(super) fn runners() -> [Runner; 16] {
+    use ResultSource::{Auto, Cargo, Go, Jest, Junit, K6, Locust, Maven, Node, Pytest, Tap, Unittest};
     let other = |programs, actions| Runner {
         report: Report::ExitCode,
         on_signal: OnSignal::LosesResults,
-        ..runner(ResultSource::ExitCode, programs, actions)
+        ..runner(Auto, programs, actions)
     };
     [
         runner(Pytest, &["pytest", "py.test", "pytest-3"], &[]),
@@ -68,7 +69,7 @@ pub(super) fn runners() -> [Runner; 13] {
         Runner { report: Report::Libtest, ..runner(Cargo, &["cargo"], &["test", "t"]) },
         Runner {
             options: Some(("MAVEN_OPTS", "-Dsurefire.reportNameSuffix={id} -Dmaven.build.cache.enabled=false")),
-            report: Report::Surefire,
+            report: Report::BuildFiles("*/*-reports/*{id}*"),
             on_signal: OnSignal::LosesResults,
             ..runner(
                 Maven,
@@ -76,13 +77,22 @@ pub(super) fn runners() -> [Runner; 13] {
                 &["test", "verify", "integration-test", "surefire:test", "failsafe:verify"],
             )
         },
+        Runner {
+            // A daemon of an earlier build would run the tests outside the clients' network.
+            options: Some(("GRADLE_OPTS", "-Dorg.gradle.caching=false -Dorg.gradle.daemon=false")),
+            report: Report::BuildFiles("*/test-results/*/*.xml"),
+            on_signal: OnSignal::LosesResults,
+            ..runner(Auto, &["gradle", "gradlew"], &["test", "check", "integrationTest"])
+        },
+        runner(Auto, &["mocha", "_mocha"], &[]),
+        Runner { on_signal: OnSignal::LosesResults, ..runner(Auto, &["vitest"], &[]) },
         runner(Jest, &["jest", "jest.js"], &[]),
         Runner { on_signal: OnSignal::Exits(1), ..runner(Node, &["node", "nodejs", "tsx"], &["--test"]) },
         runner(Locust, &["locust"], &[]),
         Runner { on_signal: OnSignal::Exits(105), ..runner(K6, &["k6"], &["run"]) },
-        Runner { report: Report::Tap, ..runner(Tap, &[], &[]) },
+        Runner { report: Report::Tap, ..runner(Tap, &["bats"], &[]) },
         Runner { report: Report::Junit, on_signal: OnSignal::LosesResults, ..runner(Junit(String::new()), &[], &[]) },
-        other(&["mocha", "vitest", "ava", "bats", "prove", "rspec", "phpunit", "ctest"], &[]),
-        other(&["gradle", "gradlew", "dotnet", "mix", "deno", "bun", "playwright"], &["test"]),
+        other(&["ava", "prove", "rspec", "phpunit", "ctest"], &[]),
+        other(&["dotnet", "mix", "deno", "bun", "playwright"], &["test"]),
     ]
 }

@@ -35,6 +35,16 @@ if (process.env.NODE_TEST_CONTEXT && !process.env.HEARSAY_IN_TEST) {
   process.on("exit", (code) => reportExit(code, crash));
 }
 
+// Mocha starts `cli.js` in a child process if it has options for Node.js.
+if (/\/(_?mocha|mocha\/lib\/cli\/cli)(\.[cm]?js)?$/.test(process.argv[1] ?? "")) require("./mocha.cjs")(hasAssertion);
+
+/** @type {(prefix: string) => boolean} */
+const hasOption = (prefix) => process.argv.some((argument) => argument.startsWith(prefix));
+if (/^vitest(\.mjs)?$/.test(program) && !hasOption("--outputFile") && !hasOption("--output-file")) {
+  const options = ["--reporter=junit", `--outputFile.junit=${process.env.HEARSAY_RESULTS}/vitest-${process.pid}.xml`];
+  process.argv.splice(2, 0, ...(hasOption("--reporter") ? [] : ["--reporter=default"]), ...options);
+}
+
 if (isPackageManager) {
   /** @type {any} */
   const prototype = require("child_process").ChildProcess.prototype;
