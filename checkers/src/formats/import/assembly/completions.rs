@@ -20,7 +20,8 @@ pub(crate) fn fill_completions(records: &mut [Record]) {
         }
     }
     for (invocation, completion) in incomplete {
-        let (f, argument) = (records[invocation].f.clone(), records[invocation].value.clone());
+        let f = records[invocation].f.clone();
+        let argument = records[invocation].value.clone();
         let completion = &mut records[completion];
         if completion.value.is_nil() && functions::needs_value(&f) && &*f != "txn" {
             completion.value = argument;
