@@ -145,6 +145,7 @@ impl<E> Comparison<'_, E> {
             }
         }
 
+        let others = self.other_fields(&answers, &group[0], &verdicts[0])?;
         let line = group[0].line;
         let sentence = format!("The verdict depends on how the history is read, for example on line {line}.");
         let mut unknown = Verdict::new(&verdicts[0].checker).unknown(Reason::Ambiguous, sentence);
@@ -157,10 +158,32 @@ impl<E> Comparison<'_, E> {
             unknown.explanation.push(format!("With `{options}{}`, {result}", option(&group[0], answer)));
             unknown.explanation.extend(details);
         }
-        if self.alternatives.questions.len() > 1 {
+        let has_more = self.alternatives.questions.len() > 1 + others.len();
+        unknown.explanation.extend(others);
+        if has_more {
             unknown.explanation.push("Other parts of the reading may matter too. `hearsay inspect` lists them.".into());
         }
         Ok(unknown)
+    }
+
+    /// Describes the further suspected fields that change the `verdict`, so that one run names them all.
+    fn other_fields(&self, answers: &Answers, reported: &Question, verdict: &Verdict) -> Result<Vec<String>, E> {
+        let is_open = |question: &&Question| {
+            let is_field = question.scopes.iter().any(|scope| *scope != Scope::default());
+            is_field && question.name != reported.name && !answers.contains_key(&question.name)
+        };
+        let mut sentences = Vec::new();
+        for question in self.alternatives.questions.iter().filter(is_open).take(READINGS_MAX) {
+            for answer in (1..question.answers.len()).filter(|answer| is_in_scope(verdict, question.scopes[*answer])) {
+                let (other, _) = self.check(&with_answer(answers, std::slice::from_ref(question), answer))?;
+                if !agree(verdict, &other) {
+                    let [ignored, suspected] = [0, answer].map(|answer| option(question, answer));
+                    sentences.push(format!("The verdict also differs between `{ignored}` and `{suspected}`."));
+                    break;
+                }
+            }
+        }
+        Ok(sentences)
     }
 }
 

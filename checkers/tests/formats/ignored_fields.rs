@@ -1,11 +1,11 @@
 //! Violations that only a field without a role reveals, and similar fields that reveal nothing.
 
-use hearsay_checkers::Judgement::{Holds, Unknown, Violated};
+use hearsay_checkers::Judgement::{self, Holds, Unknown, Violated};
 use hearsay_checkers::import::Reading;
 use hearsay_checkers::stream::Route;
 
-use super::log_conventions::{REGISTER, assert_both, assert_table};
-use super::readings::{assert_assuming, assert_options, check};
+use super::log_conventions::{REGISTER, assert_both, assert_table, forms};
+use super::readings::{assert_assuming, assert_options, assuming, check};
 use super::routes::assert_routes;
 
 const OWN_WRITES: &str = "read-your-writes";
@@ -119,6 +119,103 @@ fn a_field_may_hold_sessions() {
     let pooled = &completed("thread,session,op,value; t1,s1,put,a; t1,s1,put,b; t1,s1,get,b; t1,s2,get,a");
     assert_options(pooled, OWN_WRITES, [Violated, Holds]);
     assert_table(pooled, REGISTER, Violated);
+}
+
+/// Returns the judgement on operations that follow each other. A row is `client,FIELD,op,value`.
+fn judge_sequence(field: &str, rows: &str) -> Judgement {
+    let rows = (1..).zip(rows.split_terminator("; ")).map(|(at, row)| format!("{row},k,200,{at}00,{at}40\n"));
+    let log = format!("client,{field},op,value,key,status,start_ms,end_ms\n{}", rows.collect::<String>());
+    check(&log, OWN_WRITES, Reading::default()).0.judgement
+}
+
+#[test]
+fn a_session_may_have_one_value_or_the_name_of_metadata() {
+    let single = "a,@,put,x; a,@,put,y; a,@,get,y; b,@,get,?";
+    let several = "a,@,put,x; a,@,put,y; c,bob,get,x; a,@,get,y; b,@,get,?";
+    let pooled = "a,@,put,x; a,s2,get,x; a,@,put,y; b,s2,get,x; a,@,get,y; b,@,get,?";
+    let turns = "a,@,put,x; a,@,put,y; b,@,get,?; a,@,get,y";
+    for (field, value, rows, if_stale) in [
+        ("zq", "ann", single, Unknown),
+        ("zq", "7", single, Unknown),
+        ("trace", "s1", single, Unknown),
+        ("trace", "ann", several, Unknown),
+        ("trace", "s1", pooled, Unknown),
+        ("env", "prod", single, Holds),
+        ("region", "eu-1", single, Holds),
+        ("zq", "prod", turns, Holds),
+    ] {
+        let rows = rows.replace('@', value);
+        assert_eq!(judge_sequence(field, &rows.replace('?', "y")), Holds, "{field}: {rows}");
+        assert_eq!(judge_sequence(field, &rows.replace('?', "x")), if_stale, "{field}: {rows}");
+    }
+}
+
+#[test]
+fn a_label_that_is_unrelated_to_stale_reads_is_no_session() {
+    // A read returns the newest version that its client knows, or that its session knows.
+    let rows = |is_session: bool| {
+        let mut state = 1_u64;
+        let mut clients = [0; 4];
+        let mut labels = [0; 3];
+        let row = |at: usize| {
+            state = state * 48_271 % 2_147_483_647;
+            let client = (state % 4) as usize;
+            let label = (state % 3) as usize;
+            let is_write = at == 0 || state % 5 < 2;
+            let is_honored = is_session && !(100..130).contains(&at);
+            let version = if is_write { at } else { clients[client].max(if is_honored { labels[label] } else { 0 }) };
+            clients[client] = version;
+            labels[label] = version.max(labels[label]);
+            format!("c{client},u{label},{},v{version}; ", if is_write { "put" } else { "get" })
+        };
+        (0..300).map(row).collect::<String>()
+    };
+    assert_eq!(judge_sequence("zq", &rows(false)), Holds);
+    assert_eq!(judge_sequence("zq", &rows(true)), Unknown);
+}
+
+#[test]
+fn reads_may_repeat_the_value_that_their_version_replaced() {
+    let rows: String = (1..7).map(|at| format!("; put,v{at},v{0}; get,v{at},v{0}", at - 1)).collect();
+    assert_hidden(&format!("op,value,zq; put,v0,{rows}; get,v6,?"), REGISTER, "v5", "v2");
+    assert_hidden(&format!("op,value,zq; put,v0,{rows}; put,v7,?"), REGISTER, "v6", "v5");
+}
+
+#[test]
+fn one_message_names_every_field_that_changes_the_verdict() {
+    let table = completed("op,value,za,zb,zc; put,a,,,; get,a,a,,a; put,b,,a,; get,b,a,,a");
+    for log in forms(&table) {
+        let text = check(&log, REGISTER, Reading::default()).0.explanation.concat();
+        let options = ["contents.za=ignored", "contents.zc=ignored"];
+        assert!(options.iter().all(|option| text.contains(option)) && !text.contains("zb"), "{text}");
+        assert_eq!(check(&log, REGISTER, assuming(&options)).0.judgement, Holds);
+    }
+}
+
+#[test]
+fn small_numbers_name_replicas_unless_only_time_explains_the_stale_reads() {
+    // A digit is the field of a read, `s` marks a stale result, and `wait` is a long pause.
+    for (reads, expected, why) in [
+        ("2s 1s 1s 3s 2s 1", Holds, "the reader polls"),
+        ("3s 1s 3s 2s 3 1", Holds, "the reader polls"),
+        ("2s 3s 3s 2s 1", Unknown, "the field determines the result"),
+        ("2s 1s 1 3 2s 1", Unknown, "a stale read follows a current read"),
+        ("2s 1s 1s 3s wait 2s 1", Unknown, "the last round has a stale read"),
+        ("1s 2s 3s 2s 3 1", Unknown, "the reader makes rounds"),
+        ("2s 2s 1s 1 3", Unknown, "the reader gives up on one replica"),
+        ("2s 1s 2s 2s 3s 2s 1 3 1 3 3 1 3 1", Unknown, "one replica is stale too often"),
+    ] {
+        let mut log = "client,op,key,value,status,zq,start_ms,end_ms\nc,increment,k,8,200,,0,40\n".to_owned();
+        let mut second = 10;
+        for read in reads.split(' ') {
+            second += if read == "wait" { 30 } else { 1 };
+            if let Ok(label) = read[..1].parse::<u8>() {
+                let value = if read.ends_with('s') { 0 } else { 8 };
+                log += &format!("c,get,k,{value},200,{label},{second}000,{second}040\n");
+            }
+        }
+        assert_eq!(check(&log, "eventual", Reading::default()).0.judgement, expected, "{why}: {reads}");
+    }
 }
 
 #[test]

@@ -76,8 +76,8 @@ pub(crate) struct StreamFacts {
     pub(crate) description: Description,
     pub(crate) has_hints: bool,
     pub(crate) has_ignored_cells: bool,
-    /// An ignored field whose contents may affect the verdict.
-    pub(crate) suspected_field: Option<String>,
+    /// The ignored fields whose contents may affect the verdict.
+    pub(crate) suspected_fields: Vec<String>,
     pub(crate) is_textual: bool,
     /// The last record may be cut off.
     pub(crate) has_unterminated_line: bool,
@@ -315,7 +315,7 @@ impl Settings {
         let screen = scan.screen.take().unwrap_or_default();
         let facts = StreamFacts {
             has_ignored_cells: screen.has_cells,
-            suspected_field: screen.suspect,
+            suspected_fields: screen.suspects,
             description,
             has_hints: scan.hints != Hints::default()
                 || self.synonyms.stated.has_meanings()

@@ -128,11 +128,12 @@ pub(crate) fn read_records(
     if let Some(why) = pass.reinterpretation(&facts) {
         return Err(Declined::NeedsMemory(why.to_owned()));
     }
-    if let Some(field) = &facts.suspected_field {
-        let option = shell_quoted(&format!("contents.{field}=ignored"));
-        return Err(Declined::NeedsMemory(format!(
-            "The field `{field}` may affect the verdict. If it does not, add `--assume {option}`."
-        )));
+    if !facts.suspected_fields.is_empty() {
+        let describe = |field: &String| {
+            let option = shell_quoted(&format!("contents.{field}=ignored"));
+            format!("The field `{field}` may affect the verdict. If it does not, add `--assume {option}`.")
+        };
+        return Err(Declined::NeedsMemory(facts.suspected_fields.iter().map(describe).collect::<Vec<_>>().join(" ")));
     }
     let detects_keys = settings.options.keyed.is_none();
     if detects_keys && pass.detector.are_keyed() != is_keyed {

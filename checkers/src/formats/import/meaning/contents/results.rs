@@ -33,7 +33,7 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
             >= reads.len()
             && reads.iter().any(|read| read.value.items() != Some(&[]))
     };
-    if reads.is_empty() || !is_plausible {
+    if reads.is_empty() || !is_plausible || cells.are_replaced_values(log) {
         return None;
     }
 

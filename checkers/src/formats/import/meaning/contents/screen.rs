@@ -22,8 +22,8 @@ const WINDOW_BYTES: u64 = 4 << 20;
 pub(crate) struct Screen {
     /// Whether any ignored field had a value.
     pub(crate) has_cells: bool,
-    /// The first field that may affect the verdict.
-    pub(crate) suspect: Option<String>,
+    /// The fields that may affect the verdict.
+    pub(crate) suspects: Vec<String>,
     window: Recording,
     rows: usize,
     bytes: u64,
@@ -55,7 +55,7 @@ impl Screen {
         let mut window = std::mem::take(&mut self.window);
         self.rows = 0;
         self.bytes = 0;
-        if self.suspect.is_some() || !ignored.has_cells() {
+        if !ignored.has_cells() {
             return;
         }
 
@@ -64,11 +64,16 @@ impl Screen {
         let stated = &settings.synonyms.stated;
         let log = Log::new(&operations, &ignored);
         let survey = Survey::new(&log, stated);
-        let mut open = log.fields().filter(|cells| !stated.contents.contains_key(&*cells.field.name));
-        let suspect = open.find(|cells| {
-            may_refer_to_other_windows(&log, cells, &mut self.two_sided) || !survey.suspicions(cells).is_empty()
-        });
-        self.suspect = suspect.map(|cells| cells.field.name.to_string());
+        for cells in log.fields() {
+            let name = cells.field.name.to_string();
+            let is_open = !stated.contents.contains_key(&name) && !self.suspects.contains(&name);
+            if is_open
+                && (may_refer_to_other_windows(&log, &cells, &mut self.two_sided)
+                    || !survey.suspicions(&cells).is_empty())
+            {
+                self.suspects.push(name);
+            }
+        }
     }
 }
 

@@ -1,21 +1,24 @@
 //! Recognizes a field with sessions that continue from one process to another.
 //!
 //! A session has one operation at a time. In a concurrent log, few other fields have that property. In a
-//! sequential log all fields have it, so the form of the values and finally the name have to decide.
+//! sequential log all fields have it, so the stale reads, the form of the values and finally the name decide.
 
 use hearsay_support::internal::SortedSet;
 
-use super::log::{Cell, Cells, Log};
+use super::log::{Cell, Cells, FEW, Log};
 use crate::formats::import::assembly::intervals;
 use crate::formats::import::fields::reply::text_of;
 use crate::formats::import::fields::roles::Role;
 use crate::formats::import::meaning::edits::Edits;
+use crate::formats::import::schema::audit::is_location;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::{Process, Record};
-use crate::util::hash::{PairInterner, PairMap};
+use crate::util::hash::{PairInterner, PairMap, hash_bytes};
 
 /// If unrelated values would overlap this often, the lack of overlaps is no accident.
 const OVERLAPS_MIN: f64 = 5.0;
+/// The number of random groupings that estimate the effect of chance.
+const SAMPLES: usize = 16;
 
 /// Whether the field is at least as likely to hold the sessions as the processes are.
 pub(super) fn rivals_processes(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> bool {
@@ -45,31 +48,92 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
     }
 
     let is_rare = cells.all.len() * 2 < log.entries.len() || cells.distinct() * 3 > cells.all.len() * 2;
-    if is_rare || cells.are_counts() || cells.describes_requests() || cells.suggests(Role::Node) || is_derived(cells) {
+    if is_rare || cells.are_counts() || is_location(cells.field) || cells.suggests(Role::Node) || is_derived(cells) {
         return None;
     }
-    let is_plausible = match (log.ignored.has_threads, follows_process()) {
-        (false, true) if cells.distinct() == 1 || cells.are_all(|value| matches!(value, Datum::Int(..10))) => false,
-        // A session leaves a process behind, whereas the clients of one host take turns.
-        (_, true) => {
-            let handovers = SortedSet::from_iter(moved.iter().map(|cell| cell.entry.process)).len();
-            2 * returns(cells, &|cell| cell.number.into(), &|cell| cell.entry.process) <= handovers
+    let has_threads = log.ignored.has_threads;
+    let is_constant = cells.distinct() == 1;
+    let are_small = cells.are_all(|value| matches!(value, Datum::Int(..10)));
+    let is_property = cells.describes_requests() && !cells.are_all(is_identifier);
+
+    let is_plausible = if is_property && (is_constant || are_small) {
+        false
+    } else if follows_process() {
+        // A session leaves a process behind, whereas the clients of one host or one test take turns.
+        let handovers = SortedSet::from_iter(moved.iter().map(|cell| cell.entry.process)).len();
+        let turns = returns(cells, &|cell| cell.number.into(), &|cell| cell.entry.process);
+        match (has_threads, is_constant) {
+            (false, true) => turns == 0,
+            (false, false) if are_small => false,
+            _ => 2 * turns <= handovers,
         }
-        (true, false) => !cells.are_common() || cells.are_all(|value| value.as_int() > Some(0)),
-        (false, false)
-            if moved.len().max(switches(cells)) * 4 <= cells.all.len()
-                && !cells.are_all(|value| matches!(value, Datum::Int(..10))) =>
-        {
-            true
-        }
+    } else if !are_small && moved.len().max(switches(cells)) * 4 <= cells.all.len() {
+        true
+    } else if is_property {
+        false
+    } else if has_threads {
+        !cells.are_common() || cells.are_all(|value| value.as_int() > Some(0))
+    } else {
         // Phases follow each other, and shards follow the keys.
-        (false, false) => {
-            !cells.are_common()
-                && returns(cells, &|_| 0, &|cell| cell.number.into()) > 0
-                && !cells.depend_on(&|entry| entry.key)
-        }
+        !cells.are_common()
+            && returns(cells, &|_| 0, &|cell| cell.number.into()) > 0
+            && !cells.depend_on(&|entry| entry.key)
+            && !is_unrelated_to_reads(log, cells)
     };
     is_plausible.then_some(line)
+}
+
+/// Whether a value looks generated, like `s1` or a UUID, unlike a word, a number, a release or an address.
+fn is_identifier(value: &Datum) -> bool {
+    value.as_name().is_some_and(|text| text.contains(|letter: char| letter.is_ascii_digit()) && !text.contains('.'))
+}
+
+/// Whether the processes explain which reads are stale, and the field does no better or worse than chance.
+fn is_unrelated_to_reads(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> bool {
+    let versions = versions(log);
+    // Counts the reads that return an older version than their group has written or read.
+    let regressions = |group: &dyn Fn(usize) -> u64| {
+        let mut newest = PairMap::default();
+        let regresses = |(at, cell): &(usize, &Cell<'_, '_>)| {
+            versions[cell.at as usize].is_some_and(|version| {
+                let newest = newest.get_or_insert(cell.entry.key, group(*at), version);
+                *newest = version.max(*newest);
+                version < *newest
+            })
+        };
+        cells.all.iter().enumerate().filter(regresses).count()
+    };
+    let by_chance = |group: &dyn Fn(usize) -> u64| {
+        let random = |seed: usize| (hash_bytes(&(seed as u64).to_le_bytes()) % cells.all.len() as u64) as usize;
+        (0..SAMPLES)
+            .map(|sample| regressions(&|at| group(random(at * SAMPLES + sample))))
+            .sum::<usize>()
+            .div_ceil(SAMPLES)
+    };
+
+    let field = |at: usize| u64::from(cells.all[at].number);
+    let process = |at: usize| cells.all[at].entry.process;
+    let found = regressions(&field);
+    if found < FEW || regressions(&process) > 0 || by_chance(&process) < FEW {
+        return false;
+    }
+    // The variance of such a count is about its mean, so this allows three standard deviations.
+    let expected = by_chance(&field);
+    found * 2 >= expected && found < expected * 2 && found.abs_diff(expected).saturating_pow(2) <= 9 * expected
+}
+
+/// Returns for each successful operation the number of the last change of its key that stored its value.
+fn versions(log: &Log<'_, '_>) -> Vec<Option<u32>> {
+    let mut latest = PairMap::default();
+    let versions = log.entries.iter().map(|entry| {
+        let first = log.writer(entry.key, entry.value).map(|writer| writer.changes + 1);
+        let version = latest.get_or_insert(entry.key, first.or(entry.value.is_nil().then_some(0))?.into(), 0);
+        if !entry.is_read {
+            *version = entry.changes + 1;
+        }
+        entry.operation.is_ok().then_some(*version)
+    });
+    versions.collect()
 }
 
 /// Whether the field follows from the function, measures the value, or repeats the key.
