@@ -244,3 +244,29 @@ fn threads_change_neither_records_nor_errors() {
     }
     assert!(errors >= seeds / 3, "{errors} of {seeds} files were invalid");
 }
+
+#[test]
+fn a_stream_names_the_suspected_fields_of_all_windows() {
+    let operation = |f: &str, value: u64, more: &str| {
+        let argument = if f == "put" { format!("v{value}") } else { String::new() };
+        let start = format!(r#"{{"client":1,"op":"{f}","key":"k","event""#);
+        format!("{start}:\"invoke\",\"value\":\"{argument}\"}}\n{start}:\"ok\",\"value\":\"v{value}\"{more}}}\n")
+    };
+    let both = |value: u64| {
+        let more = if value % 1_200 == 1_199 { format!(r#","z{value}":"v7""#) } else { String::new() };
+        operation("put", value, "") + &operation("get", value, &more)
+    };
+    let file: String = (0..2_400).map(both).collect();
+    let mut settings = Settings::default();
+    settings.interpret_for_built_in_models(&[]);
+    settings.memory_bytes_max = TIGHT;
+    let mut request = Request::default();
+    let models = ["linearizable".to_owned()];
+    request.models = &models;
+    request.accepts_unknown = true;
+
+    let reader = Reader::new(&settings).file("history", file.len() as u64, || file.as_bytes());
+    let checked = reader.check_or_load(&request, &CheckOptions::default).unwrap().checked.unwrap();
+    let text = checked.verdicts[0].explanation.concat();
+    assert!(text.contains("contents.z1199=ignored") && text.contains("contents.z2399=ignored"), "{text}");
+}
