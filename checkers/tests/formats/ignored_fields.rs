@@ -151,34 +151,8 @@ fn a_session_may_have_one_value_or_the_name_of_metadata() {
 }
 
 #[test]
-fn a_label_that_is_unrelated_to_stale_reads_is_no_session() {
-    // A read returns the newest version that its client knows, or that its session knows.
-    let rows = |is_session: bool| {
-        let mut state = 1_u64;
-        let mut clients = [0; 4];
-        let mut labels = [0; 3];
-        let row = |at: usize| {
-            state = state * 48_271 % 2_147_483_647;
-            let client = (state % 4) as usize;
-            let label = (state % 3) as usize;
-            let is_write = at == 0 || state % 5 < 2;
-            let is_honored = is_session && !(100..130).contains(&at);
-            let version = if is_write { at } else { clients[client].max(if is_honored { labels[label] } else { 0 }) };
-            clients[client] = version;
-            labels[label] = version.max(labels[label]);
-            format!("c{client},u{label},{},v{version}; ", if is_write { "put" } else { "get" })
-        };
-        (0..300).map(row).collect::<String>()
-    };
-    assert_eq!(judge_sequence("zq", &rows(false)), Holds);
-    assert_eq!(judge_sequence("zq", &rows(true)), Unknown);
-}
-
-#[test]
-fn reads_may_repeat_the_value_that_their_version_replaced() {
-    let rows: String = (1..7).map(|at| format!("; put,v{at},v{0}; get,v{at},v{0}", at - 1)).collect();
-    assert_hidden(&format!("op,value,zq; put,v0,{rows}; get,v6,?"), REGISTER, "v5", "v2");
-    assert_hidden(&format!("op,value,zq; put,v0,{rows}; put,v7,?"), REGISTER, "v6", "v5");
+fn a_field_of_mismatches_may_hold_a_number_that_nobody_wrote() {
+    assert_hidden("op,value,zq; put,1,; get,1,; put,2,; get,2,?; put,3,; get,3,", REGISTER, "", "99999");
 }
 
 #[test]
@@ -189,32 +163,6 @@ fn one_message_names_every_field_that_changes_the_verdict() {
         let options = ["contents.za=ignored", "contents.zc=ignored"];
         assert!(options.iter().all(|option| text.contains(option)) && !text.contains("zb"), "{text}");
         assert_eq!(check(&log, REGISTER, assuming(&options)).0.judgement, Holds);
-    }
-}
-
-#[test]
-fn small_numbers_name_replicas_unless_only_time_explains_the_stale_reads() {
-    // A digit is the field of a read, `s` marks a stale result, and `wait` is a long pause.
-    for (reads, expected, why) in [
-        ("2s 1s 1s 3s 2s 1", Holds, "the reader polls"),
-        ("3s 1s 3s 2s 3 1", Holds, "the reader polls"),
-        ("2s 3s 3s 2s 1", Unknown, "the field determines the result"),
-        ("2s 1s 1 3 2s 1", Unknown, "a stale read follows a current read"),
-        ("2s 1s 1s 3s wait 2s 1", Unknown, "the last round has a stale read"),
-        ("1s 2s 3s 2s 3 1", Unknown, "the reader makes rounds"),
-        ("2s 2s 1s 1 3", Unknown, "the reader gives up on one replica"),
-        ("2s 1s 2s 2s 3s 2s 1 3 1 3 3 1 3 1", Unknown, "one replica is stale too often"),
-    ] {
-        let mut log = "client,op,key,value,status,zq,start_ms,end_ms\nc,increment,k,8,200,,0,40\n".to_owned();
-        let mut second = 10;
-        for read in reads.split(' ') {
-            second += if read == "wait" { 30 } else { 1 };
-            if let Ok(label) = read[..1].parse::<u8>() {
-                let value = if read.ends_with('s') { 0 } else { 8 };
-                log += &format!("c,get,k,{value},200,{label},{second}000,{second}040\n");
-            }
-        }
-        assert_eq!(check(&log, "eventual", Reading::default()).0.judgement, expected, "{why}: {reads}");
     }
 }
 

@@ -171,7 +171,7 @@ fn requirements<'l, 'r>(
         (found.len() * 4 > writes.len() * 3 && exceeds_chance).then_some(found)
     };
 
-    if is_of_writes(cells) || cells.are_replaced_values(log) {
+    if is_of_writes(cells) {
         let by_tag = || sources.get(log).iter().find_map(|tags| resolve(&|cell| tags.owner(log, cell)));
         return resolve(&|cell| log.writer(cell.entry.key, cell.value)).or_else(by_tag);
     }

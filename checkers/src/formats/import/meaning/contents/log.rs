@@ -12,7 +12,6 @@ use crate::formats::import::meaning::absence::stored;
 use crate::formats::import::meaning::ignored::Ignored;
 use crate::formats::import::schema::audit::is_metadata;
 use crate::formats::import::schema::columns::Column;
-use crate::formats::import::schema::expectations::is_filled;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::intern::ValueInterner;
 use crate::history::recording::pairing::RecordedOperation;
@@ -201,18 +200,6 @@ impl<'l, 'r> Cells<'l, 'r> {
     pub(super) fn depend_on(&self, attribute: &dyn Fn(&Entry<'_, '_>) -> u64) -> bool {
         let mut seen = PairMap::default();
         self.all.iter().all(|cell| *seen.get_or_insert(attribute(cell.entry), 0, cell.number) == cell.number)
-    }
-
-    /// Whether the store keeps the replaced value with each version: writes report it, and reads repeat it.
-    pub(super) fn are_replaced_values(&self, log: &Log<'_, '_>) -> bool {
-        let of_writer = |read: &Cell<'_, '_>| {
-            let writer = log.writers.get(read.entry.key, log.values.find(read.entry.value)?.into())?;
-            self.get(writer).filter(|write| write.number == read.number && read.value != read.entry.value)
-        };
-        let reads = self.all.iter().filter(|cell| cell.entry.is_read && is_filled(cell.value));
-        reads.clone().all(|read| of_writer(read).is_some())
-            && reads.clone().filter_map(of_writer).filter(|write| write.value == write.entry.previous).count()
-                > FEW.max(reads.count() / 2)
     }
 
     pub(super) fn suggests(&self, role: Role) -> bool {

@@ -6,7 +6,6 @@
 mod conditions;
 mod log;
 mod nodes;
-mod polls;
 mod questions;
 mod results;
 mod screen;

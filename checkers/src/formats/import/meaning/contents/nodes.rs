@@ -4,7 +4,6 @@
 use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::log::{Cell, Cells, Log};
-use super::polls::{self, Poll};
 use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
 use crate::checker::ignorable::is_ignorable;
 use crate::checker::read_results::is_read;
@@ -97,23 +96,6 @@ impl Disputes {
         self.0.iter().flat_map(|key| &key.positions).filter_map(|at| Some(cells.get(*at)?.number)).collect()
     }
 
-    /// Returns the late reads of each key at each known node, unless one is marked, failed or lacks the field.
-    fn polls(&self, log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<Vec<Vec<Poll>>> {
-        let mut series: SortedMap<_, Vec<Poll>> = SortedMap::new();
-        for key in &self.0 {
-            let last = log.operations[*key.positions.last()?].result()?;
-            for at in key.positions.iter().copied() {
-                let read = Some(&log.operations[at]).filter(|read| !final_reads::is_marked(read))?;
-                let poll =
-                    Poll { label: cells.get(at)?.number, time: read.invoked_at()?, is_stale: read.result()? != last };
-                series.entry((log.entries[at].key, final_reads::node(read))).or_default().push(poll);
-            }
-        }
-        Some(
-            series.into_iter().map(|(_, polls)| polls).filter(|polls| polls.iter().any(|poll| poll.is_stale)).collect(),
-        )
-    }
-
     /// Whether the field counts the attempts of a reader, which stops at the first final result.
     pub(super) fn are_retries(&self, log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> bool {
         let count = |at: usize| cells.get(at).map_or(Some(0), |cell| cell.value.as_int());
@@ -181,9 +163,7 @@ fn could_name_nodes(log: &Log<'_, '_>, cells: &Cells<'_, '_>, disputes: &Dispute
             && (is_location(cells.field) || !cells.describes_requests())
             && !disputes.are_retries(log, cells)
             && !are_lengths(cells)
-            && !cells.are_counts()
-            && (is_location(cells.field)
-                || !disputes.polls(log, cells).is_some_and(|series| polls::are_noise(&series)));
+            && !cells.are_counts();
     }
 
     // Next to different nodes, a property of each client describes that client.

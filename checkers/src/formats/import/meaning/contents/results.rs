@@ -25,7 +25,12 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
         let stem = |text: &str| text.replace(|letter: char| letter.is_ascii_digit(), "");
         is_rare && texts.is_some_and(|(own, expected)| stem(own) == stem(expected))
     };
-    let is_plausible = if cells.are_common() {
+    let is_large_number = |read: &&Cell<'_, '_>| read.value.as_int() > Some(999) && read.entry.value.as_int().is_some();
+    let has_corrupt_numbers =
+        is_rare && reads.iter().all(is_large_number) && !cells.describes_requests() && !cells.are_durations();
+    let is_plausible = if has_corrupt_numbers {
+        true
+    } else if cells.are_common() {
         exceeds_chance(log, cells, &reads)
     } else {
         reads.iter().filter(|read| read.value == read.entry.value || is_written(log, read) || is_corrupt(read)).count()
@@ -33,7 +38,7 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
             >= reads.len()
             && reads.iter().any(|read| read.value.items() != Some(&[]))
     };
-    if reads.is_empty() || !is_plausible || cells.are_replaced_values(log) {
+    if reads.is_empty() || !is_plausible {
         return None;
     }
 

@@ -1,11 +1,11 @@
 //! Recognizes a field with sessions that continue from one process to another.
 //!
 //! A session has one operation at a time. In a concurrent log, few other fields have that property. In a
-//! sequential log all fields have it, so the stale reads, the form of the values and finally the name decide.
+//! sequential log all fields have it, so the form of the values and finally the name decide.
 
 use hearsay_support::internal::SortedSet;
 
-use super::log::{Cell, Cells, FEW, Log};
+use super::log::{Cell, Cells, Log};
 use crate::formats::import::assembly::intervals;
 use crate::formats::import::fields::reply::text_of;
 use crate::formats::import::fields::roles::Role;
@@ -13,12 +13,10 @@ use crate::formats::import::meaning::edits::Edits;
 use crate::formats::import::schema::audit::is_location;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::{Process, Record};
-use crate::util::hash::{PairInterner, PairMap, hash_bytes};
+use crate::util::hash::{PairInterner, PairMap};
 
 /// If unrelated values would overlap this often, the lack of overlaps is no accident.
 const OVERLAPS_MIN: f64 = 5.0;
-/// The number of random groupings that estimate the effect of chance.
-const SAMPLES: usize = 16;
 
 /// Whether the field is at least as likely to hold the sessions as the processes are.
 pub(super) fn rivals_processes(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> bool {
@@ -78,7 +76,6 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
         !cells.are_common()
             && returns(cells, &|_| 0, &|cell| cell.number.into()) > 0
             && !cells.depend_on(&|entry| entry.key)
-            && !is_unrelated_to_reads(log, cells)
     };
     is_plausible.then_some(line)
 }
@@ -86,54 +83,6 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
 /// Whether a value looks generated, like `s1` or a UUID, unlike a word, a number, a release or an address.
 fn is_identifier(value: &Datum) -> bool {
     value.as_name().is_some_and(|text| text.contains(|letter: char| letter.is_ascii_digit()) && !text.contains('.'))
-}
-
-/// Whether the processes explain which reads are stale, and the field does no better or worse than chance.
-fn is_unrelated_to_reads(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> bool {
-    let versions = versions(log);
-    // Counts the reads that return an older version than their group has written or read.
-    let regressions = |group: &dyn Fn(usize) -> u64| {
-        let mut newest = PairMap::default();
-        let regresses = |(at, cell): &(usize, &Cell<'_, '_>)| {
-            versions[cell.at as usize].is_some_and(|version| {
-                let newest = newest.get_or_insert(cell.entry.key, group(*at), version);
-                *newest = version.max(*newest);
-                version < *newest
-            })
-        };
-        cells.all.iter().enumerate().filter(regresses).count()
-    };
-    let by_chance = |group: &dyn Fn(usize) -> u64| {
-        let random = |seed: usize| (hash_bytes(&(seed as u64).to_le_bytes()) % cells.all.len() as u64) as usize;
-        (0..SAMPLES)
-            .map(|sample| regressions(&|at| group(random(at * SAMPLES + sample))))
-            .sum::<usize>()
-            .div_ceil(SAMPLES)
-    };
-
-    let field = |at: usize| u64::from(cells.all[at].number);
-    let process = |at: usize| cells.all[at].entry.process;
-    let found = regressions(&field);
-    if found < FEW || regressions(&process) > 0 || by_chance(&process) < FEW {
-        return false;
-    }
-    // The variance of such a count is about its mean, so this allows three standard deviations.
-    let expected = by_chance(&field);
-    found * 2 >= expected && found < expected * 2 && found.abs_diff(expected).saturating_pow(2) <= 9 * expected
-}
-
-/// Returns for each successful operation the number of the last change of its key that stored its value.
-fn versions(log: &Log<'_, '_>) -> Vec<Option<u32>> {
-    let mut latest = PairMap::default();
-    let versions = log.entries.iter().map(|entry| {
-        let first = log.writer(entry.key, entry.value).map(|writer| writer.changes + 1);
-        let version = latest.get_or_insert(entry.key, first.or(entry.value.is_nil().then_some(0))?.into(), 0);
-        if !entry.is_read {
-            *version = entry.changes + 1;
-        }
-        entry.operation.is_ok().then_some(*version)
-    });
-    versions.collect()
 }
 
 /// Whether the field follows from the function, measures the value, or repeats the key.
