@@ -16,7 +16,7 @@ module.exports = (hasAssertion) => {
     fail: (test, error) => {
       // In parallel mode, the error is a copy that has lost its class.
       const isFailure = test.type === "test" || hasAssertion(error) || error?.name === "AssertionError";
-      report(isFailure ? "failed" : "error", test.fullTitle(), `${error?.name}: ${error?.message}`);
+      report(isFailure ? "failed" : "error", test.fullTitle(), `${error?.name ?? "Error"}: ${error?.message}`);
     },
   };
 
