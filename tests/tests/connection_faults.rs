@@ -83,7 +83,7 @@ fn a_fault_is_repeated_for_a_service_that_starts_to_call_late() {
     require!(python, tun);
 
     // The worker is ready at once, but it calls only after the planned fault has been healed.
-    let worker = "until grep -rqs --include faults.jsonl heal .; do sleep 0.1; done\n\
+    let worker = "until grep -rqs --include faults.jsonl -w heal .; do sleep 0.1; done\n\
         for _ in $(seq 9999); do\n\
           (exec 3<>/dev/tcp/n1/80; printf 'GET / HTTP/1.0\\n\\n' >&3; cat <&3 >/dev/null) || touch $1; sleep 0.1\n\
         done";
@@ -92,7 +92,7 @@ fn a_fault_is_repeated_for_a_service_that_starts_to_call_late() {
         place.file("worker.sh", worker);
         let subject = format!(
             "subject: shop\nroles:\n  db: {{nodes: 1, start: [python3, -m, http.server, '80'], ready: {{tcp: 'n1:80'}}}}\n  \
-             worker: {{nodes: 1, clients: false, start: [bash, worker.sh, {mark}], ready: {{command: ['true']}}}}\n"
+             worker: {{nodes: 1, clients: false, start: [bash, worker.sh, {mark}], ready: {{run: ['true']}}}}\n"
         );
         place.file("subject.yaml", &subject);
         place.file(
