@@ -281,14 +281,21 @@ fn vitest_and_bats_report_their_tests() {
     }
     let script = "@test good {\ntrue\n}\n@test bad {\nfalse\n}\n";
     expect_results(
-        &[("suite.test.js", JS_SUITE), ("broken.test.js", "import 'absent'"), ("a.bats", script)],
+        &[
+            ("suite.test.js", JS_SUITE),
+            ("broken.test.js", "import 'absent'"),
+            ("a.bats", script),
+            ("b.bats", &format!("load absent\n{script}")),
+        ],
         None,
         &[
             ("vitest run --globals suite -t good", "1 passed"),
-            ("vitest run --globals suite -t bad", "suite.test.js.bad failed: charged twice"),
+            ("vitest run --globals suite -t bad", "suite.test.js > bad failed: charged twice"),
+            ("vitest run --globals suite -t pays", "error: `suite.test.js > fixture > pays`"),
             ("vitest run broken", "error: `broken.test.js`"),
             ("bats -f good a.bats", "1 passed"),
             ("bats a.bats", "bad failed"),
+            ("bats b.bats", "error"),
             ("bats -f absent a.bats", "0 passed"),
         ],
     );

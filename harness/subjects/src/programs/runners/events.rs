@@ -57,8 +57,9 @@ pub(super) struct Events {
 
 impl Events {
     pub(super) fn add(&mut self, kind: Kind, name: &str, message: &str) {
-        // Mocha reports the error of a fixture as a failed test with a reserved name.
-        let is_fixture = ["\"before all\" hook", "\"before each\" hook"].iter().any(|title| name.contains(title));
+        // Mocha and Bats report the error of a fixture as a failed test with a reserved name.
+        let is_fixture = ["\"before all\" hook", "\"before each\" hook"].iter().any(|title| name.contains(title))
+            || ["setup_file failed", "setup_suite", "bats-gather-tests"].contains(&name);
         let kind = if is_fixture && kind == Kind::Failed { Kind::Error } else { kind };
         self.insert(Event { kind, name: name.to_owned(), message: message.to_owned(), time: None });
     }

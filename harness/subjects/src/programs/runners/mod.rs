@@ -34,13 +34,14 @@ pub(super) use events::without_colors;
 use events::{Events, Kind};
 use table::{HOOK_OPTIONS, OnSignal, Report, Runner, runners};
 
-const HOOKS: [(&str, &str); 7] = [
+const HOOKS: [(&str, &str); 8] = [
     ("sitecustomize.py", include_str!("hooks/sitecustomize.py")),
     ("preload.cjs", include_str!("hooks/preload.cjs")),
     ("report.cjs", include_str!("hooks/report.cjs")),
     ("jest.cjs", include_str!("hooks/jest.cjs")),
     ("mocha.cjs", include_str!("hooks/mocha.cjs")),
     ("node-test.cjs", include_str!("hooks/node-test.cjs")),
+    ("vitest.cjs", include_str!("hooks/vitest.cjs")),
     ("go-exec.sh", include_str!("hooks/go-exec.sh")),
 ];
 const K6_SUMMARY: &str = "K6_SUMMARY_EXPORT";

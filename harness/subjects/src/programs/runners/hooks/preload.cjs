@@ -38,11 +38,9 @@ if (process.env.NODE_TEST_CONTEXT && !process.env.HEARSAY_IN_TEST) {
 // Mocha starts `cli.js` in a child process if it has options for Node.js.
 if (/\/(_?mocha|mocha\/lib\/cli\/cli)(\.[cm]?js)?$/.test(process.argv[1] ?? "")) require("./mocha.cjs")(hasAssertion);
 
-/** @type {(prefix: string) => boolean} */
-const hasOption = (prefix) => process.argv.some((argument) => argument.startsWith(prefix));
-if (/^vitest(\.mjs)?$/.test(program) && !hasOption("--outputFile") && !hasOption("--output-file")) {
-  const options = ["--reporter=junit", `--outputFile.junit=${process.env.HEARSAY_RESULTS}/vitest-${process.pid}.xml`];
-  process.argv.splice(2, 0, ...(hasOption("--reporter") ? [] : ["--reporter=default"]), ...options);
+if (/^vitest(\.mjs)?$/.test(program)) {
+  const hasReporter = process.argv.some((argument) => argument.startsWith("--reporter"));
+  process.argv.splice(2, 0, ...(hasReporter ? [] : ["--reporter=default"]), `--reporter=${__dirname}/vitest.cjs`);
 }
 
 if (isPackageManager) {
