@@ -285,6 +285,7 @@ fn vitest_and_bats_report_their_tests() {
             ("suite.test.js", JS_SUITE),
             ("broken.test.js", "import 'absent'"),
             ("a.bats", script),
+            ("setup.bats", &format!("setup() {{\nfalse\n}}\n{script}")),
             ("b.bats", &format!("load absent\n{script}")),
         ],
         None,
@@ -296,6 +297,7 @@ fn vitest_and_bats_report_their_tests() {
             ("bats -f good a.bats", "1 passed"),
             ("bats a.bats", "bad failed"),
             ("bats b.bats", "error"),
+            ("bats setup.bats", "error"),
             ("bats -f absent a.bats", "0 passed"),
         ],
     );

@@ -57,9 +57,10 @@ pub(super) struct Events {
 
 impl Events {
     pub(super) fn add(&mut self, kind: Kind, name: &str, message: &str) {
-        // Mocha and Bats report the error of a fixture as a failed test with a reserved name.
+        // Mocha and Bats report the error of a fixture as a failed test with a reserved name or stack frame.
         let is_fixture = ["\"before all\" hook", "\"before each\" hook"].iter().any(|title| name.contains(title))
-            || ["setup_file failed", "setup_suite", "bats-gather-tests"].contains(&name);
+            || ["setup_file failed", "setup_suite", "bats-gather-tests"].contains(&name)
+            || message.contains("from function `setup' in test file");
         let kind = if is_fixture && kind == Kind::Failed { Kind::Error } else { kind };
         self.insert(Event { kind, name: name.to_owned(), message: message.to_owned(), time: None });
     }
