@@ -57,7 +57,7 @@ fn main() -> ExitCode {
         let is_sampled = bug == Bug::TimeoutReportedAsFailed;
         trial(&format!("shrinks::{}", bug.name()), is_sampled, move || assert_shrinks_to_small_plan(bug))
     }));
-    trials.extend(Bug::ALL.iter().map(|&bug| {
+    trials.extend(Bug::WITH_CAMPAIGN.iter().map(|&bug| {
         trial(&format!("finds::{}", bug.name()), SAMPLE.contains(&bug), move || assert_found_only_with_bug(bug))
     }));
 

@@ -33,7 +33,7 @@ mod subjects;
 mod workload;
 
 pub use action::{ACTIONS_ALLOWED, Action, KEY_LENGTH_MAX};
-pub use campaigns::{all_campaigns, campaign};
+pub use campaigns::campaign;
 pub use command::{ASSERTIONS, COMMAND, CommandSpec, DriverStop};
 pub use custom::{Call, CustomOperation, Generator, MODEL_PROGRAM};
 pub use data::{
@@ -56,6 +56,7 @@ pub use workload::{DataKind, END_CHECKERS, GeneratedOperation, OPERATIONS_MAX};
 /// The items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::campaigns::all_campaigns;
     pub use crate::collections::{CounterSpec, SetSpec};
     pub use crate::command::{CommandWorkload, JUNIT_PARAMETER, ResultSource};
     pub use crate::custom::CustomSpec;

@@ -70,39 +70,47 @@ macro_rules! planted {
     };
 }
 
-/// Declares [`Bug`] from a list of variants, each with its description and name. The bugs after the
-/// semicolon have a test in `tests/schedules` instead of a campaign.
+/// Declares [`Bug`] from a list of variants, each with its description and name. Semicolons separate
+/// three groups: the released bugs, the later bugs that a campaign finds, and the bugs that have a test
+/// in `tests/schedules` instead of a campaign.
 #[cfg(feature = "planted-bugs")]
 macro_rules! bugs {
     ($($(#[doc = $meaning:literal])+ $bug:ident = $name:literal,)+ ;
+     $(#[doc = $later_meaning:literal] $later:ident = $later_name:literal,)* ;
      $(#[doc = $rare_meaning:literal] $rare:ident = $rare_name:literal,)+) => {
         /// Bugs that can be planted.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[non_exhaustive]
         pub enum Bug {
             $($(#[doc = $meaning])+ $bug,)+
+            $(#[doc = $later_meaning] #[doc(hidden)] $later,)*
             $(#[doc = $rare_meaning] #[doc(hidden)] $rare,)+
         }
 
         impl Bug {
-            /// Every bug that a shipped campaign finds.
+            /// The bugs that the campaigns of release 0.1.1 find.
             pub const ALL: &[Bug] = &[$(Bug::$bug,)+];
 
-            /// Returns [`Bug::ALL`], followed by the bugs that need the schedule search.
+            /// Every bug that a shipped campaign finds.
+            #[doc(hidden)]
+            pub const WITH_CAMPAIGN: &[Bug] = &[$(Bug::$bug,)+ $(Bug::$later,)*];
+
+            /// Returns [`Bug::WITH_CAMPAIGN`], followed by the bugs that need the schedule search.
             #[doc(hidden)]
             pub fn every() -> impl Iterator<Item = Bug> {
-                Bug::ALL.iter().copied().chain([$(Bug::$rare,)+])
+                Bug::WITH_CAMPAIGN.iter().copied().chain([$(Bug::$rare,)+])
             }
 
             /// Returns the name used on command lines and in reports.
             pub fn name(self) -> &'static str {
-                match self { $(Bug::$bug => $name,)+ $(Bug::$rare => $rare_name,)+ }
+                match self { $(Bug::$bug => $name,)+ $(Bug::$later => $later_name,)* $(Bug::$rare => $rare_name,)+ }
             }
 
             /// Returns a description of the bug, without a final period.
             pub fn meaning(self) -> &'static str {
                 match self {
                     $(Bug::$bug => concat!($($meaning),+).trim_ascii(),)+
+                    $(Bug::$later => $later_meaning.trim_ascii(),)*
                     $(Bug::$rare => $rare_meaning.trim_ascii(),)+
                 }
             }
@@ -310,6 +318,8 @@ bugs! {
     EachQuorumSkipsZone = "each-quorum-skips-zone",
     /// a node keeps dialing the outdated address that the name of a peer once had
     NameResolvedOnce = "name-resolved-once",
+    ;
+    // Later bugs that a campaign finds.
     ;
     /// a coordinator counts the acknowledgment of a replica that has since lost its disk
     ForgottenAckCounts = "forgotten-ack-counts",

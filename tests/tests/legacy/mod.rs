@@ -23,6 +23,11 @@ fn the_released_functions_refuse_a_restore_and_accept_everything_else() {
     }
     assert_eq!(hearsay_workloads::campaigns().len(), 138);
 
+    for (name, _) in hearsay_workloads::all_campaigns() {
+        hearsay::campaign::v2::load(name).unwrap();
+    }
+    assert_eq!(hearsay_workloads::all_campaigns().len(), 147);
+
     let every_fault = concat!(env!("CARGO_MANIFEST_DIR"), "/released/every-fault.yaml");
     let frozen = plan::make_plan(&campaign::load(every_fault).unwrap(), 2);
     let successor = plan::v2::make_plan(&campaign::v2::load(every_fault).unwrap(), 2);

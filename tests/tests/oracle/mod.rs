@@ -148,7 +148,7 @@ fn plans(selection: &str) -> impl Iterator<Item = Plan> {
         let campaign = campaign::internal::load(&path.to_string_lossy()).unwrap_or_else(|error| panic!("{error}"));
         let text = read(&path);
         let planted = text.split_once("--plant ").map(|(_, rest)| {
-            let bug = Bug::ALL.iter().copied().find(|bug| rest.split('.').next() == Some(bug.name()));
+            let bug = Bug::WITH_CAMPAIGN.iter().copied().find(|bug| rest.split('.').next() == Some(bug.name()));
             bug.expect("the campaign names a planted bug").name().to_owned()
         });
         make_plan(&campaign, seed).changed(|plan| plan.planted = planted)

@@ -1,4 +1,4 @@
-//! The built-in campaigns that the first `campaign::load` accepts. A new campaign is not added here.
+//! The built-in campaigns that the released loaders accept. A new campaign is not added here.
 
 use std::sync::LazyLock;
 
@@ -23,7 +23,23 @@ const NAMES: &str = "\
     stale-views stand-ins steady-trees strict-hints ten-thousand time-jumps tombstones tree-costs \
     zookeeper-empty-log zookeeper-power zookeeper-unsynced-log";
 
-/// Returns the entries of [`all_campaigns`](crate::all_campaigns) that the released `campaign::load` accepts.
+/// The campaigns that need `campaign::v2::load`.
+const V2_NAMES: &str = "\
+    each-quorum etcd-zones local-quorum new-addresses redis-cluster-addresses restores serf-without-udp \
+    zone-failover zones";
+
+/// Returns the name and YAML text of the built-in campaigns that `campaign::v2::load` accepts, sorted
+/// by name. [`campaign`](crate::campaign) also finds the later campaigns.
+#[inline]
+pub fn all_campaigns() -> &'static [(&'static str, &'static str)] {
+    static CAMPAIGNS: LazyLock<Vec<(&str, &str)>> = LazyLock::new(|| {
+        let is_released = |name| NAMES.split(' ').chain(V2_NAMES.split(' ')).any(|released| released == name);
+        crate::internal::all_campaigns().iter().copied().filter(|(name, _)| is_released(*name)).collect()
+    });
+    &CAMPAIGNS
+}
+
+/// Returns the entries of [`all_campaigns`] that the released `campaign::load` accepts.
 #[inline]
 pub fn campaigns() -> &'static [(&'static str, &'static str)] {
     static CAMPAIGNS: LazyLock<Vec<(&str, &str)>> = LazyLock::new(|| {

@@ -5,7 +5,7 @@ mod level;
 mod specs;
 mod workload;
 
-pub use campaigns::campaigns;
+pub use campaigns::{all_campaigns, campaigns};
 pub use level::Level;
 pub use specs::*;
 pub use workload::WorkloadSpec;

@@ -36,7 +36,7 @@ pub fn case(bug: Bug) -> Option<&'static Case> {
     CASES.iter().find(|case| case.bug == bug)
 }
 
-/// The cases of all planted bugs.
+/// The cases of all planted bugs. A new case goes last, because the released lists are prefixes.
 pub const CASES: &[Case] = &[
     // A node replies before the state that it reports is on disk.
     Case {
@@ -464,7 +464,7 @@ mod tests {
 
     #[test]
     fn every_bug_has_one_case_with_a_known_campaign_and_checker() {
-        for &bug in Bug::ALL {
+        for &bug in Bug::WITH_CAMPAIGN {
             let cases = CASES.iter().filter(|case| case.bug == bug).count();
             assert_eq!(cases, 1, "{}", bug.name());
             let Some(&Case { campaign, checker, within, .. }) = case(bug) else { continue };

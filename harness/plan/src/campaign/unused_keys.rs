@@ -473,7 +473,7 @@ mod tests {
 
     #[test]
     fn shipped_campaigns_have_no_warnings() {
-        for (name, text) in hearsay_workloads::all_campaigns() {
+        for (name, text) in hearsay_workloads::internal::all_campaigns() {
             assert_eq!(parse(name, text).unwrap().warnings, [""; 0]);
         }
     }

@@ -98,7 +98,7 @@ fn other_settings_change_the_guarantees() {
 /// hold must be guaranteed, and a model that they violate must not be.
 #[test]
 fn shipped_campaigns_agree_with_the_derived_guarantees() {
-    for (name, text) in hearsay_workloads::all_campaigns() {
+    for (name, text) in hearsay_workloads::internal::all_campaigns() {
         let campaign = parse(name, text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
         if campaign.subject.is_some() || campaign.workload.kind().is_fully_replicated() {
             continue;

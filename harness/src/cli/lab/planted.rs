@@ -42,7 +42,7 @@ pub(crate) struct PlantedArgs {
 pub(crate) fn run(args: &PlantedArgs) -> ExitCode {
     let cases: Vec<Case> = match args.bugs.as_slice() {
         [] => CASES.to_vec(),
-        names => Bug::ALL
+        names => Bug::WITH_CAMPAIGN
             .iter()
             .copied()
             .filter(|bug| names.iter().any(|name| name == bug.name()))

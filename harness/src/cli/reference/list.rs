@@ -83,7 +83,7 @@ impl Entry {
 fn listed() -> Catalog {
     let checkers = hearsay_checkers::checkers().iter();
     Catalog {
-        campaigns: hearsay_workloads::all_campaigns()
+        campaigns: hearsay_workloads::internal::all_campaigns()
             .iter()
             .map(|&(name, text)| Entry::new(name, about(name, text)))
             .collect(),
@@ -237,7 +237,7 @@ mod tests {
     #[test]
     fn the_overview_has_the_starter_campaigns_and_the_other_systems() {
         let overview = text(false);
-        let (mut shown, all) = (0, hearsay_workloads::all_campaigns());
+        let (mut shown, all) = (0, hearsay_workloads::internal::all_campaigns());
         for &(name, source) in all {
             let is_wanted = STARTER_CAMPAIGNS.contains(&name) || parse(name, source).unwrap().subject.is_some();
             assert_eq!(has_row(&overview, name), is_wanted, "{name} in:\n{overview}");
@@ -263,7 +263,7 @@ mod tests {
                 }
             }
         }
-        assert_eq!(listed["campaigns"].as_array().unwrap().len(), hearsay_workloads::all_campaigns().len());
+        assert_eq!(listed["campaigns"].as_array().unwrap().len(), hearsay_workloads::internal::all_campaigns().len());
         assert!(!listed["faults"][0]["keys"].as_object().unwrap().is_empty());
         assert!(!text.contains("help:"), "a built-in campaign or subject is invalid:\n{text}");
     }

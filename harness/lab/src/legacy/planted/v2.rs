@@ -1,13 +1,17 @@
-//! The successors of the items of the same names in the parent module. They cover every planted bug.
+//! The successors of the items of the same names in the parent module. They cover release 0.1.1.
 
 use hearsay_analysis::shrink::{Anomaly, Budget, Ended, PlanSize};
+use hearsay_core::v2::Bug;
 use hearsay_plan::campaign;
 use hearsay_plan::campaign::CampaignError;
 use hearsay_plan::v2::Plan;
 
 use crate::planted::{ShrinkBugError, internal as current};
 
-pub use crate::planted::internal::{CASES, Case, case, hunt, seeds};
+pub use crate::planted::internal::{Case, case, hunt, seeds};
+
+/// The cases of the bugs in [`Bug::ALL`]. Later bugs may need a campaign that [`campaign::v2::load`] refuses.
+pub const CASES: &[Case] = current::CASES.split_at(Bug::ALL.len()).0;
 
 /// A bug's failing plan, shrunk.
 #[derive(Clone, Debug, PartialEq)]

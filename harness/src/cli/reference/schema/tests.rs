@@ -19,9 +19,10 @@ fn validator(kind: FileKind) -> impl Fn(&str) -> Result<(), String> {
 
 #[test]
 fn shipped_files_are_valid() {
-    for (kind, files) in
-        [(FileKind::Campaign, hearsay_workloads::all_campaigns()), (FileKind::Subject, hearsay_workloads::subjects())]
-    {
+    for (kind, files) in [
+        (FileKind::Campaign, hearsay_workloads::internal::all_campaigns()),
+        (FileKind::Subject, hearsay_workloads::subjects()),
+    ] {
         let validate = validator(kind);
         assert!(!files.is_empty());
         for (name, yaml) in files {
