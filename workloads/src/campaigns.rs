@@ -142,6 +142,7 @@ const CAMPAIGNS: &[(&str, &str)] = &[
     ("stand-ins", include_str!("../campaigns/stand-ins.yaml")),
     ("steady-trees", include_str!("../campaigns/steady-trees.yaml")),
     ("strict-hints", include_str!("../campaigns/strict-hints.yaml")),
+    ("swim", include_str!("../campaigns/swim.yaml")),
     ("ten-thousand", include_str!("../campaigns/ten-thousand.yaml")),
     ("time-jumps", include_str!("../campaigns/time-jumps.yaml")),
     ("tombstones", include_str!("../campaigns/tombstones.yaml")),

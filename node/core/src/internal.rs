@@ -8,6 +8,7 @@ pub use crate::api::peer::protocol::PeerProtocol;
 pub use crate::api::peer::proximity::{Costs, ProximityMessage, TradeId};
 pub use crate::api::peer::recovery::{CrashVector, ProcessId, RecoveryMessage, RecoveryStep};
 pub use crate::api::peer::retirement::{RetirementReport, RetirementStep};
+pub use crate::api::peer::swim::{ProbeStep, Standing, SwimMessage};
 pub use crate::config::settings::{Setting, SettingDefault, SettingValues};
 pub use crate::config::{ClusterConfig, Detection, SETTINGS};
 pub use crate::gossip::dissemination::{DisseminationInput, Effects};

@@ -320,6 +320,8 @@ bugs! {
     NameResolvedOnce = "name-resolved-once",
     ;
     // Later bugs that a campaign finds.
+    /// a node that is asked for an indirect probe acknowledges it without probing the target
+    HelperAnswersProbe = "helper-answers-probe",
     ;
     /// a coordinator counts the acknowledgment of a replica that has since lost its disk
     ForgottenAckCounts = "forgotten-ack-counts",

@@ -452,8 +452,8 @@ async fn read_datagrams(context: &Context, peer: NodeId, link: LinkId, connectio
     }
 }
 
-/// Decodes a datagram, which may only contain a message that tolerates loss. Those messages are
-/// the same in every protocol version.
+/// Decodes a datagram, which may only contain a message that tolerates loss. Those messages need
+/// no conversion between protocol versions.
 fn decode_datagram(datagram: &[u8]) -> Result<PeerMessage, LinkEnd> {
     let message: PeerMessage = codec::decode(datagram).map_err(FrameError::Codec)?;
     if message.may_be_lost() { Ok(message) } else { Err(LinkEnd::Datagram) }

@@ -456,6 +456,8 @@ pub const CASES: &[Case] = &[
     Case::of(Bug::EachQuorumSkipsZone, "each-quorum", "regular", 2),
     // A node keeps dialing the outdated address that the name of a peer once had.
     Case::of(Bug::NameResolvedOnce, "new-addresses", "convergence", 6),
+    // A node that is asked for an indirect probe acknowledges it without probing the target.
+    Case::of(Bug::HelperAnswersProbe, "swim", "membership", 2),
 ];
 
 #[cfg(test)]

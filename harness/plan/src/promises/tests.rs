@@ -100,7 +100,9 @@ fn other_settings_change_the_guarantees() {
 fn shipped_campaigns_agree_with_the_derived_guarantees() {
     for (name, text) in hearsay_workloads::internal::all_campaigns() {
         let campaign = parse(name, text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
-        if campaign.subject.is_some() || campaign.workload.kind().is_fully_replicated() {
+        // Replicas and levels imply nothing about failure detection.
+        let is_membership = campaign.workload.name() == hearsay_workloads::MEMBERSHIP;
+        if campaign.subject.is_some() || campaign.workload.kind().is_fully_replicated() || is_membership {
             continue;
         }
         let crate::campaign::internal::Campaign { cluster, workload, faults, phases, .. } = &campaign;

@@ -147,6 +147,9 @@ impl RunHash {
             Lane::Bulk => 2,
         };
         self.tag(9, &[u64::from(to.0), lane, number]);
+        if matches!(message, PeerMessage::Swim(_)) {
+            return self.encode(message);
+        }
         // Sizes affect timing, so stored runs replay only with the encoding that they were recorded with.
         let message = if let PeerMessage::Answer { message, .. } = message { message } else { message };
         self.encode(PeerProtocol::Version1.downgrade(message).as_ref().unwrap_or(message))

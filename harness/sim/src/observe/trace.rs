@@ -391,6 +391,7 @@ impl Trace {
             | PeerMessage::Dissemination(_)
             | PeerMessage::Metadata(_)
             | PeerMessage::Recovery(_)
+            | PeerMessage::Swim(_)
             | PeerMessage::Ring(_) => Vec::new(),
             PeerMessage::InView { message, .. } | PeerMessage::Answer { message, .. } => {
                 self.traced_parts(from, to, message)

@@ -81,7 +81,7 @@ impl PeerMessage {
     pub fn kind(&self) -> MessageKind {
         let read = |digest_only| if digest_only { MessageKind::DigestRead } else { MessageKind::Read };
         match self {
-            PeerMessage::Heartbeat => MessageKind::Heartbeat,
+            PeerMessage::Heartbeat | PeerMessage::Swim(_) => MessageKind::Heartbeat,
             PeerMessage::Write { .. } | PeerMessage::StandInWrite { .. } => MessageKind::Write,
             PeerMessage::WriteAck { .. } => MessageKind::WriteAck,
             PeerMessage::Read { digest_only, .. } | PeerMessage::StandInRead { digest_only, .. } => read(*digest_only),

@@ -52,6 +52,8 @@ pub enum Detection {
     Heartbeats,
     /// A fixed timeout, with probes of a few quiet peers in each interval.
     Probes,
+    /// SWIM: one probe in each interval, indirect probes, and suspicions that a peer can refute.
+    Swim,
 }
 
 /// The method by which anti-entropy finds the keys on which two replicas differ.

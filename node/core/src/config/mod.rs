@@ -68,7 +68,7 @@ impl ClusterConfig {
         let members = self.members.len();
         match self.detection {
             Detection::Timeout => members > Self::REGULAR_HEARTBEATS_MAX && !self.is_full_mesh(members),
-            Detection::Probes => true,
+            Detection::Probes | Detection::Swim => true,
             Detection::Heartbeats | Detection::Phi => false,
         }
     }

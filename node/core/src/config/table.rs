@@ -129,8 +129,10 @@ settings! {
 
     /// The failure detector. `heartbeats` contacts all watched peers in each interval, and `probes`
     /// contacts the quiet peers in turn. Both use the fixed timeout, and `timeout` chooses between them
-    /// by the size of the cluster. `phi` is phi accrual.
-    detection: Detection = Value("timeout"), Word(&["timeout", "phi", "heartbeats", "probes"]),
+    /// by the size of the cluster. `phi` is phi accrual. `swim` probes one peer in each interval, and asks
+    /// other peers before it marks one down. In a campaign with 20 to 50 nodes, the default is `swim`,
+    /// except with HyParView, sloppy quorums or the `membership` workload.
+    detection: Detection = Value("timeout"), Word(&["timeout", "phi", "heartbeats", "probes", "swim"]),
         campaign "detection" = Value("timeout");
 
     /// With `detection: phi`, the suspicion level at which a peer is marked down. The probability of a

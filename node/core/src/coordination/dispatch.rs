@@ -97,6 +97,7 @@ impl Coordinator {
             | PeerMessage::Retirement(_)
             | PeerMessage::Answer { .. }
             | PeerMessage::Recovery(_)
+            | PeerMessage::Swim(_)
             | PeerMessage::Ring(_) => unreachable!("the replica routes these messages to other layers"),
         }
     }

@@ -223,7 +223,7 @@ impl PeerMessage {
             Current::InView { view, message } => Self::InView { view, message: Self::from_current(*message).into() },
             Current::Retirement(report) => Self::Causal(version1::encode_retirement(&report)),
             Current::Answer { message, .. } => Self::from_current(*message),
-            Current::Recovery(_) => Self::Heartbeat,
+            Current::Recovery(_) | Current::Swim(_) => Self::Heartbeat,
         }
     }
 

@@ -34,13 +34,14 @@ use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use self::failure_detector::{FailureDetector, HeartbeatActions, Liveness, Traffic};
+use self::failure_detector::{FailureDetector, HeartbeatActions, Liveness, SwimCounters, Traffic};
 use self::moves::Moves;
 use self::processes::PeerProcess;
 use self::removal::Removals;
 use self::view_change::{RingChange, view_fingerprint};
 use crate::api::io::{Event, Lane, Link, Send};
 use crate::api::peer::PeerMessage;
+use crate::api::peer::swim::SwimMessage;
 use crate::api::status::PeerStatus;
 use crate::common::types::{Key, NodeId, NodeMap, Time};
 use crate::config::Detection;
@@ -114,7 +115,9 @@ impl Membership {
         if config.detection == Detection::Phi {
             detector = detector.with_phi(config.phi_threshold);
         }
-        if config.rotates_probes() {
+        if config.detection == Detection::Swim {
+            detector = detector.with_swim(cx);
+        } else if config.rotates_probes() {
             detector = detector.with_rotation();
         }
         if is_initial_view && disk_was_empty && !is_full_mesh {
@@ -200,6 +203,15 @@ impl Membership {
     /// Returns the state of every peer that the failure detector watches.
     pub(crate) fn peer_statuses(&self) -> Vec<PeerStatus> {
         self.detector.statuses()
+    }
+
+    /// Returns the same peers for a status report, in which indirect probes count too.
+    pub(crate) fn reported_peer_statuses(&self) -> Vec<PeerStatus> {
+        self.detector.reported_statuses()
+    }
+
+    pub(crate) fn swim_counters(&self) -> Option<&SwimCounters> {
+        self.detector.swim_counters()
     }
 
     /// Returns whether `node` has a link to this node without being a member.
@@ -306,6 +318,7 @@ impl Membership {
     pub(crate) fn send(&mut self, cx: &mut NodeContext, to: NodeId, lane: Lane, message: PeerMessage) {
         assert!(to != self.identity, "a node sent a message to itself");
         self.detector.on_sent(to, Traffic::of(&message), cx.now.time);
+        self.detector.await_answer(to, &message, cx.now.time);
         cx.output.send.push(Send { to, lane, message });
     }
 
@@ -313,7 +326,7 @@ impl Membership {
     /// which `is_needed` returns `true`. Returns the peers whose links were closed because they timed out.
     pub(crate) fn send_heartbeats(&mut self, cx: &mut NodeContext, is_needed: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
         let HeartbeatActions { heartbeats, hang_up, timed_out } =
-            self.detector.tick(cx.now.time, is_needed, &mut cx.counters, &mut cx.output.events);
+            self.detector.tick(cx.now.time, &is_needed, &mut cx.counters, &mut cx.output.events);
         for peer in hang_up {
             cx.counters.links_given_up += 1;
             cx.output.hang_up.push(peer);
@@ -322,8 +335,25 @@ impl Membership {
             cx.counters.heartbeats_sent += 1;
             self.send(cx, peer, Lane::Control, PeerMessage::Heartbeat);
         }
+        let mut probes = self.detector.tick_swim(cx, is_needed);
+        probes.retain(|(peer, _)| !timed_out.contains(peer));
+        self.send_probes(cx, probes);
         cx.output.hang_up.extend(&timed_out);
         timed_out
+    }
+
+    /// Handles a message of SWIM. These messages count as heartbeats.
+    pub(crate) fn on_swim(&mut self, cx: &mut NodeContext, from: NodeId, message: SwimMessage) {
+        cx.counters.heartbeats_received += 1;
+        let probes = self.detector.on_swim(cx, from, message, |node| self.topology.is_member(node));
+        self.send_probes(cx, probes);
+    }
+
+    fn send_probes(&mut self, cx: &mut NodeContext, probes: Vec<(NodeId, SwimMessage)>) {
+        for (peer, message) in probes {
+            cx.counters.heartbeats_sent += 1;
+            self.send(cx, peer, Lane::Control, PeerMessage::Swim(message));
+        }
     }
 
     /// Records durably that this node has caught up, and logs the event.

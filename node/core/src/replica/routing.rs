@@ -142,6 +142,7 @@ impl Replica {
         let of_other_policy = match message.bare() {
             _ if matches!(message, PeerMessage::InView { .. }) => true,
             PeerMessage::Heartbeat
+            | PeerMessage::Swim(_)
             | PeerMessage::Recovery(_)
             | PeerMessage::Dissemination(_)
             | PeerMessage::Metadata(_)
@@ -172,6 +173,10 @@ impl Replica {
         match message {
             PeerMessage::Heartbeat => {
                 self.membership.on_heartbeat(&mut self.node, from);
+                self.notify_if_departed(from);
+            }
+            PeerMessage::Swim(message) => {
+                self.membership.on_swim(&mut self.node, from, message);
                 self.notify_if_departed(from);
             }
             PeerMessage::Ring(message) => self.on_ring_message(from, message),

@@ -77,6 +77,9 @@ impl Replica {
         if self.node.config.reconciliation == Reconciliation::Rateless {
             counters.extend(self.repair.rateless_counters().named().map(|(name, count)| (name.into(), count)));
         }
+        if let Some(swim) = self.membership.swim_counters() {
+            counters.extend(swim.named().map(|(name, count)| (name.into(), count)));
+        }
         counters.insert("requests_in_work".into(), self.coordinator.in_flight() as u64);
 
         let (keys, state_digest) = match self.causal_store() {
@@ -138,7 +141,7 @@ impl Replica {
         if catching_up_from.is_empty() {
             catching_up_from.extend(self.repair.awaited_for_copies());
         }
-        let peers = self.membership.peer_statuses();
+        let peers = self.membership.reported_peer_statuses();
         let (keys, state_digest, merkle_roots, counters, overlay) = Default::default();
         StatusReport {
             node,

@@ -18,6 +18,7 @@ pub(crate) mod proximity;
 pub(crate) mod rateless;
 pub(crate) mod recovery;
 pub(crate) mod retirement;
+pub(crate) mod swim;
 pub(crate) mod version1;
 
 use alloc::boxed::Box;
@@ -31,6 +32,7 @@ use self::metadata::MetadataMessage;
 pub use self::rateless::{DifferingBucket, RangeGroup, RatelessReply, RatelessRequest};
 use self::recovery::{CrashVector, RecoveryMessage};
 use self::retirement::RetirementReport;
+use self::swim::SwimMessage;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, Version};
 use crate::ring::topology::{MemberMap, View};
@@ -170,6 +172,8 @@ pub enum PeerMessage {
     },
     /// A message about lost data. Since protocol version 2.
     Recovery(RecoveryMessage),
+    /// A probe of `detection: swim`, which travels like a heartbeat. Since protocol version 2.
+    Swim(SwimMessage),
 }
 
 /// The messages by which nodes converge on one membership view.
@@ -277,7 +281,7 @@ impl PeerMessage {
     /// Returns whether the message may be sent as an unordered datagram. The next such message
     /// replaces a lost one, and a retransmission would be out of date.
     pub fn may_be_lost(&self) -> bool {
-        matches!(self, PeerMessage::Heartbeat)
+        matches!(self, PeerMessage::Heartbeat | PeerMessage::Swim(_))
     }
 }
 

@@ -11,7 +11,7 @@ use crate::common::codec::CodecError;
 pub enum PeerProtocol {
     /// The protocol of the releases that negotiate no version.
     Version1,
-    /// Adds the messages for near neighbors, for the retirement of actors and for recoveries.
+    /// Adds the messages for near neighbors, for the retirement of actors, for recoveries and for SWIM.
     Version2,
 }
 

@@ -14,8 +14,8 @@
 //! A [`RetirementReport`] is an unrequested `Vouch` of [`ActorId::FLOOR`]. Its only vector holds the
 //! progress, with the step as the `life` of an actor.
 //!
-//! An answer loses its crash vector. A recovery message that was queued before the version was known is dropped,
-//! and a heartbeat takes its place.
+//! An answer loses its crash vector. A recovery or SWIM message that was queued before the version was known is
+//! dropped, and a heartbeat takes its place.
 
 use alloc::vec;
 
@@ -41,7 +41,7 @@ pub(super) fn downgrade(message: &PeerMessage) -> Option<PeerMessage> {
         }
         PeerMessage::Retirement(report) => Some(PeerMessage::Causal(encode_retirement(report))),
         PeerMessage::Answer { message, .. } => Some((**message).clone()),
-        PeerMessage::Recovery(_) => Some(PeerMessage::Heartbeat),
+        PeerMessage::Recovery(_) | PeerMessage::Swim(_) => Some(PeerMessage::Heartbeat),
         _ => None,
     }
 }
@@ -56,7 +56,8 @@ pub(super) fn upgrade(message: PeerMessage) -> Result<PeerMessage, CodecError> {
         PeerMessage::Dissemination(DisseminationMessage::Proximity(_))
         | PeerMessage::Retirement(_)
         | PeerMessage::Answer { .. }
-        | PeerMessage::Recovery(_) => Err(CodecError::Malformed),
+        | PeerMessage::Recovery(_)
+        | PeerMessage::Swim(_) => Err(CodecError::Malformed),
         message => Ok(message),
     }
 }

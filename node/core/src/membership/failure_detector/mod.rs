@@ -43,9 +43,12 @@
 //! The tolerated silence is either fixed or derived from earlier heartbeats
 //! (`detection: phi`, see [`phi`]). Phi accrual needs regular heartbeats, so it never rotates.
 //!
+//! With `detection: swim`, [`swim`] chooses the probes and decides when a dead peer is reported as down.
+//!
 //! This module does not publish its conclusions. Each node uses its own.
 
 mod phi;
+mod swim;
 #[cfg(test)]
 mod tests;
 
@@ -54,6 +57,8 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use self::phi::Arrivals;
+use self::swim::Swim;
+pub(crate) use self::swim::SwimCounters;
 use super::links::limits::IDLE_TIMEOUT_MS;
 use crate::api::io::{Event, Link};
 use crate::api::peer::PeerMessage;
@@ -91,7 +96,7 @@ pub(crate) enum Traffic {
 impl Traffic {
     pub(crate) fn of(message: &PeerMessage) -> Traffic {
         match message {
-            PeerMessage::Heartbeat => Traffic::Heartbeat,
+            PeerMessage::Heartbeat | PeerMessage::Swim(_) => Traffic::Heartbeat,
             _ => Traffic::Use,
         }
     }
@@ -167,6 +172,7 @@ pub(crate) struct FailureDetector {
     timeout_ms: u64,
     /// The suspicion level at which a peer is marked down. `None` selects the fixed timeout.
     phi_threshold: Option<u8>,
+    swim: Option<Box<Swim>>,
     last_tick: Time,
     pub(crate) planted: Planted,
 }
@@ -190,6 +196,7 @@ impl FailureDetector {
             interval_ms,
             timeout_ms,
             phi_threshold,
+            swim: None,
             last_tick,
             planted,
         }
@@ -298,6 +305,9 @@ impl FailureDetector {
         let Some(state) = self.peers.get_mut(&peer) else { return };
         state.last_heard_at = now;
         state.awaited_since = None;
+        if let Some(swim) = &mut self.swim {
+            swim.end_probe(peer);
+        }
         if traffic == Traffic::Heartbeat && self.phi_threshold.is_some() {
             state.arrivals.get_or_insert_default().on_heartbeat(now, self.interval_ms);
         }
@@ -336,12 +346,13 @@ impl FailureDetector {
 
     /// Records that a message is being sent to the member `peer`.
     pub(crate) fn on_sent(&mut self, peer: NodeId, traffic: Traffic, now: Time) {
+        let is_swim = self.swim.is_some();
         let Some(state) = self.watch_peer(peer) else { return };
         if traffic == Traffic::Use {
             state.last_used_at = now;
         }
         // A message that is sent at the instant of the peer's message is a reply, which needs no answer.
-        if state.last_heard_at != now {
+        if !is_swim && state.last_heard_at != now {
             state.awaited_since.get_or_insert(now);
         }
         if !state.linked && state.dialing_since.is_none() {
@@ -359,6 +370,10 @@ impl FailureDetector {
         events: &mut Vec<Event>,
     ) {
         let (forgets_idle_peers, planted, phi) = (self.forgets_idle_peers, self.planted, self.phi_threshold.is_some());
+        let is_reported = link == Link::Up || self.swim.is_none();
+        if let Some(swim) = self.swim.as_mut().filter(|_| link == Link::Up) {
+            swim.end_probe(peer);
+        }
         let Some(state) = self.watch_peer(peer) else { return };
 
         // The other end closes idle links, which is not a failure. Using half of the idle timeout
@@ -393,7 +408,9 @@ impl FailureDetector {
             }
         }
 
-        report_change(peer, state, link == Link::Up, counters, events);
+        if is_reported {
+            report_change(peer, state, link == Link::Up, counters, events);
+        }
     }
 
     /// Handles the heartbeat timer: marks silent peers down and forgets unneeded peers. The result
@@ -415,8 +432,12 @@ impl FailureDetector {
         if own_pause {
             counters.own_pauses += 1;
             counters.hit(CoverageProbe::OwnPause);
+            if let Some(swim) = &mut self.swim {
+                swim.on_own_pause();
+            }
         }
-        let probed = if self.rotates_probes { self.choose_probes(now, &is_needed) } else { Vec::new() };
+        let is_swim = self.swim.is_some();
+        let probed = if self.rotates_probes && !is_swim { self.choose_probes(now, &is_needed) } else { Vec::new() };
         self.last_tick = now;
 
         let mut round = HeartbeatActions::default();
@@ -455,14 +476,16 @@ impl FailureDetector {
                 if peer.alive && silence_ms > tolerated_silence_ms {
                     peer.alive = false;
                     counters.hit(CoverageProbe::SilentPeer);
-                    report_change(*id, peer, false, counters, events);
+                    if !is_swim {
+                        report_change(*id, peer, false, counters, events);
+                    }
                 }
 
                 if self.rotates_probes && !peer.alive && silence_ms > IDLE_TIMEOUT_MS {
                     round.timed_out.push(*id);
                     continue;
                 }
-                if self.rotates_probes && silence_ms < self.interval_ms / 2 && !probed.contains(id) {
+                if is_swim || (self.rotates_probes && silence_ms < self.interval_ms / 2 && !probed.contains(id)) {
                     continue;
                 }
 
@@ -481,7 +504,9 @@ impl FailureDetector {
                 peer.dialing_since = None;
                 peer.failed_at = Some(now);
                 counters.hit(CoverageProbe::TryFailed);
-                report_change(*id, peer, false, counters, events);
+                if !is_swim {
+                    report_change(*id, peer, false, counters, events);
+                }
             }
             if (peer.is_monitored() || !self.forgets_idle_peers)
                 && peer.last_probed_at.is_none_or(|last_probed_at| now.since_ms(last_probed_at) >= PROBE_INTERVAL_MS)

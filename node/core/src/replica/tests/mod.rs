@@ -14,6 +14,7 @@ mod planted;
 mod rateless;
 mod repair;
 mod single;
+mod swim;
 mod zones;
 
 use hearsay_soak as soak;

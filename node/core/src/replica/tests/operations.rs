@@ -265,7 +265,7 @@ fn changes_of(base: &ClusterConfig) -> Vec<(&'static str, ClusterConfig)> {
         hint_replay_per_s: [10],
         speculative_delay_ms: [Some(1)],
         speculative_percentile: [Some(50)],
-        detection: [Detection::Phi, Detection::Probes],
+        detection: [Detection::Phi, Detection::Probes, Detection::Swim],
         phi_threshold: [2],
         conflict: [if base.conflict == Conflict::Dcc { Conflict::Lww } else { Conflict::Dcc }],
         exchange_interval_ms: [0],

@@ -624,7 +624,6 @@ impl TestCluster {
     }
 
     /// Injects a message as if `from` had sent it.
-    #[cfg(feature = "planted-bugs")]
     pub(super) fn deliver(&mut self, from: NodeId, to: NodeId, message: PeerMessage) {
         self.schedule(0, ClusterEvent::Arrive { from, to, message });
     }
@@ -763,6 +762,7 @@ fn kind(message: &PeerMessage) -> &'static str {
         PeerMessage::ReadReply { .. } => "read_reply",
         PeerMessage::Sync(_) => "sync",
         PeerMessage::Recovery(_) => "recovery",
+        PeerMessage::Swim(_) => "swim",
         PeerMessage::StandInWrite { .. } => "stand_in_write",
         PeerMessage::StandInRead { .. } => "stand_in_read",
         PeerMessage::Merge { .. } => "merge",

@@ -175,6 +175,7 @@ fn sends(output: &Output) -> Vec<String> {
         PeerMessage::ReadReply { .. } => "reply",
         PeerMessage::Sync(_) => "sync",
         PeerMessage::Recovery(_) => "recovery",
+        PeerMessage::Swim(_) => "swim",
         PeerMessage::Answer { .. } => "answer",
         PeerMessage::Causal(_) | PeerMessage::Retirement(_) => "causal",
         PeerMessage::StandInWrite { .. } => "fallback write",
