@@ -54,6 +54,13 @@ impl SimulatedCluster {
         self.world.start(node);
     }
 
+    /// Drops all packets between two nodes, and restores a link that was broken before.
+    #[doc(hidden)]
+    pub fn break_link(&mut self, one: NodeId, other: NodeId) {
+        let [one, other] = [one, other].map(hearsay_faults::Endpoint::Node);
+        self.world.wire.block([(one, other), (other, one)].into());
+    }
+
     /// Advances virtual time by `milliseconds`.
     pub fn pass(&mut self, milliseconds: u64) {
         let until = self.world.now() + milliseconds * MILLISECOND;

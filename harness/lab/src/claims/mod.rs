@@ -38,6 +38,7 @@ pub const CLAIMS: &[Claim] = &[
     replication::rateless::CLAIM,
     gossip::near_neighbors::CLAIM,
     replication::visibility::CLAIM,
+    gossip::swim::CLAIM,
 ];
 
 /// A claim and the function that measures it.

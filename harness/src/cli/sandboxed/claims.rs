@@ -40,7 +40,7 @@ pub(crate) struct ClaimsArgs {
     /// The directory in which runs on real processes are stored
     #[arg(long, value_name = "DIR", default_value = "store")]
     store: PathBuf,
-    /// Enable this planted bug in every node (claims 4 to 13 and 19; see `hearsay planted`)
+    /// Enable this planted bug in every node (claims 4 to 13, 19 and 22; see `hearsay planted`)
     #[cfg(feature = "planted-bugs")]
     #[arg(long, value_name = "BUG", value_parser = hearsay_node::cli::bug_name)]
     plant: Option<String>,
