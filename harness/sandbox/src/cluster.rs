@@ -50,7 +50,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The maximum wait for a node to shut down gracefully.
 pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The largest cluster whose nodes have the priority of the harness.
-const FULL_PRIORITY_NODES_MAX: usize = 50;
+const FULL_PRIORITY_NODES_MAX: usize = 19;
 /// The amount by which the nice value of a node in a larger cluster exceeds that of the harness.
 const NICE_INCREMENT: i32 = 12;
 /// The time by which the kernel may delay the timers of such a node, so that several share one wake-up.

@@ -35,3 +35,13 @@ fn the_released_functions_refuse_a_restore_and_accept_everything_else() {
     let settings = sim::Settings::default();
     assert_eq!(sim::simulate(&frozen, settings).run_hash(), sim::v2::simulate(&successor, settings).run_hash());
 }
+
+#[test]
+fn the_released_loaders_keep_heartbeats_in_a_medium_cluster() {
+    let parse = |cluster: &str| {
+        let rest = "workload: {register: {}}\nphases: {warmup: 1s}";
+        campaign::parse("medium.yaml", &format!("campaign: medium\ncluster: {{{cluster}}}\n{rest}"))
+    };
+    assert_eq!(parse("nodes: 30").unwrap().cluster.detection, hearsay_core::Detection::Timeout);
+    assert!(parse("nodes: 30, detection: swim").unwrap_err().to_string().contains("`detection`"));
+}

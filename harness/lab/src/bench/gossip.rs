@@ -369,7 +369,8 @@ fn count_components(views: &Reports) -> usize {
 /// fails.
 pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, protocol_name: &str, scope: Scope) -> Result<Gossiped> {
     let text = format!(
-        "campaign: gossip\ncluster: {{nodes: {nodes}, replication: 3}}\nworkload: {{register: {{keys: 1, clients: 1, rate: 1, \
+        "campaign: gossip\ncluster: {{nodes: {nodes}, replication: 3, detection: timeout}}\n\
+         workload: {{register: {{keys: 1, clients: 1, rate: 1, \
          mix: {{read: 1}}, read_level: one, write_level: one}}}}\nphases: {{warmup: 1s}}\nexpect: {{convergence: any}}\n"
     );
     let campaign = campaign::internal::parse("gossip", &text).map_err(|mistakes| anyhow!("{mistakes}"))?;

@@ -51,6 +51,8 @@ pub struct Campaign {
     /// Whether `expect` was derived from the cluster's guarantees under these faults
     /// ([`crate::promises`]), because the file has no `expect` section.
     pub by_promise: bool,
+    /// Whether the cluster uses SWIM because of its size, and not because the file selects it.
+    pub is_swim_by_default: bool,
     /// A formatted warning for each key that has no effect.
     pub warnings: Vec<String>,
 }

@@ -1,6 +1,7 @@
 //! Tests that the settings of a campaign take effect in its nodes.
 
 use hearsay_checkers::Judgement;
+use hearsay_core::internal::Detection;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
 use hearsay_plan::campaign::internal::{Campaign, expects_less, parse};
@@ -52,4 +53,25 @@ fn a_small_retention_loses_the_broadcasts_of_a_partition() {
         assert_eq!(is_lost, loses, "{}", render(&report));
         assert_eq!(expects_less(&campaign).is_empty(), loses, "the guarantees must follow the retention");
     }
+}
+
+#[test]
+fn a_medium_cluster_uses_swim_unless_it_needs_heartbeats() {
+    let fault = "crash: {nodes: one, for: 6s}";
+    let register = "{register: {rate: 50}}";
+    for (cluster, workload, expected) in [
+        ("nodes: 19", register, Detection::Timeout),
+        ("nodes: 20", register, Detection::Swim),
+        ("nodes: 50", register, Detection::Swim),
+        ("nodes: 51", register, Detection::Timeout),
+        ("nodes: 20, detection: timeout", register, Detection::Timeout),
+        ("nodes: 20, sloppy: true", register, Detection::Timeout),
+        ("nodes: 20, dissemination: {}", register, Detection::Timeout),
+        ("nodes: 20", "{membership: {}}", Detection::Timeout),
+    ] {
+        assert_eq!(campaign(cluster, workload, fault).cluster.detection, expected, "{cluster}, {workload}");
+    }
+
+    let report = run(&campaign("nodes: 20", register, fault));
+    assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
 }

@@ -2,16 +2,20 @@
 
 use hearsay_core::NodeId;
 use hearsay_core::dissemination::{DisseminationConfig, MembershipKind};
-use hearsay_core::internal::{ClusterConfig, SETTINGS, SettingValues};
+use hearsay_core::internal::{ClusterConfig, Detection, SETTINGS, SettingValues};
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, show_ms};
+use hearsay_workloads::internal::WorkloadSpec;
 
 use super::gossip::read_dissemination;
 use crate::bounds::PROCESSES_MAX;
 use crate::campaign::keys::cluster::CLUSTER_KEYS;
+use crate::campaign::types::Campaign;
 use crate::diagnostic::Diagnostic;
 
 /// The sizes at which real nodes crowd one machine, so that each gets fewer peers by default.
 const CROWDED_NODES: std::ops::RangeInclusive<u16> = 125..=PROCESSES_MAX;
+/// The sizes at which heartbeats between all pairs of nodes would use much of one machine.
+const SWIM_NODES: std::ops::RangeInclusive<u16> = 20..=50;
 
 /// Returns the default heartbeat interval for a cluster of this size. In a large cluster on one machine,
 /// each node has dozens of peers, and their heartbeats alone would saturate the machine.
@@ -38,6 +42,28 @@ fn default_config(nodes: u16, dissemination: Option<DisseminationConfig>) -> Clu
         heartbeat_timeout_ms: base.heartbeat_timeout_ms.max(3 * heartbeat_interval_ms),
         dissemination,
         ..base
+    }
+}
+
+/// Selects SWIM for a medium cluster whose `cluster` section has no `detection`.
+///
+/// HyParView already limits the heartbeats. Sloppy quorums and the `membership` workload depend on the
+/// time until every node notices a failure, which is shorter with heartbeats.
+pub(super) fn default_to_swim(campaign: &mut Campaign, section: Option<&Node>) {
+    let (fewest, most) = campaign.swarm.nodes.unwrap_or((campaign.nodes(), campaign.nodes()));
+    let is_medium = [fewest, campaign.nodes(), most].iter().all(|nodes| SWIM_NODES.contains(nodes));
+    let needs_heartbeats = campaign.cluster.sloppy
+        || campaign.swarm.sloppy.contains(&true)
+        || matches!(campaign.workload, WorkloadSpec::Membership(_));
+    if campaign.subject.is_some() || !is_medium || needs_heartbeats || !campaign.cluster.is_full_mesh(most.into()) {
+        return;
+    }
+
+    // `read_cluster` has already reported the errors of this section.
+    let fields = section.and_then(|node| Reader::default().section(node, "cluster", CLUSTER_KEYS));
+    if fields.is_some_and(|fields| fields.get("detection").is_none()) {
+        campaign.cluster.detection = Detection::Swim;
+        campaign.is_swim_by_default = true;
     }
 }
 

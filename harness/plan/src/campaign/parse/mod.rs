@@ -28,7 +28,7 @@ use hearsay_core::internal::ClusterConfig;
 use hearsay_workloads::internal::{Setting, WorkloadSpec};
 use hearsay_workloads::{ASSERTIONS, Expectation, OPERATIONS_MAX, RESTARTS};
 
-use self::cluster::read_cluster;
+use self::cluster::{default_to_swim, read_cluster};
 use self::faults::read_faults;
 use self::ring::check_ring;
 use self::subject::{
@@ -176,7 +176,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         workload_settings::default_cold_keys(&mut workload, expect.as_ref()?, &phases.as_ref()?.0);
     }
 
-    Some(Campaign {
+    let mut campaign = Campaign {
         name: name?,
         about: about?,
         subject: match subject {
@@ -197,8 +197,11 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         limits: limits?,
         log_patterns,
         by_promise,
+        is_swim_by_default: false,
         warnings: Vec::new(),
-    })
+    };
+    default_to_swim(&mut campaign, fields.get("cluster"));
+    Some(campaign)
 }
 
 /// The system under test. A part that is invalid is `None`.

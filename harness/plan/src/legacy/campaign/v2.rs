@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use hearsay_core::internal::Detection;
 use hearsay_core::{ClusterConfig, NodeId};
 use hearsay_workloads::{Expectation, WorkloadSpec};
 
@@ -94,6 +95,7 @@ impl From<Campaign> for current::Campaign {
             limits,
             log_patterns,
             by_promise,
+            is_swim_by_default: false,
             warnings,
         }
     }
@@ -115,7 +117,7 @@ impl TryFrom<current::Campaign> for Campaign {
             name,
             about,
             subject,
-            cluster,
+            mut cluster,
             mut zones,
             disk,
             disk_failure,
@@ -127,8 +129,13 @@ impl TryFrom<current::Campaign> for Campaign {
             limits,
             log_patterns,
             by_promise,
+            is_swim_by_default,
             warnings,
         } = value;
+        // The released types keep the default of their release.
+        if is_swim_by_default {
+            cluster.detection = Detection::Timeout;
+        }
         let cluster = freeze_cluster(cluster, &mut zones)?;
         Ok(Campaign {
             name,
