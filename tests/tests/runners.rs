@@ -223,6 +223,52 @@ fn maven_reports_its_tests() {
     );
 }
 
+#[test]
+fn a_gradle_build_without_the_init_script_must_replace_every_report() {
+    require!(python);
+    let report = "<testsuite><testcase name='pays'/></testsuite>";
+    let place = workspace(&[("gradle.sh", "cp old.xml new.xml"), ("old.xml", report)]);
+    write_campaign(&place, json!({"check": ["sh", "gradle.sh"], "check_results": "*.xml"}));
+    place.run(&["run", "campaign.yaml"]).expect_code(2).expect_output("`cleanTest`");
+}
+
+#[test]
+fn rspec_and_prove_report_their_summaries() {
+    require!(python);
+    if !skip::require_tool("rspec", "ruby-rspec") || !skip::require_tool("prove", "perl") {
+        return;
+    }
+    let suite = "RSpec.describe('shop') do
+        it('good') { puts '', '1 example, 1 failure' }
+        it('bad') { raise 'charged twice' }
+        xit('skip') {}
+    end";
+    let failure = "rspec failed: 1 example, 1 failure";
+    expect_results(
+        &[
+            ("a.rb", suite),
+            ("broken", "("),
+            ("good.t", "use Test::More tests => 1; pass"),
+            ("bad.t", "use Test::More tests => 1; fail"),
+            ("skip.t", "use Test::More tests => 1; SKIP: { skip 'no database', 1 }"),
+        ],
+        None,
+        &[
+            ("rspec a.rb -e good", "1 passed"),
+            ("rspec a.rb -e bad | cat", failure),
+            ("rspec a.rb -e bad; rspec a.rb -e skip", failure),
+            ("rspec a.rb -e skip", "0 passed"),
+            ("rspec a.rb -e absent", "0 passed"),
+            ("rspec broken", "error: `rspec` reported an error"),
+            ("rspec a.rb -e skip --format json", "error: `rspec` printed no summary"),
+            ("prove good.t skip.t", "1 passed"),
+            ("prove bad.t broken", "prove failed"),
+            ("prove skip.t", "0 passed"),
+            ("prove good.t broken", "error: `prove` reported an error"),
+        ],
+    );
+}
+
 const JS_SUITE: &str = "test('bad', () => { throw new Error('charged twice') });
     test('good', () => {});
     test.skip('skip', () => {});
@@ -284,6 +330,7 @@ fn vitest_and_bats_report_their_tests() {
         &[
             ("suite.test.js", JS_SUITE),
             ("broken.test.js", "import 'absent'"),
+            ("other.xml", "<testsuite><testcase name='pays'><failure>lost</failure></testcase></testsuite>"),
             ("a.bats", script),
             ("setup.bats", &format!("setup() {{\nfalse\n}}\n{script}")),
             ("b.bats", &format!("load absent\n{script}")),
@@ -293,6 +340,8 @@ fn vitest_and_bats_report_their_tests() {
             ("vitest run --globals suite -t good", "1 passed"),
             ("vitest run --globals suite -t bad", "suite.test.js > bad failed: charged twice"),
             ("vitest run --globals suite -t pays", "error: `suite.test.js > fixture > pays`"),
+            ("vitest run --globals suite -t pays --reporter=junit --outputFile={junit}", "error: `suite.test.js > fix"),
+            ("vitest run --globals suite -t pays; cp other.xml {junit}", "pays failed: lost"),
             ("vitest run broken", "error: `broken.test.js`"),
             ("bats -f good a.bats", "1 passed"),
             ("bats a.bats", "bad failed"),

@@ -8,7 +8,8 @@ use serde_json::Value;
 use super::table::Runner;
 
 /// The programs that run their remaining arguments.
-const WRAPPERS: [&str; 9] = ["env", "exec", "nice", "nohup", "stdbuf", "time", "timeout", "npx", "cross-env"];
+const WRAPPERS: [&str; 11] =
+    ["env", "exec", "nice", "nohup", "stdbuf", "time", "timeout", "npx", "bunx", "php", "cross-env"];
 /// The programs that do so after `run`.
 const PYTHON_TOOLS: [&str; 6] = ["uv", "poetry", "pipenv", "pdm", "hatch", "coverage"];
 const DIRECTORY_OPTIONS: [&str; 6] = ["-C", "--chdir", "--prefix", "--cwd", "--dir", "--directory"];
@@ -45,10 +46,34 @@ impl Invocation {
             _ => self.operands().get(..1).unwrap_or_default(),
         };
         // Gradle excludes the task after `-x`.
-        let is_excluded = |action: &str| self.program.starts_with("gradle") && self.values("-x").any(|it| it == action);
-        let is_action = |word: &String| runner.actions.contains(&word.as_str()) && !is_excluded(word);
+        let is_excluded = |action: &str| self.is_gradle() && self.values("-x").any(|it| it == action);
+        let is_action = |word: &String| {
+            // A task of Gradle can have the path of its module.
+            let action = word.rsplit(':').next().filter(|_| self.is_gradle()).unwrap_or(word);
+            runner.actions.contains(&action) && !is_excluded(word)
+        };
         let has_action = runner.actions.is_empty() || candidates.iter().any(is_action);
         runner.programs.contains(&self.program.as_str()) && has_action
+    }
+
+    pub(super) fn is_gradle(&self) -> bool {
+        ["gradle", "gradlew"].contains(&self.program.as_str())
+    }
+
+    /// Makes `option` the first argument of this command, and returns whether `words` contain the command.
+    pub(super) fn insert_option(&self, words: &mut Vec<String>, option: &str) -> bool {
+        let start = words.len().saturating_sub(self.arguments.len());
+        if words.ends_with(&self.arguments) && words[..start].last().is_some_and(|it| it.ends_with(&self.program)) {
+            words.insert(start, option.to_owned());
+            return true;
+        }
+
+        // In shell code, the first argument distinguishes the command from a path, as in `chmod +x gradlew`.
+        let Some(first) = self.arguments.first() else { return false };
+        let command = format!("{} {first}", self.program);
+        let extended = format!("{} {option} {first}", self.program);
+        words.iter_mut().for_each(|word| *word = word.replace(&command, &extended));
+        words.iter().any(|word| word.contains(&extended))
     }
 
     /// Returns the directory of the project that a build tool builds.
@@ -99,6 +124,7 @@ pub(super) fn invocations(words: &[String], directory: &Path) -> Vec<Invocation>
             (_, [action, rest @ ..]) if PYTHON_TOOLS.contains(&program) && action == "run" => {
                 pending.push((skip_options(rest, &mut inner).to_vec(), inner));
             }
+            ("bundle", [action, rest @ ..]) if action == "exec" => pending.push((rest.to_vec(), inner)),
             _ if WRAPPERS.contains(&program) || (program.starts_with("python") && last_option == "-m") => {
                 pending.push((operands.to_vec(), inner));
             }

@@ -10,12 +10,22 @@ use serde_json::Value;
 
 use super::events::{Events, Kind};
 
+/// The names under which Gradle reports an exception outside the tests of a class.
+const JAVA_FIXTURE_CASES: [&str; 3] = ["initializationError", "executionError", "classMethod"];
+/// The methods of JUnit 4 and 5 that call the fixtures of a test.
+const JAVA_FIXTURE_FRAMES: [&str; 4] =
+    [".RunBefores.invokeMethod(", ".RunAfters.invokeMethod(", ".invokeBeforeEachMethods(", ".invokeAfterEachMethods("];
+/// Parts of the class names of failed assertions.
+const JAVA_ASSERTIONS: [&str; 3] = ["Assert", "ComparisonFailure", "MultipleFailuresError"];
+
 /// Reads a JUnit document. Dialects differ in their attributes, so only the test cases are read.
 pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<()> {
     let mut reader = Reader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
     let mut open = Vec::new();
     let mut test = String::new();
+    let mut name = String::new();
+    let mut is_hook_error = false;
     let mut suite = String::new();
     let mut groups = BTreeSet::new();
     let mut is_group = false;
@@ -28,9 +38,14 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                     Some(literal) => literal.trim_end_matches("]]>").into(),
                     None => unescape(body.trim()).unwrap_or(body.trim().into()),
                 };
-                let kind =
-                    if element.local_name().as_ref() == b"failure" && !is_group { Kind::Failed } else { Kind::Error };
-                events.add(kind, &test, &format!("{}\n{details}", attribute(&element, "message")?));
+                let message = format!("{}\n{details}", attribute(&element, "message")?);
+                // A case can have several failures, of which a hook reports the first.
+                is_hook_error |= events.has_hook_error(&name, &message);
+                let is_error =
+                    element.local_name().as_ref() == b"error" || is_group || is_java_fixture_error(&name, &details);
+                if !is_hook_error {
+                    events.add(if is_error { Kind::Error } else { Kind::Failed }, &test, &message);
+                }
                 result = None;
             }
             Event::Start(element) => {
@@ -40,15 +55,18 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                         suite = attribute(&element, "name")?;
                         test.clone_from(&suite);
                         groups.clear();
+                        name.clone_from(&suite);
+                        is_hook_error = false;
                     }
                     b"testcase" => {
                         let class = attribute(&element, "classname")?;
-                        let name = attribute(&element, "name")?;
+                        name = attribute(&element, "name")?;
+                        is_hook_error = false;
                         // Vitest reports a file that it cannot load, or a group whose setup failed, as a test.
                         groups.extend(name.match_indices(" > ").map(|(end, _)| name[..end].to_owned()));
                         is_group = groups.contains(&name) || (class == name && name == suite && name.contains('.'));
                         let is_qualified = class.is_empty() || class == name;
-                        test = if is_qualified { name } else { format!("{class}.{name}") };
+                        test = if is_qualified { name.clone() } else { format!("{class}.{name}") };
                         let is_disabled = ["notrun", "disabled", "skipped"].contains(&&*attribute(&element, "status")?);
                         result = Some(if is_disabled { Kind::Skipped } else { Kind::Passed });
                     }
@@ -68,6 +86,15 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
             _ => {}
         }
     }
+}
+
+/// Returns whether a fixture threw an exception other than a failed assertion. Gradle reports both as failures.
+fn is_java_fixture_error(case: &str, trace: &str) -> bool {
+    // If the test itself failed, the exception of a later fixture is suppressed.
+    let own_frames = trace.split("\tSuppressed: ").next().unwrap_or_default();
+    let is_fixture = JAVA_FIXTURE_CASES.contains(&case) || JAVA_FIXTURE_FRAMES.iter().any(|it| own_frames.contains(it));
+    let mut classes = trace.split("\nCaused by: ").filter_map(|cause| cause.split([':', '\n']).next());
+    is_fixture && trace.contains("\n\tat ") && !classes.any(|class| JAVA_ASSERTIONS.iter().any(|it| class.contains(it)))
 }
 
 fn attribute(element: &BytesStart<'_>, name: &str) -> quick_xml::Result<String> {

@@ -6,7 +6,7 @@ use hearsay_engine::facts::{Ending, FailedTest, TestResults};
 
 use super::commands::Invocation;
 use super::events::{Event, Events, Kind};
-use super::table::{OnSignal, Report, Runner};
+use super::table::{OnSignal, Runner};
 
 /// The exit codes that runners use both for a failed test and for their own errors.
 const AMBIGUOUS_CODES: [i32; 2] = [1, 101];
@@ -34,8 +34,7 @@ impl Ended<'_> {
         let has_results = events.has(Kind::Suite) || events.has(Kind::Load);
         let is_cut_short =
             self.ending == Ending::Stopped && runners.iter().any(|it| it.on_signal == OnSignal::LosesResults);
-        let needs_results = is_cut_short || runners.iter().any(|runner| runner.report != Report::ExitCode);
-        let tests = (has_results || needs_results).then(|| self.results(events));
+        let tests = (has_results || !runners.is_empty()).then(|| self.results(events));
         let answers_signal = |code| runners.iter().any(|runner| runner.on_signal == OnSignal::Exits(code));
         let ending = match self.ending {
             Ending::Exited(code) if self.is_signalled && answers_signal(code) => Ending::Stopped,
@@ -102,8 +101,8 @@ impl Ended<'_> {
         // Locust's own test is that no request fails.
         let has_only_successes = events.has(Kind::RequestPassed) && !events.has(Kind::RequestFailed);
         TestResults {
-            passed: events.of(Kind::Passed).count() as u64 + u64::from(has_only_successes),
-            skipped: events.of(Kind::Skipped).count() as u64,
+            passed: events.of(Kind::Passed).count() as u64 + events.unnamed_passes + u64::from(has_only_successes),
+            skipped: events.of(Kind::Skipped).count() as u64 + events.unnamed_skips,
             failed: events.of(Kind::Failed).filter(|_| !is_excluded).take(FAILED_TESTS_MAX).map(failure).collect(),
             generates_load: events.has(Kind::Load) && !events.has(Kind::Suite),
         }
@@ -125,7 +124,7 @@ impl Ended<'_> {
         // A script can go on after its tests, and a load generator can choose its exit code.
         let has_own_code = events.has(Kind::RequestPassed) || (runners.is_empty() && events.has(Kind::Passed));
         let is_silent = !events.has(Kind::Suite) && !events.has(Kind::Load);
-        let key = if self.is_check { "check_results" } else { "run_results" };
+        let key = self.results_key();
         if code != 0 {
             let crash = events.of(Kind::Crashed).next().map(|crash| format!(" ({})", first_line(&crash.message)));
             (!has_own_code)
@@ -142,6 +141,19 @@ impl Ended<'_> {
             (events.has(Kind::RequestFailed) && !events.has(Kind::RequestPassed))
                 .then(|| "every request failed".to_owned())
         }
+    }
+
+    /// Returns the reason why a runner without a summary has no result.
+    pub(super) fn missing_summary(&self, program: &str) -> String {
+        format!(
+            "`{program}` printed no summary, so it may not have found or loaded tests. If it has a custom formatter, \
+             let it write JUnit XML to `{{junit}}`, or set `{}: exit-code`",
+            self.results_key()
+        )
+    }
+
+    fn results_key(&self) -> &'static str {
+        if self.is_check { "check_results" } else { "run_results" }
     }
 
     fn lists(&self, code: i32) -> bool {

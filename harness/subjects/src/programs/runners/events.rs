@@ -53,6 +53,9 @@ pub(super) struct Events {
     by_kind: BTreeMap<Kind, BTreeMap<String, Event>>,
     /// The end of the last process that had a hook.
     pub(super) last_exit: Option<Event>,
+    /// The passed tests that a summary only counts.
+    pub(super) unnamed_passes: u64,
+    pub(super) unnamed_skips: u64,
 }
 
 impl Events {
@@ -77,6 +80,16 @@ impl Events {
 
     pub(super) fn of(&self, kind: Kind) -> impl Iterator<Item = &Event> {
         self.by_kind.get(&kind).into_iter().flat_map(BTreeMap::values)
+    }
+
+    /// Returns whether a hook has reported this failure of a JUnit case as an error.
+    pub(super) fn has_hook_error(&self, case: &str, message: &str) -> bool {
+        // Only hooks report times. They qualify names differently, so the message must match too.
+        self.of(Kind::Error).any(|error| {
+            error.time.is_some()
+                && error.name.ends_with(case)
+                && message.contains(error.message.lines().next().unwrap_or_default())
+        })
     }
 
     pub(super) fn has_unfinished(&self) -> bool {

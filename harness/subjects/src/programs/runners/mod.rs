@@ -3,8 +3,8 @@
 //! ```text
 //! table.rs      the known runners: their options, their reports and their response to SIGTERM
 //! commands.rs   finds the runner in a command
-//! hooks/        the files that Python, Node.js and Go load in order to report events
-//! streams.rs, documents.rs  convert the other reports to events
+//! hooks/        the files that Python, Node.js and Go load in order to report events, and a script for Gradle
+//! streams.rs, documents.rs, summaries.rs  convert the other reports to events
 //! ending.rs     classifies a process by its events and its exit code
 //! ```
 
@@ -13,6 +13,7 @@ mod documents;
 mod ending;
 mod events;
 mod streams;
+mod summaries;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -34,7 +35,7 @@ pub(super) use events::without_colors;
 use events::{Events, Kind};
 use table::{HOOK_OPTIONS, OnSignal, Report, Runner, runners};
 
-const HOOKS: [(&str, &str); 8] = [
+const HOOKS: [(&str, &str); 9] = [
     ("sitecustomize.py", include_str!("hooks/sitecustomize.py")),
     ("preload.cjs", include_str!("hooks/preload.cjs")),
     ("report.cjs", include_str!("hooks/report.cjs")),
@@ -43,6 +44,7 @@ const HOOKS: [(&str, &str); 8] = [
     ("node-test.cjs", include_str!("hooks/node-test.cjs")),
     ("vitest.cjs", include_str!("hooks/vitest.cjs")),
     ("go-exec.sh", include_str!("hooks/go-exec.sh")),
+    ("init.gradle", include_str!("hooks/init.gradle")),
 ];
 const K6_SUMMARY: &str = "K6_SUMMARY_EXPORT";
 /// The depth to which the modules of a project are searched.
@@ -94,6 +96,8 @@ pub(super) struct Collector<'a> {
     old_reports: BTreeMap<PathBuf, Option<SystemTime>>,
     /// The command, and the text of the shell scripts that it names.
     code: String,
+    /// Whether Gradle runs without the script that makes it repeat its tests.
+    may_reuse_results: bool,
 }
 
 impl<'a> Collector<'a> {
@@ -131,7 +135,17 @@ impl<'a> Collector<'a> {
         let paths = words.iter().flat_map(|word| word.split([' ', ';'])).map(|word| directories.working.join(word));
         let code = Vec::from_iter(words.iter().cloned().chain(paths.filter_map(|path| shell_script(&path)))).join("\n");
         let k6_summary = directories.results.join("k6.json");
-        Ok(Collector { directories, commands, runners, id, patterns, k6_summary, old_reports: BTreeMap::new(), code })
+        Ok(Collector {
+            directories,
+            commands,
+            runners,
+            id,
+            patterns,
+            k6_summary,
+            old_reports: BTreeMap::new(),
+            code,
+            may_reuse_results: false,
+        })
     }
 
     /// Returns whether SIGTERM could discard the failure of a test.
@@ -142,7 +156,7 @@ impl<'a> Collector<'a> {
     /// Adds the options of the hooks and the runners to the variables that the process sets or has `inherited`.
     pub(super) fn configure(
         &mut self,
-        words: &mut [String],
+        words: &mut Vec<String>,
         environment: &mut BTreeMap<String, String>,
         inherited: impl Fn(&str) -> Option<String>,
     ) {
@@ -156,10 +170,18 @@ impl<'a> Collector<'a> {
         let reports = self.junit_files().into_iter().chain([self.k6_summary.clone()]);
         self.old_reports = reports.map(|path| (path.clone(), modified(&path))).collect();
 
+        // No variable can name an init script.
+        let init_script = format!("--init-script={}/init.gradle", self.directories.hooks.display());
+        let builds = self.commands.iter().filter(|it| it.is_gradle());
+        let inserted = Vec::from_iter(builds.map(|build| build.insert_option(words, &init_script)));
+        self.may_reuse_results = inserted.contains(&false) || (inserted.is_empty() && self.code.contains("gradle"));
+
         let mut variables = vec![
             ("HEARSAY_RESULTS", self.directories.results.display().to_string()),
             (K6_SUMMARY, self.k6_summary.display().to_string()),
         ];
+        variables
+            .extend(self.runners.iter().filter_map(|it| it.variable).map(|(name, value)| (name, value.to_owned())));
         for (name, options) in HOOK_OPTIONS.into_iter().chain(self.runners.iter().filter_map(|runner| runner.options)) {
             // The permission model of Node.js refuses to load the hook.
             if name == "NODE_OPTIONS"
@@ -188,6 +210,15 @@ impl<'a> Collector<'a> {
         let mut events = Events::default();
         let is_new = |path: &PathBuf| self.old_reports.get(path) != Some(&modified(path));
         let mut reports = self.junit_files();
+        if self.may_reuse_results
+            && let Some(old) = reports.iter().find(|path| !is_new(path))
+        {
+            let old = old.strip_prefix(self.directories.working).unwrap_or(old).display();
+            let reason = format!(
+                "Gradle may have skipped tests that were up to date. Run `cleanTest` first, or delete the old report {old}"
+            );
+            events.add(Kind::Error, "", &reason);
+        }
         reports.push(self.k6_summary.clone());
         reports.retain(is_new);
         reports.extend(fs::read_dir(&self.directories.results).into_iter().flatten().flatten().map(|it| it.path()));
@@ -215,7 +246,14 @@ impl<'a> Collector<'a> {
                 Report::Libtest => streams::read_libtest(ended.output, &mut events),
                 Report::Tap => streams::read_tap(ended.output, !ended.is_signalled, &mut events),
                 Report::Go => streams::read_go_packages(ended.output, &mut events),
-                Report::Hook | Report::BuildFiles(_) | Report::Junit | Report::ExitCode => {}
+                Report::Summary(format) => {
+                    let program = runner.programs[0];
+                    let starts = self.commands.iter().filter(|command| command.runs(runner)).count();
+                    if !format.read(program, starts, ended.output, &mut events) {
+                        events.add(Kind::Error, "", &ended.missing_summary(program));
+                    }
+                }
+                Report::Hook | Report::BuildFiles(_) | Report::Junit => {}
             }
         }
 

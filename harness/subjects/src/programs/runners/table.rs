@@ -2,8 +2,10 @@
 
 use hearsay_workloads::internal::ResultSource;
 
+use super::summaries::{self, Format};
+
 /// The place in which a runner reports its results.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum Report {
     /// The directory of results, which is read for every program.
     Hook,
@@ -14,8 +16,8 @@ pub(super) enum Report {
     /// The JUnit files that match this pattern in any module of the project.
     BuildFiles(&'static str),
     Junit,
-    /// Only the exit code is known, unless the campaign names a report.
-    ExitCode,
+    /// The counts at the end of the output.
+    Summary(Format),
 }
 
 /// The effect of SIGTERM on a runner.
@@ -40,6 +42,8 @@ pub(super) struct Runner {
     /// A variable, and the options that enable the report and disable caching. `{hooks}` is the directory of the
     /// hooks, and `{id}` identifies the process.
     pub(super) options: Option<(&'static str, &'static str)>,
+    /// A variable, and the value that the report needs.
+    pub(super) variable: Option<(&'static str, &'static str)>,
     pub(super) report: Report,
     pub(super) on_signal: OnSignal,
 }
@@ -52,13 +56,13 @@ pub(super) const HOOK_OPTIONS: [(&str, &str); 3] = [
 ];
 
 const fn runner(source: ResultSource, programs: &'static [&'static str], actions: &'static [&'static str]) -> Runner {
-    Runner { source, programs, actions, options: None, report: Report::Hook, on_signal: OnSignal::Dies }
+    Runner { source, programs, actions, options: None, variable: None, report: Report::Hook, on_signal: OnSignal::Dies }
 }
 
-pub(super) fn runners() -> [Runner; 16] {
+pub(super) fn runners() -> [Runner; 24] {
     use ResultSource::{Auto, Cargo, Go, Jest, Junit, K6, Locust, Maven, Node, Pytest, Tap, Unittest};
-    let other = |programs, actions| Runner {
-        report: Report::ExitCode,
+    let summarized = |programs, actions, format| Runner {
+        report: Report::Summary(format),
         on_signal: OnSignal::LosesResults,
         ..runner(Auto, programs, actions)
     };
@@ -92,7 +96,18 @@ pub(super) fn runners() -> [Runner; 16] {
         Runner { on_signal: OnSignal::Exits(105), ..runner(K6, &["k6"], &["run"]) },
         Runner { report: Report::Tap, ..runner(Tap, &["bats"], &[]) },
         Runner { report: Report::Junit, on_signal: OnSignal::LosesResults, ..runner(Junit(String::new()), &[], &[]) },
-        other(&["ava", "prove", "rspec", "phpunit", "ctest"], &[]),
-        other(&["dotnet", "mix", "deno", "bun", "playwright"], &["test"]),
+        Runner { variable: Some(("HARNESS_VERBOSE", "1")), ..summarized(&["prove"], &[], summaries::PROVE) },
+        summarized(&["ava"], &[], summaries::AVA),
+        summarized(&["rspec"], &[], summaries::RSPEC),
+        summarized(&["phpunit"], &[], summaries::PHPUNIT),
+        summarized(&["ctest"], &[], summaries::CTEST),
+        Runner {
+            variable: Some(("DOTNET_CLI_UI_LANGUAGE", "en")),
+            ..summarized(&["dotnet"], &["test"], summaries::DOTNET)
+        },
+        summarized(&["mix"], &["test"], summaries::MIX),
+        summarized(&["deno"], &["test"], summaries::DENO),
+        summarized(&["bun"], &["test"], summaries::BUN),
+        summarized(&["playwright"], &["test"], summaries::PLAYWRIGHT),
     ]
 }

@@ -131,3 +131,68 @@ fn a_later_test_binary_does_not_hide_one_that_exited_early() {
     streams::read_libtest(output, &mut events);
     assert!(events.has(Kind::Passed) && events.has_unfinished());
 }
+
+/// Returns the numbers of passed and skipped tests in the summaries of `program`, and its problem.
+fn counts(program: &str, output: &str) -> String {
+    let runner = runners().into_iter().find(|runner| runner.programs == [program]).unwrap();
+    let Report::Summary(format) = runner.report else { panic!("{program} has no summary") };
+    let mut events = Events::default();
+    assert!(format.read(program, 1, output, &mut events), "{output}");
+    let problem = [(Kind::Failed, " failed"), (Kind::Error, " error")].into_iter().find(|(kind, _)| events.has(*kind));
+    format!("{} {}{}", events.unnamed_passes, events.unnamed_skips, problem.map_or("", |(_, word)| word))
+}
+
+#[test]
+fn only_the_last_summary_counts() {
+    let samples = include_str!("summaries.txt");
+    for sample in samples.split("### ").skip(1) {
+        let (heading, output) = sample.split_once('\n').unwrap();
+        let (program, expected) = heading.split_once(' ').unwrap();
+        // `dotnet test` hides the output of tests, and prints a summary for each project.
+        let logged = if program == "dotnet" { "" } else { samples };
+        assert_eq!(counts(program, &format!("{logged}\n{output}")), expected, "{sample}");
+    }
+}
+
+#[test]
+fn summaries_cover_several_projects_and_versions() {
+    for (program, output, expected) in [
+        ("mix", "==> a\n1 test, 1 failure\n==> b\n1 doctest, 2 tests, 0 failures, 1 excluded\n", "2 1 failed"),
+        ("mix", "Result: 2/3 passed (1/1 doctest, 1/2 tests), 1 skipped\nFailed: 1 test\n", "2 1 failed"),
+        ("mix", "Result: 0 tests, 1 skipped\n", "0 1"),
+        ("dotnet", "Failed!  - Failed: 1, Passed: 1\nPassed!  - Failed: 0, Passed: 2\n", "3 0 failed"),
+        ("dotnet", "Test run summary: Failed!\n  total: 2\n  failed: 1\n  succeeded: 1\n  skipped: 0\n", "1 0 failed"),
+    ] {
+        assert_eq!(counts(program, output), expected, "{output}");
+    }
+}
+
+#[test]
+fn gradle_gets_its_init_script() {
+    for (command, expected) in [
+        ("env A=1 ./gradlew test", "env A=1 ./gradlew -I test"),
+        ("sh -c 'cd gradle && gradle test; gradle test'", "sh -c 'cd gradle && gradle -I test; gradle -I test'"),
+    ] {
+        let mut command = words(command);
+        for build in invocations(&command, Path::new(".")) {
+            assert!(build.insert_option(&mut command, "-I"));
+        }
+        assert_eq!(command, words(expected));
+    }
+}
+
+#[test]
+fn a_java_fixture_fails_only_by_an_assertion() {
+    for (case, trace, expected) in [
+        ("initializationError", "IOException: Assertion\n\tat T.open()", "Error"),
+        ("classMethod", "java.lang.AssertionError\n\tat T.open()", "Failed"),
+        ("executionError", "IOException\n\tat T.close()\nCaused by: org.junit.ComparisonFailure: 1", "Failed"),
+        ("pays", "IOException\n\tat statements.RunBefores.invokeMethod()", "Error"),
+        ("pays", "IOException\n\tat statements.RunBefores.evaluate()", "Failed"),
+        ("pays", "IOException\n\tat T.pays()\n\tSuppressed: E\n\t\tat D.invokeAfterEachMethods()", "Failed"),
+    ] {
+        let text = format!("<testcase name='{case}'><failure>{trace}</failure></testcase>");
+        let result = summary(|events| documents::read_junit(&text, events).unwrap());
+        assert!(result.starts_with(&format!("0, 0, {expected}")), "{trace}: {result}");
+    }
+}
