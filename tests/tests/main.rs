@@ -42,6 +42,7 @@ mod nightly;
 mod node_hosts;
 mod oracle;
 mod own_programs;
+mod preload;
 mod promises;
 mod register_clients;
 mod released;

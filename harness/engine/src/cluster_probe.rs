@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::{AbortHandle, abortable, join_all};
 use futures::lock::Mutex;
-use hearsay_core::{ClientRequest, ClientResponse, LocalEntry, NodeId, StatusReport};
+use hearsay_core::{ClientRequest, ClientResponse, Key, LocalEntry, NodeId, StatusReport};
 use hearsay_workloads::DataKind;
 
 use super::client::{entries_of_node, looks_at_node};
@@ -19,7 +19,7 @@ use super::settled::{expected_exits, to_ask, unsettled};
 use crate::schedule::non_members::{NonMembers, all_nodes};
 use hearsay_faults::internal::Fault;
 use hearsay_faults::{ActiveFaults, Evidence, Injector, Primitives, Requirements, Rings, still_off};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::internal::{Plan, Preload};
 
 /// The number of entries requested per page of a scan.
 const SCAN_PAGE: u32 = 1_000;
@@ -41,6 +41,7 @@ pub struct ClusterProbe<'a> {
     /// The peers to which each node should be linked.
     neighbourhood: Neighbourhood,
     nodes: BTreeSet<NodeId>,
+    has_preload: bool,
     poll_interval: Duration,
     /// The time of the latest poll that a verification has scheduled, in nanoseconds.
     latest_poll: Cell<u64>,
@@ -74,6 +75,7 @@ impl<'a> ClusterProbe<'a> {
             non_members: RefCell::new(NonMembers::from_plan(plan)),
             neighbourhood: Neighbourhood::from_plan(plan),
             nodes: all_nodes(plan),
+            has_preload: plan.preload.is_some(),
             poll_interval,
             latest_poll: Cell::new(0),
             latest_requests: Mutex::default(),
@@ -209,32 +211,40 @@ impl<'a> ClusterProbe<'a> {
         Ok(all)
     }
 
-    /// Reads all of a node's local entries, page by page, and checks that the keys ascend.
+    /// Reads all of a node's local entries, except for the preloaded keys, which have their own check.
     async fn scan(&self, node: NodeId) -> Result<Vec<LocalEntry>, String> {
+        let is_preloaded = |entry: &LocalEntry| self.has_preload && Preload::index_of(&entry.key.0).is_some();
         let mut all: Vec<LocalEntry> = Vec::new();
+        let mut after = None;
         loop {
-            let after = all.last().map(|entry| entry.key.clone());
-            let request = ClientRequest::LocalScan { after: after.clone(), limit: SCAN_PAGE };
-            match self.primitives.ask(node, request).await? {
-                ClientResponse::Entries { entries, more } => {
-                    let ascending = entries.is_sorted_by(|a, b| a.key < b.key);
-                    if !ascending || entries.first().is_some_and(|first| Some(&first.key) <= after.as_ref()) {
-                        return Err("it returned its keys out of order".to_owned());
-                    }
-                    if more && entries.is_empty() {
-                        return Err("it announced more entries but returned none".to_owned());
-                    }
-                    all.extend(entries);
-                    if !more {
-                        return Ok(all);
-                    }
-                    if all.len() > SCAN_ENTRIES_MAX {
-                        return Err(format!("it stores more than {SCAN_ENTRIES_MAX} entries"));
-                    }
-                }
-                other => return Err(unexpected_response(other)),
+            let (entries, more) = self.scan_page(node, after).await?;
+            after =
+                entries.last().map(|last| if is_preloaded(last) { Key(Preload::END.into()) } else { last.key.clone() });
+            all.extend(entries.into_iter().filter(|entry| !is_preloaded(entry)));
+            if !more {
+                return Ok(all);
+            }
+            if all.len() > SCAN_ENTRIES_MAX {
+                return Err(format!("it stores more than {SCAN_ENTRIES_MAX} entries"));
             }
         }
+    }
+
+    /// Reads the next page of a node's local entries, and checks that the keys ascend. Also returns whether more follow.
+    pub(crate) async fn scan_page(&self, node: NodeId, after: Option<Key>) -> Result<(Vec<LocalEntry>, bool), String> {
+        let request = ClientRequest::LocalScan { after: after.clone(), limit: SCAN_PAGE };
+        let (entries, more) = match self.primitives.ask(node, request).await? {
+            ClientResponse::Entries { entries, more } => (entries, more),
+            other => return Err(unexpected_response(other)),
+        };
+        let ascending = entries.is_sorted_by(|a, b| a.key < b.key);
+        if !ascending || entries.first().is_some_and(|first| Some(&first.key) <= after.as_ref()) {
+            return Err("it returned its keys out of order".to_owned());
+        }
+        if more && entries.is_empty() {
+            return Err("it announced more entries but returned none".to_owned());
+        }
+        Ok((entries, more))
     }
 
     /// Polls the cluster until it meets `required`, and returns the time that this took.

@@ -13,6 +13,8 @@ use super::metrics::Sample;
 use super::{FaultLine, UnstartedOperations};
 use crate::client::Failover;
 use crate::client::pace::Pace;
+use crate::client::preload::PreloadClient;
+use crate::facts::PreloadFacts;
 use crate::gossip::{Observation, Reply, Topic};
 use crate::store::Observed;
 use hearsay_faults::{HarnessResult, Primitives};
@@ -56,6 +58,18 @@ pub trait Environment {
     #[doc(hidden)]
     async fn calibrate(&self, _startup: Duration) -> HarnessResult<Option<&Plan>> {
         Ok(None)
+    }
+
+    /// Returns a new client for the preloaded keys of a subject.
+    #[doc(hidden)]
+    fn preload_client(&self) -> Option<Box<dyn PreloadClient + '_>> {
+        None
+    }
+
+    /// Ends the writes of a preload, and makes the contents of the nodes' disks durable.
+    #[doc(hidden)]
+    fn end_preload(&self) -> HarnessResult<()> {
+        Ok(())
     }
 
     /// Starts the run's clock and begins recording the history.
@@ -117,6 +131,10 @@ pub trait Environment {
     /// Records that the trigger of the fault with this id did not fire.
     fn keep_unfired_trigger(&self, _id: &str) {}
 
+    /// Records the results of the preload.
+    #[doc(hidden)]
+    fn keep_preload(&self, _facts: PreloadFacts) {}
+
     /// Stores the phases and fault windows observed so far.
     fn keep_observed(&self, observed: &Observed) -> HarnessResult<()>;
 
@@ -127,6 +145,10 @@ pub trait Environment {
 
     /// Reports the start of a phase, with its duration if that is known.
     fn phase(&self, _name: &str, _duration: Option<Duration>) {}
+
+    /// Reports how many of the current phase's items are done.
+    #[doc(hidden)]
+    fn progress(&self, _done: u64, _total: u64) {}
 
     /// Reports that a fault became active.
     fn fault_begins(&self, _id: &str, _description: &str) {}

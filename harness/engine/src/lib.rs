@@ -40,6 +40,7 @@ mod observation;
 mod observer;
 mod outcome;
 pub mod overload;
+mod preload;
 mod prevented;
 pub mod programs;
 pub mod proof;
@@ -72,6 +73,7 @@ pub use version::{COMMIT, commit, set_commit};
 pub mod internal {
     pub use crate::blame::rules::Circumstances;
     pub use crate::client::pace::Pace;
+    pub use crate::client::preload::{Access, Held, PreloadClient};
     pub use crate::collection_repairs::{Witness, needs_witnesses, witnesses};
     pub use crate::ending::{end_state, final_reads, pending};
     pub use crate::evidence::require_evidence;

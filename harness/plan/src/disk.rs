@@ -20,7 +20,7 @@ const NEVER: &str = "never";
 /// The keys of the `disk` map.
 pub(crate) const DISK_KEYS: &[KeySpec] = &[
     key!("size", Shape::Pattern { label: "size from 1MiB to 1024GiB", regex: "^[0-9]+ ?[MG]iB$", example: "2GiB" },
-        unset "`512MiB`", "The capacity of each node's disk. The disk uses memory only for data that is written."),
+        unset "`512MiB`, or more with a large `preload`", "The capacity of each node's disk. The disk uses memory only for data that is written."),
     key!("semantics", Shape::Word(&["ext4", "posix"]), unset "`ext4`",
         "Which changes survive a power cut. `ext4` follows ext4's default options. With `posix`, a directory entry is \
          durable only after its directory is synced."),
@@ -91,6 +91,15 @@ impl DiskSize {
         };
         let bytes = [("MiB", MIB), ("GiB", GIB)].into_iter().find_map(with_unit)?;
         (MIB..=1024 * GIB).contains(&bytes).then_some(DiskSize(bytes))
+    }
+}
+
+impl crate::types::Plan {
+    /// Returns the capacity of each disk. The default leaves space for several copies of the preloaded data.
+    pub fn disk_size(&self) -> DiskSize {
+        let bytes = self.preload.map_or(0, |preload| u64::from(preload.keys) * (u64::from(preload.value_bytes) + 100));
+        let DiskSize(default) = DiskSize::default();
+        self.disk.size.unwrap_or(DiskSize(default * (1 + 8 * bytes / default)))
     }
 }
 

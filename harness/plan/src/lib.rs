@@ -28,6 +28,7 @@ mod log_patterns;
 mod make;
 mod manual_fault;
 mod node_logs;
+mod preload;
 pub mod promises;
 mod ring;
 mod role_targets;
@@ -72,8 +73,9 @@ pub use zones::{Zone, Zones};
 pub mod internal {
     pub use crate::calibration::{Calibration, Speed};
     pub use crate::continuation::Continuation;
-    pub use crate::make::make_plan;
+    pub use crate::make::{add_standard_preload, make_plan};
     pub use crate::manual_fault::ManualFault;
+    pub use crate::preload::{PRELOAD, Preload};
     pub use crate::ring::{Coordinators, members_at_end, topology_at_end};
     pub use crate::schedule::separates_nodes;
     pub use crate::subject::standard::Omission;

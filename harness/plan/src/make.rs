@@ -3,6 +3,7 @@
 //! A *spare* is a node that is not a member initially and can join later.
 
 use hearsay_core::NodeId;
+use hearsay_workloads::Expectation;
 use hearsay_workloads::internal::WorkloadSpec;
 
 use super::PlannedOperation;
@@ -11,7 +12,9 @@ use super::ring::Coordinators;
 use super::routing::{route_through_outsiders, route_to_home_zones, route_to_replicas, set_large_cluster_defaults};
 use super::schedule::{Generated, generate_faults, isolate_restored_nodes};
 use crate::campaign::internal::Campaign;
+use crate::campaign::{expects_convergence, keeps_preload};
 use crate::internal::Plan;
+use crate::preload::{PRELOAD, Preload};
 
 /// Generates every operation and fault of a run of `campaign` with `seed`. Equal inputs give equal
 /// plans.
@@ -37,6 +40,7 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         disk_failure: campaign.disk_failure,
         spares,
         workload: campaign.workload.clone(),
+        preload: None,
         phases: campaign.phases,
         expect: campaign.expect.clone(),
         limits: campaign.limits.clone(),
@@ -56,8 +60,9 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
 
     plan.zones.add_spares((nodes + 1..=nodes + spares).map(NodeId), &plan.ring_changes());
     if plan.checks_logs() {
-        plan.expect.entry(crate::FORBIDDEN_LOGS.to_owned()).or_insert(hearsay_workloads::Expectation::Holds);
+        plan.expect.entry(crate::FORBIDDEN_LOGS.to_owned()).or_insert(Expectation::Holds);
     }
+    add_preload(&mut plan, campaign);
     if has_free_targets {
         crate::loaded_targets::aim_at_loaded_nodes(&mut plan);
         crate::role_targets::aim_at_every_role(&mut plan);
@@ -70,6 +75,40 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
     let problems = plan.validate();
     assert!(problems.is_empty(), "campaign {} with seed {seed} gives a bad plan: {problems:#?}", campaign.name);
     plan
+}
+
+/// Adds the campaign's preload. By default, its keys change only if the system must keep those changes.
+fn add_preload(plan: &mut Plan, campaign: &Campaign) {
+    let Some(mut preload) = campaign.preload.filter(|preload| preload.keys > 0) else { return };
+    let has_fixed_keys = plan.subject.is_some() && Preload::follows(&plan.workload);
+    if has_fixed_keys || !(plan.expect.contains_key(PRELOAD) || keeps_preload(campaign, true)) {
+        preload.changes.get_or_insert(0);
+    }
+    let holds = plan.subject.is_some() || keeps_preload(campaign, preload.changes != Some(0));
+    plan.expect.entry(PRELOAD.to_owned()).or_insert(if holds { Expectation::Holds } else { Expectation::Any });
+    plan.preload = Some(preload);
+}
+
+/// Makes the standard campaign of a subject write as many keys as it can in a short time, if its promises
+/// require every node to keep them. Does nothing for any other campaign.
+pub fn add_standard_preload(plan: &mut Plan, campaign: &Campaign, name_or_path: &str) {
+    const KEYS_MAX: u32 = 100_000;
+    const WITHIN_MS: u64 = 2_000;
+
+    let load = plan.workload.load();
+    let value_bytes = u32::try_from(load.value_bytes).unwrap_or(u32::MAX);
+    let preload = Preload { keys: KEYS_MAX, value_bytes, within_ms: Some(WITHIN_MS), ..Preload::default() };
+    // A system that is tested with one key may ignore its name.
+    let has_registers = matches!(plan.workload.name(), "register" | "cas") && load.keys > 1;
+    if campaign.preload.is_none()
+        && has_registers
+        && (Preload::is_strict(&plan.expect) || expects_convergence(&plan.expect))
+        && preload.problem(plan.subject.as_ref(), &plan.workload).is_none()
+        && crate::campaign::load::is_standard(name_or_path)
+    {
+        plan.preload = Some(preload);
+        plan.expect.insert(PRELOAD.to_owned(), Expectation::Holds);
+    }
 }
 
 /// Generates `load_ms` of a workload for the nodes and the seed of a plan.

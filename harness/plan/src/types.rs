@@ -57,6 +57,9 @@ pub struct Plan {
     pub spares: u16,
     /// The workload with all of its parameters resolved. It also determines the checkers.
     pub workload: hearsay_workloads::internal::WorkloadSpec,
+    /// The data with which the run starts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preload: Option<crate::preload::Preload>,
     /// The lengths of the phases.
     pub phases: Phases,
     /// The expected verdict of each checker: `holds`, `violated` or `any`.

@@ -13,6 +13,7 @@ use crate::campaign::{FAULTS_MAX, NODES_MAX, is_campaign_name};
 use crate::campaign::{is_setting, keys_of_workload};
 use crate::diagnostic::Diagnostic;
 use crate::internal::{Plan, PlannedFault};
+use crate::preload::PRELOAD;
 use crate::subject::Direction;
 use hearsay_faults::Pairs;
 
@@ -31,6 +32,7 @@ impl Plan {
         self.validate_planted(&mut problems);
         self.validate_phases(&mut problems);
         self.validate_settings(&mut problems);
+        self.validate_preload(&mut problems);
         self.validate_expectations(&mut problems);
         self.validate_faults(&mut problems);
         self.validate_operations(&mut problems);
@@ -125,6 +127,15 @@ impl Plan {
         }
     }
 
+    fn validate_preload(&self, problems: &mut Problems) {
+        if self.preload.is_some_and(|preload| preload.keys > 0) != self.expect.contains_key(PRELOAD) {
+            problems.add("`preload.keys` and `expect.preload` need each other; add or remove both".to_owned());
+        }
+        if let Some((message, help)) = self.preload.and_then(|it| it.problem(self.subject.as_ref(), &self.workload)) {
+            problems.add(format!("{message}; {help}"));
+        }
+    }
+
     /// Checks that no phase exceeds the maximum length.
     fn validate_phases(&self, problems: &mut Problems) {
         let phases = &self.phases;
@@ -153,7 +164,7 @@ impl Plan {
         let known = [
             self.workload.checkers(),
             &self.workload.checkers_on_demand(),
-            &[RESTARTS, hearsay_workloads::ASSERTIONS, crate::FORBIDDEN_LOGS],
+            &[RESTARTS, hearsay_workloads::ASSERTIONS, crate::FORBIDDEN_LOGS, PRELOAD],
         ]
         .concat();
         for checker in self.expect.keys().filter(|checker| !known.contains(&checker.as_str())) {

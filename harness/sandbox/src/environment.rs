@@ -223,7 +223,7 @@ async fn start_run_and_stop<S: System>(
     }
     outcome.notes.extend(system.notes().await);
     for node in system.nodes().full_disks() {
-        let size = String::from(plan.disk.size.unwrap_or_default());
+        let size = String::from(plan.disk_size());
         outcome.notes.push(format!(
             "the disk of {node} filled up: it is held in memory and limited to {size}; raise `disk.size`, or use \
              --disks plain to get the free space of the store directory"
@@ -239,6 +239,7 @@ async fn start_run_and_stop<S: System>(
     facts.exits = report::exits(system.nodes(), &deaths, &running);
     report::record_problems(system.nodes(), &mut facts, outcome);
     drop(reserved_space);
+    let pinned = run_files::pin_preload(processes.current_plan(), directory, &facts);
     let saved = run_files::save_facts(plan, directory, facts);
 
     let writer = processes.recording.get().and_then(|(_, writer)| writer.borrow_mut().take());
@@ -246,6 +247,7 @@ async fn start_run_and_stop<S: System>(
     stopped?;
     exported?;
     measured.and(recorded).and(saved)?;
+    pinned?;
     // If the recorder failed, its error was already reported as the reason for stopping.
     if !matches!(reason, Some(Stop::Recorder(_))) {
         written?;
@@ -370,6 +372,24 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         self.progress.phase(&format!("fitting the load to {} operations", fitted.operations.len()), None);
         fitted.save(&self.directory.plan()).map_err(harness_error)?;
         Ok(Some(self.fitted.get_or_init(|| fitted)))
+    }
+
+    fn preload_client(&self) -> Option<Box<dyn hearsay_engine::internal::PreloadClient + '_>> {
+        self.system.preload_client(self.current_plan())
+    }
+
+    fn end_preload(&self) -> HarnessResult<()> {
+        // A preload uses the entire machine on purpose.
+        self.monitor.restart_summary();
+        self.system.nodes().sync_disks().map_err(harness_error)
+    }
+
+    fn keep_preload(&self, facts: hearsay_engine::facts::PreloadFacts) {
+        self.facts.borrow_mut().preload = Some(facts);
+    }
+
+    fn progress(&self, done: u64, total: u64) {
+        self.progress.advance(done, total);
     }
 
     async fn final_reads(&self) -> HarnessResult<()> {

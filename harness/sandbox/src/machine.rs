@@ -248,12 +248,21 @@ impl Primitives for Machine {
         own.ask(node, &request).await
     }
 
+    async fn brief_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+        self.sampled_status(node).await
+    }
+
+    async fn sampled_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+        let [own, _] = self.observers.as_ref().ok_or("this environment cannot query nodes")?;
+        own.quick_status(node).await
+    }
+
     async fn reach(&self, node: NodeId) -> Result<(), String> {
         if let Some(operator) = &self.operator {
             return operator.serves(node).await;
         }
         let [_, clients] = self.observers.as_ref().ok_or("this environment cannot query nodes")?;
-        clients.ask(node, &ClientRequest::Status).await.map(drop)
+        clients.quick_status(node).await.map(drop)
     }
 
     async fn leader(&self) -> Option<NodeId> {

@@ -19,6 +19,8 @@ use hearsay_faults::Reading;
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1_000);
 /// The timeout for a full repair.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(20);
+/// The timeout for a read or a write. The node answers when its own timeout expires.
+const DATA_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of measurements of a wall clock, of which the most precise is used.
 const CLOCK_SAMPLES: u32 = 3;
 /// The maximum number of requests in flight. All responses arrive at one socket.
@@ -59,11 +61,7 @@ impl Observer {
     /// # Errors
     /// Returns a message if the node gives no valid response.
     pub async fn status(&self, node: NodeId) -> Result<StatusReport, String> {
-        match self.ask(node, &ClientRequest::Status).await? {
-            ClientResponse::Status(report) if report.node == node => Ok(report),
-            ClientResponse::Status(report) => Err(format!("{} responded instead", report.node)),
-            _ => Err("the response does not match the request".to_owned()),
-        }
+        status_of(node, self.ask(node, &ClientRequest::Status).await?)
     }
 
     /// Requests a node's view of the overlay.
@@ -92,7 +90,7 @@ impl Observer {
         let mut best: Option<Reading> = None;
         for _ in 0..CLOCK_SAMPLES {
             let asked_ns = now_ns();
-            let wall = self.status(node).await?.wall;
+            let wall = status_of(node, self.quick_status(node).await?)?.wall;
             let reading = Reading::between(asked_ns, wall.0, now_ns());
             if best.is_none_or(|best| reading.uncertainty_ns < best.uncertainty_ns) {
                 best = Some(reading);
@@ -106,8 +104,17 @@ impl Observer {
     /// # Errors
     /// Returns a message if the node does not respond.
     pub async fn ask(&self, node: NodeId, request: &ClientRequest) -> Result<ClientResponse, String> {
-        let timeout = if matches!(request, ClientRequest::Repair) { REPAIR_TIMEOUT } else { self.timeout() };
-        self.ask_within(node, request, timeout).await
+        let timeout = match request {
+            ClientRequest::Repair => REPAIR_TIMEOUT,
+            _ if request.is_coordinated() => DATA_TIMEOUT + self.timeout(),
+            _ => self.timeout(),
+        };
+        self.ask_within(node, Some(request), timeout).await
+    }
+
+    /// Requests a status whose cost does not depend on the size of the store.
+    pub(crate) async fn quick_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+        self.ask_within(node, None, self.timeout()).await
     }
 
     /// Returns the response timeout. It grows with the cluster, whose nodes take turns on the CPUs.
@@ -115,10 +122,11 @@ impl Observer {
         RESPONSE_TIMEOUT * (1 + self.nodes.len() as u32 / 100)
     }
 
+    /// Sends `request`, or else the request for a quick status.
     async fn ask_within(
         &self,
         node: NodeId,
-        request: &ClientRequest,
+        request: Option<&ClientRequest>,
         timeout: Duration,
     ) -> Result<ClientResponse, String> {
         let observed = self.nodes.get(&node).expect("only members are queried");
@@ -134,7 +142,12 @@ impl Observer {
             }
         };
         drop(connecting);
-        let response = connection.request(request, timeout).await;
+        // A preload has its own limit, and its responses are small.
+        let permit = (!request.is_some_and(ClientRequest::is_coordinated)).then_some(permit);
+        let response = match request {
+            Some(request) => connection.request(request, timeout).await,
+            None => connection.quick_status(timeout).await,
+        };
         drop(permit);
 
         // One timeout usually means that the machine is busy, and a handshake would add to its load.
@@ -142,5 +155,13 @@ impl Observer {
             pool.discard(&connection);
         }
         response.map_err(|error| error.to_string())
+    }
+}
+
+fn status_of(node: NodeId, response: ClientResponse) -> Result<StatusReport, String> {
+    match response {
+        ClientResponse::Status(report) if report.node == node => Ok(report),
+        ClientResponse::Status(report) => Err(format!("{} responded instead", report.node)),
+        _ => Err("the response does not match the request".to_owned()),
     }
 }

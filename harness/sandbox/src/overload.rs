@@ -73,6 +73,15 @@ impl Monitor {
         lock(&self.measurements).extension(self.began.elapsed(), elapsed, limit)
     }
 
+    /// Excludes the time so far from the summary of an overload.
+    pub(crate) fn restart_summary(&self) {
+        let mut measurements = lock(&self.measurements);
+        measurements.summarized_from = self.began.elapsed();
+        measurements.starved = Duration::ZERO;
+        measurements.longest_stall = Duration::ZERO;
+        measurements.delays.extension_exhausted = false;
+    }
+
     /// Returns the delays so far, for a run that ended at `ended`.
     pub(crate) fn delays(&self, load_began: Option<Instant>, ended: Instant) -> Delays {
         let (mut measurements, now) = (lock(&self.measurements), self.began.elapsed());
@@ -97,6 +106,8 @@ struct Measurements {
     lost_share: f64,
     /// The total length of the starved samples.
     starved: Duration,
+    /// The start of the period that the summary covers.
+    summarized_from: Duration,
 }
 
 impl Measurements {
@@ -141,14 +152,15 @@ impl Measurements {
 
     /// Returns a summary if the delays are large enough to distort the figures of the run.
     fn overload(&self, now: Duration) -> Option<Overload> {
-        let is_starved = self.starved >= STARVED_MIN.max(now.mul_f64(OVERLOADED_SHARE));
+        let length = now.saturating_sub(self.summarized_from);
+        let is_starved = self.starved >= STARVED_MIN.max(length.mul_f64(OVERLOADED_SHARE));
         if !is_starved && !self.delays.extension_exhausted && self.longest_stall < OVERLOADED_STALL {
             return None;
         }
 
         let milliseconds = |duration: Duration| nanoseconds(duration) / 1_000_000;
         let mut overload = Overload::default();
-        overload.duration_ms = milliseconds(now);
+        overload.duration_ms = milliseconds(length);
         overload.starved_ms = milliseconds(self.starved);
         overload.longest_stall_ms = milliseconds(self.longest_stall);
         overload.final_wait_starved = self.delays.extension_exhausted;

@@ -12,6 +12,9 @@ use crate::recorder::{Counts, Recorder};
 /// The interval between updates of the status line.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(200);
 
+/// The interval between the lines about a long phase, if there is no terminal.
+const LINE_INTERVAL: Duration = Duration::from_secs(15);
+
 /// The progress display. Clones share one status line.
 #[derive(Clone, Debug)]
 pub struct Progress {
@@ -25,6 +28,8 @@ pub struct Progress {
 struct State {
     phase: String,
     ends: Option<Instant>,
+    /// The finished percentage of a phase that has no fixed duration, and the time at which it was shown.
+    advance: Option<(u64, Instant)>,
     faults: Vec<(String, String)>,
     last: Option<(Instant, Counts)>,
     rate: f64,
@@ -50,6 +55,7 @@ impl Progress {
     pub fn phase(&self, name: &str, duration: Option<Duration>) {
         let mut state = self.lock();
         state.phase = name.to_owned();
+        state.advance = None;
         state.ends = duration.map(|duration| Instant::now() + duration);
         drop(state);
         match (&self.bar, duration) {
@@ -58,6 +64,22 @@ impl Progress {
             (None, Some(duration)) => print_line(&format!("{name} ({:.0} s)", duration.as_secs_f64())),
             (None, None) => print_line(name),
         }
+    }
+
+    /// Shows how many items of the phase are done.
+    pub(crate) fn advance(&self, done: u64, total: u64) {
+        let percent = (100 * done / total.max(1)).min(100);
+        let interval = if self.bar.is_some() { REFRESH_INTERVAL } else { LINE_INTERVAL };
+        let mut state = self.lock();
+        if state.ends.is_some() || state.advance.get_or_insert((percent, Instant::now())).1.elapsed() < interval {
+            return;
+        }
+        state.advance = Some((percent, Instant::now()));
+        if self.bar.is_none() && !self.is_silent {
+            print_line(&format!("{}: {percent}%", state.phase));
+        }
+        drop(state);
+        self.render(None);
     }
 
     /// Adds an active fault to the status line.
@@ -117,6 +139,9 @@ impl State {
         let mut parts = vec![self.phase.clone()];
         if let Some(ends) = self.ends {
             parts[0].push_str(&format!(", {:.0} s left", ends.saturating_duration_since(now).as_secs_f64()));
+        }
+        if let Some((percent, _)) = self.advance {
+            return format!("{} [{:<20}] {percent}%", self.phase, "#".repeat(percent as usize / 5));
         }
         if !self.faults.is_empty() {
             let faults = self

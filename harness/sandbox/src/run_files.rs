@@ -126,3 +126,18 @@ fn redact_evidence(value: &mut Value, is_text: bool) {
         _ => {}
     }
 }
+
+/// Replaces the time limit of a preload in the stored plan by the number of keys, so that a replay has the same data.
+pub(crate) fn pin_preload(plan: &Plan, directory: &RunDirectory, facts: &Facts) -> Result<(), hearsay_plan::PlanError> {
+    let keys = facts.preload.as_ref().map_or(0, |preload| preload.keys);
+    let Some(mut preload) = plan.preload.filter(|preload| preload.within_ms.is_some() && keys > 0) else {
+        return Ok(());
+    };
+    preload.keys = keys;
+    preload.within_ms = None;
+    // A full store must not destroy the plan.
+    let draft = directory.plan().with_extension("new");
+    plan.changed(|plan| plan.preload = Some(preload)).save(&draft)?;
+    std::fs::rename(&draft, directory.plan())
+        .map_err(|source| hearsay_plan::PlanError::Unwritable { path: draft, source })
+}

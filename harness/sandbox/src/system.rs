@@ -50,6 +50,12 @@ pub trait System {
         std::future::ready(None)
     }
 
+    /// Returns a new client for the preloaded keys of a third-party system.
+    #[doc(hidden)]
+    fn preload_client(&self, _plan: &Plan) -> Option<Box<dyn hearsay_engine::internal::PreloadClient + '_>> {
+        None
+    }
+
     /// Starts the drivers of the `command` workload. It is called when any workload begins.
     fn start_programs(&self, _load_began: Instant) {}
 

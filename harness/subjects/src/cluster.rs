@@ -39,6 +39,7 @@ use tokio::sync::mpsc;
 
 use crate::Endpoints;
 use crate::client::deletes::Support;
+use crate::client::preload::SubjectPreloadClient;
 use crate::client::{ClientFactory, Probes, SubjectClient};
 use crate::clients;
 use crate::inspect::Inspector;
@@ -374,6 +375,11 @@ impl System for Cluster {
         self.factory.set_sessions(fitted.workload.sessions());
         self.fitted_keys.get_or_init(|| keys_of(&fitted));
         Some(fitted)
+    }
+
+    fn preload_client(&self, plan: &Plan) -> Option<Box<dyn hearsay_engine::internal::PreloadClient + '_>> {
+        let sends_deletes = self.factory.untested_deletes().is_none();
+        Some(Box::new(SubjectPreloadClient::new(plan, (self.operator.clients)(), &self.network, sends_deletes)?))
     }
 
     fn start_programs(&self, load_began: Instant) {

@@ -322,6 +322,12 @@ bugs! {
     // Later bugs that a campaign finds.
     /// a node that is asked for an indirect probe acknowledges it without probing the target
     HelperAnswersProbe = "helper-answers-probe",
+    /// an interrupted transfer resumes after its unfinished ranges instead of after its last key
+    TransferResumesTooLate = "transfer-resumes-too-late",
+    /// the duplicate filter of a long transfer mistakes one new key for a known key
+    TransferDropsOneKey = "transfer-drops-one-key",
+    /// the position of a value in a large page wraps around, so a key gets the value of another key
+    PagePositionWraps = "page-position-wraps",
     ;
     /// a coordinator counts the acknowledgment of a replica that has since lost its disk
     ForgottenAckCounts = "forgotten-ack-counts",

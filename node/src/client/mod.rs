@@ -261,6 +261,15 @@ impl ClientConnection {
         self.boxed_request(request, timeout).await
     }
 
+    /// Requests a status without Merkle roots, for which the node does not scan a large store.
+    ///
+    /// # Errors
+    /// Returns an error if no valid response arrives, or if the node runs an earlier release.
+    #[doc(hidden)]
+    pub async fn quick_status(&self, timeout: Duration) -> Result<ClientResponse, RequestError> {
+        self.timed_request(codec::encode(&settings::QUICK_STATUS), timeout).await
+    }
+
     /// An `async fn` is compiled in each crate that awaits it, which may be less optimized than this
     /// one. A trait object is compiled only here.
     #[inline(never)]
@@ -269,12 +278,13 @@ impl ClientConnection {
         request: &'a ClientRequest,
         timeout: Duration,
     ) -> Pin<Box<dyn Future<Output = Result<ClientResponse, RequestError>> + Send + Sync + 'a>> {
-        Box::pin(self.timed_request(request, timeout))
+        Box::pin(async move {
+            check_lengths(request)?;
+            self.timed_request(codec::encode(request), timeout).await
+        })
     }
 
-    async fn timed_request(&self, request: &ClientRequest, timeout: Duration) -> Result<ClientResponse, RequestError> {
-        check_lengths(request)?;
-        let frame = codec::encode(request);
+    async fn timed_request(&self, frame: Vec<u8>, timeout: Duration) -> Result<ClientResponse, RequestError> {
         // `sent` records whether the node may have the complete request, which decides how a
         // timeout is classified. One timer covers all steps.
         let sent = AtomicBool::new(false);

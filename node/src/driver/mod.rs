@@ -235,14 +235,19 @@ impl Driver {
     /// Handles a client request, a peer message or a connection event from the inbox.
     fn handle_arrival(&mut self, arrival: Arrival) {
         match arrival {
-            Arrival::Request { responder, .. } if self.context.stopping.load(Ordering::Relaxed) => {
+            Arrival::Request { responder, .. } | Arrival::QuickStatus(responder)
+                if self.context.stopping.load(Ordering::Relaxed) =>
+            {
                 self.refuse(responder)
             }
             Arrival::Request { request, responder } => {
-                self.last_request += 1;
-                let request_id = RequestId(self.last_request);
-                self.pending.insert(request_id, responder);
+                let request_id = self.register(responder);
                 self.handle(Input::Client { request_id, request });
+            }
+            Arrival::QuickStatus(responder) => {
+                let status = ClientResponse::Status(self.replica.quick_status(self.clock.now()));
+                let reply = vec![(self.register(responder), status)];
+                self.apply_output(Output { reply, ..Output::default() });
             }
             Arrival::Message { peer, link, message } => {
                 if self.links.is_current(peer, link) {
@@ -272,6 +277,13 @@ impl Driver {
                 self.report_link_changes(change);
             }
         }
+    }
+
+    /// Returns a new ID under which a client waits for its response.
+    fn register(&mut self, responder: Responder) -> RequestId {
+        self.last_request += 1;
+        self.pending.insert(RequestId(self.last_request), responder);
+        RequestId(self.last_request)
     }
 
     /// Starts the dials that were waiting for another dial to finish.

@@ -35,6 +35,10 @@ use crate::storage::store::{IN_FLIGHT_MAX, Store, StoreError};
 #[cfg(target_os = "linux")]
 const SLICE_NS: u64 = 100_000;
 
+/// The size at which the waiting batches are split. A group that exceeds a journal's record would bypass the
+/// journal, and stall the node for an entire checkpoint.
+const GROUP_BYTES_MAX: usize = 1_000_000;
+
 /// The destination of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Place {
@@ -253,7 +257,7 @@ impl Shared {
         if state.failed || state.group.len() == 0 {
             return None;
         }
-        group.append(&mut state.group);
+        group.take_from(&mut state.group, GROUP_BYTES_MAX);
         Some(state.turn)
     }
 

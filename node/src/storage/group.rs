@@ -21,41 +21,58 @@ const IDLE_BYTES_MAX: usize = 64 << 10;
 #[derive(Debug, Default)]
 pub(crate) struct Group {
     encoded: Vec<u8>,
-    batches: usize,
+    /// The encoded size of each batch.
+    batches: Vec<usize>,
 }
 
 impl Group {
     /// Appends a batch.
     pub(crate) fn push(&mut self, batch: &WriteBatch) {
+        let begin = self.encoded.len();
         for (key, value) in &batch.puts {
             encode((key, Some(value)), &mut self.encoded);
         }
         for key in &batch.deletes {
             encode((key, None), &mut self.encoded);
         }
-        self.batches += 1;
+        self.batches.push(self.encoded.len() - begin);
     }
 
     /// Moves all batches of `other` to the end of this group.
     pub(crate) fn append(&mut self, other: &mut Group) {
-        if self.batches == 0 {
+        if self.batches.is_empty() {
             std::mem::swap(self, other);
         } else {
             self.encoded.extend_from_slice(&other.encoded);
-            self.batches += other.batches;
+            self.batches.append(&mut other.batches);
         }
         other.clear();
+    }
+
+    /// Moves the first batches of `other` to this group: at least one, and as many as fit in `bytes_max`.
+    pub(crate) fn take_from(&mut self, other: &mut Group, bytes_max: usize) {
+        if other.encoded.len() <= bytes_max {
+            return self.append(other);
+        }
+        let mut bytes = other.batches[0];
+        let mut count = 1;
+        while let Some(next) = other.batches.get(count).filter(|next| bytes + **next <= bytes_max) {
+            bytes += next;
+            count += 1;
+        }
+        self.encoded.extend(other.encoded.drain(..bytes));
+        self.batches.extend(other.batches.drain(..count));
     }
 
     pub(crate) fn clear(&mut self) {
         self.encoded.clear();
         self.encoded.shrink_to(IDLE_BYTES_MAX);
-        self.batches = 0;
+        self.batches.clear();
     }
 
     /// Returns the number of batches.
     pub(crate) fn len(&self) -> usize {
-        self.batches
+        self.batches.len()
     }
 
     /// Returns the encoded changes in order. [`decode`] reads them.
@@ -106,6 +123,19 @@ mod tests {
             rest = remaining;
         }
         seen
+    }
+
+    #[test]
+    fn a_large_group_is_split_between_its_batches() {
+        let mut all = Group::default();
+        for bytes in [42, 42, 492, 2] {
+            all.push(&WriteBatch { puts: Vec::new(), deletes: vec![vec![7; bytes]] });
+        }
+        for expected in [(2, 100), (1, 500), (1, 10), (0, 0)] {
+            let mut part = Group::default();
+            part.take_from(&mut all, 100);
+            assert_eq!((part.len(), part.encoded().len()), expected);
+        }
     }
 
     #[test]

@@ -47,7 +47,7 @@
 //! - The [watermark](crate::storage::watermark) covers a group after the group is durable and
 //!   before it is acknowledged.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -68,8 +68,15 @@ use crate::storage::watermark::Watermark;
 pub(crate) const IN_FLIGHT_MAX: usize = 2;
 /// The journals of two segments. One segment receives groups while the other is checkpointed.
 pub(crate) const JOURNALS: usize = 2 * IN_FLIGHT_MAX;
-/// The journal size at which a segment is sealed. It bounds the memory of a boot or checkpoint.
+/// The size of the largest group in a journal, and the journal size at which a small store seals a segment.
 const JOURNAL_BYTES_MAX: usize = 1 << 20;
+/// The journals grow by their initial size for each so many entries of the table. A checkpoint rewrites a page for
+/// each scattered key, so a fixed size would rewrite most of a large table for every few thousand keys.
+const ENTRIES_PER_GROWTH: u64 = 1 << 16;
+/// The largest such growth, which bounds the memory of a boot or checkpoint.
+const GROWTH_MAX: u64 = 63;
+/// The factor by which that growth is multiplied while the previous checkpoint still runs.
+const OVERFLOW_FACTOR: usize = 4;
 
 /// An error in opening, reading or writing the store.
 #[derive(Debug, thiserror::Error)]
@@ -292,7 +299,9 @@ impl Disk for Store {
             return Ok(Place::WriteThrough);
         }
         let slot = (number % IN_FLIGHT_MAX as u64) as usize;
-        if segments.used[slot] + bytes > self.journal_bytes_max {
+        let growth = (self.files.table.entries() / ENTRIES_PER_GROWTH).min(GROWTH_MAX) as usize;
+        let growth = if is_checkpointed { growth } else { OVERFLOW_FACTOR * growth };
+        if segments.used[slot] + bytes > (1 + growth) * self.journal_bytes_max {
             if !is_checkpointed {
                 counters.store_fold_waits.one();
             }
@@ -383,15 +392,15 @@ impl Files {
         if !groups.keys().copied().eq(expected.clone()) {
             return Err(damaged(format_args!("the journals no longer contain the commit groups {expected:?}")));
         }
-        let mut latest = HashMap::new();
+        let mut latest: Vec<Change<'_>> = Vec::new();
         for (number, group) in &groups {
-            replay(*number, group, |(key, value)| {
-                latest.insert(key, value);
-            })?;
+            replay(*number, group, |change| latest.push(change))?;
             yield_cpu();
         }
-        let mut latest: Vec<Change<'_>> = latest.into_iter().collect();
-        latest.sort_unstable();
+        // The sort is stable, so the last change of each key comes first.
+        latest.reverse();
+        latest.sort_by_key(|(key, _)| *key);
+        latest.dedup_by_key(|(key, _)| *key);
         self.commit(latest, &[], next, segment + 1)?;
         self.begin_segments([segment + 2])
     }

@@ -23,6 +23,7 @@ use std::fmt;
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use redb::{
     Database, Durability, ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition,
@@ -59,6 +60,8 @@ pub(crate) type Labels<'a> = &'a [(&'a str, u64)];
 pub(crate) struct Table {
     database: Database,
     file: DeferredFile,
+    /// The number of entries at the last read or commit.
+    entries: AtomicU64,
 }
 
 /// The entire contents of a table.
@@ -85,7 +88,12 @@ impl Table {
             .set_cache_size(CACHE_BYTES)
             .set_check_integrity_on_open(true)
             .create_with_backend(file.clone())?;
-        Ok(Table { database, file })
+        Ok(Table { database, file, entries: AtomicU64::new(0) })
+    }
+
+    /// Returns the number of entries, without waiting for a commit.
+    pub(crate) fn entries(&self) -> u64 {
+        self.entries.load(Ordering::Relaxed)
     }
 
     /// Makes the opened contents durable. No commit reaches the file before this call.
@@ -99,7 +107,7 @@ impl Table {
         if transaction.list_tables()?.next().is_none() {
             return Ok(None);
         }
-        let mut entries = BTreeMap::new();
+        let mut entries = Vec::new();
         let table = transaction.open_table(ENTRIES).map_err(missing_table_error)?;
         for entry in table.iter()? {
             let (key, value) = entry?;
@@ -107,11 +115,14 @@ impl Table {
             if stored_checksum != entry_checksum(key, value) {
                 return Err(damaged(format_args!("checksum mismatch in entry {}", entries.len())));
             }
-            entries.insert(key.to_vec(), value.to_vec());
+            entries.push((key.to_vec(), value.to_vec()));
         }
+        // A map is built from sorted entries without a search for each.
+        let entries = Entries::from_iter(entries);
         if entries.len() as u64 != table.len()? {
             return Err(damaged(format_args!("found {} of {} entries", entries.len(), table.len()?)));
         }
+        self.entries.store(table.len()?, Ordering::Relaxed);
         let meta = transaction.open_table(META).map_err(missing_table_error)?;
         let number = |name, label| match meta.get(name)?.map(|entry| entry.value()) {
             Some((stored_checksum, number)) if stored_checksum == checksum(&number.to_le_bytes()) => Ok(number),
@@ -152,6 +163,7 @@ impl Table {
                 yield_cpu();
             }
         }
+        self.entries.store(table.len()?, Ordering::Relaxed);
         drop(table);
         let mut meta = transaction.open_table(META)?;
         for &(name, number) in labels.iter().chain(&[(NEXT, next), (SEGMENT, segment)]) {

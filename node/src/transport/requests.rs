@@ -149,8 +149,9 @@ impl Request {
     /// Decodes the request and sends it to the driver, or rejects it.
     async fn forward(self, context: &Context, read: Result<(), ReadFailure>) {
         let counters = &context.counters;
-        let request: ClientRequest = match read.map(|()| codec::decode(&self.frame)) {
-            Ok(Ok(request)) => request,
+        let request: Option<ClientRequest> = match read.map(|()| codec::decode(&self.frame)) {
+            Ok(Ok(request)) => Some(request),
+            Ok(Err(_)) if codec::decode(&self.frame) == Ok(super::settings::QUICK_STATUS) => None,
             Ok(Err(error)) => {
                 frames::count_codec(&error, counters);
                 return self.refuse(code::PROTOCOL);
@@ -165,7 +166,11 @@ impl Request {
             }
         };
         counters.transport_requests.one();
-        let arrival = Arrival::Request { request, responder: Responder::Client(self.answer) };
+        let responder = Responder::Client(self.answer);
+        let arrival = match request {
+            Some(request) => Arrival::Request { request, responder },
+            None => Arrival::QuickStatus(responder),
+        };
         if let Err(SendError(Arrival::Request { responder: Responder::Client(answer), .. })) =
             context.inbox.send(arrival).await
         {

@@ -96,6 +96,9 @@ fn write_text(out: &mut String, shrunk: &Shrunk, plan: &Plan) -> std::fmt::Resul
         Ended::Interrupted => "the search was interrupted, so a smaller plan may exist",
     };
     writeln!(out, "\ntried {tried} plans and accepted {kept} in {real_s:.1} s; {ended}")?;
+    if let Some(preload) = plan.preload {
+        writeln!(out, "the shrunk plan preloads {}", hearsay_support::counted(preload.keys.into(), "key"))?;
+    }
     if shrunk.seed != shrunk.seed_before {
         writeln!(out, "the seed changed to {} (it was {})", shrunk.seed, shrunk.seed_before)?;
     }

@@ -34,6 +34,7 @@ const GAP_SHORT_MS: u64 = 20;
 impl Search<'_> {
     /// Shrinks the plan until no pass makes progress or the budget expires.
     pub fn run(&mut self) {
+        self.reduce_preload();
         self.jump();
         for variations in VARIATIONS {
             let too_expensive = self.witness().events.saturating_mul(variations) > EVENTS_MAX;
@@ -45,6 +46,7 @@ impl Search<'_> {
                 self.variations = variations;
                 self.drop_faults();
                 self.drop_triggers();
+                self.reduce_preload();
                 self.drop_nodes();
                 self.drop_groups(|operation| operation.action.key().to_owned());
                 self.drop_groups(|operation| operation.client);
@@ -62,6 +64,15 @@ impl Search<'_> {
         }
         self.variations = 1;
         self.renumber_clients();
+    }
+
+    /// Tries to remove the preload, and otherwise divides its keys for as long as the failure persists.
+    fn reduce_preload(&mut self) {
+        for divisor in [u32::MAX, 10, 2] {
+            while self.best().preload.is_some()
+                && self.accept_first(1, &|best, _| Some(with_smaller_preload(best, divisor))).is_some()
+            {}
+        }
     }
 
     /// Tries to remove all faults at once, and otherwise removes chunks of them.
@@ -197,6 +208,18 @@ impl Search<'_> {
     fn renumber_clients(&mut self) {
         self.accept_first(1, &|best, _| Some(renumbered_clients(best)));
     }
+}
+
+fn with_smaller_preload(plan: &Plan, divisor: u32) -> Plan {
+    let mut plan = plan.clone();
+    if let Some(preload) = &mut plan.preload {
+        preload.keys /= divisor;
+        preload.changes = preload.changes.map(|changes| changes.min(preload.keys));
+    }
+    if plan.preload.take_if(|preload| preload.keys == 0).is_some() {
+        plan.expect.remove(hearsay_plan::internal::PRELOAD);
+    }
+    plan
 }
 
 /// Returns the indices of the plan's operations, sorted by time.

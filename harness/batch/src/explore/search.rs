@@ -33,6 +33,8 @@ use crate::{BatchError, Shard};
 const RUN_MS: u64 = 30_000;
 /// The limits of the number of episodes in one run.
 const EPISODES: (u64, u64) = (2, 12);
+/// The factor by which a preload multiplies the episodes of a run, all of which share that preload.
+const PRELOAD_FACTOR: u64 = 4;
 /// The time for which a survey observes normal operation.
 const STEADY_MS: u64 = 3_500;
 /// The downtimes of a lagging node. The longer one is for later surveys.
@@ -233,7 +235,9 @@ impl Search {
         }
 
         let episode_ms = (self.counts.episodes_ms + 3_000) / (self.counts.episodes + 1);
-        let count = (RUN_MS.min(remaining_ms) / episode_ms.max(1)).clamp(EPISODES.0, EPISODES.1);
+        let factor = if self.campaign.preload.is_some_and(|preload| preload.keys > 0) { PRELOAD_FACTOR } else { 1 };
+        let count = (factor * RUN_MS).min(remaining_ms) / episode_ms.max(1);
+        let count = count.clamp(factor * EPISODES.0, factor * EPISODES.1);
         let pairs = self.chooser().choose(count as usize, &self.in_flight, &mut rng);
 
         // Surveys alternate with other runs at first, so that even a short search tries some sites.

@@ -7,15 +7,15 @@ use hearsay_workloads::{ASSERTIONS, COMMAND, LIMITS, RESTARTS};
 use super::findings::problem_names;
 
 /// The checkers that are not in the registry, because they do not read the history.
-const OTHER_CHECKERS: [&str; 8] =
-    [ASSERTIONS, COMMAND, LIMITS, RESTARTS, "forbidden-logs", "lost-writes", "membership", "model-program"];
+const OTHER_CHECKERS: [&str; 9] =
+    [ASSERTIONS, COMMAND, LIMITS, RESTARTS, "forbidden-logs", "lost-writes", "membership", "model-program", "preload"];
 
 /// The kinds of violation other than the anomalies of transactions.
 const KINDS: &str = "G2 acquired-twice append-order asymmetric causal-reverse contradiction corrupt-reply created \
     cyclic-causal-order disagreement disconnected duplicate duplicated ended-by-itself equal-no-longer equal-token \
     failed-write-kept failed-write-read falling-token final-read-differs flawed-tables former-member hints-left \
     impossible-sum inconsistent-offsets initial-read int-nonmonotonic-poll int-nonmonotonic-send int-poll-skip \
-    int-send-skip log-too-long long-fork lost lost-append lost-sibling lost-update lost-write low-success \
+    int-send-skip log-too-long long-fork lost lost-append lost-sibling lost-update lost-write low-success misplaced \
     missed-change missed-delete missing missing-at-origin missing-balance missing-member negative-balance no-order \
     nonmonotonic-poll nonmonotonic-send not-2-atomic not-empty not-equal not-first not-held not-linearizable \
     not-on-top not-sequential other-answer other-order out-of-order out-of-range outage over-limit overlap poll-skip \

@@ -84,6 +84,7 @@ impl<'a> Failure<'a> {
                 Failure::Lease(verdict)
             }
             _ if verdict.liveness => Failure::NotConverged,
+            hearsay_plan::internal::PRELOAD if !has_kind("unwritten") => Failure::MissingData,
             _ if plan.is_some_and(|plan| only_lacks_data(plan, verdict)) => Failure::MissingData,
             _ => Failure::WrongResult,
         })

@@ -4,6 +4,7 @@
 mod collections;
 mod failover;
 pub(crate) mod pace;
+pub(crate) mod preload;
 mod process;
 mod publish;
 mod replies;

@@ -17,6 +17,9 @@ use crate::schedule::load::{Load, is_scanned, keys_of, reads_through_replicas, s
 /// The number of keys that are read through a sample of all nodes, whether or not a client changed them.
 const SAMPLED_KEYS: usize = 20;
 
+/// The number of keys above which each key is read through only one node. The scans cover every replica.
+const FULLY_READ_KEYS_MAX: usize = 10_000;
+
 /// A client that makes final reads through one node.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -51,9 +54,13 @@ pub fn final_readers(plan: &Plan, needed: &BTreeSet<String>) -> Vec<FinalReader>
     }
 
     let topology = reads_through_replicas(plan).then(|| topology_at_end(plan));
-    for key in needed {
+    for (number, key) in needed.iter().enumerate() {
         let replicas = topology.as_ref().map(|topology| topology.natural().replicas(&Key(key.as_bytes().to_vec())));
-        for node in replicas.unwrap_or(&nodes) {
+        let mut readers = replicas.unwrap_or(&nodes);
+        if needed.len() > FULLY_READ_KEYS_MAX {
+            readers = std::slice::from_ref(&readers[number % readers.len()]);
+        }
+        for node in readers {
             by_node.entry(*node).or_default().insert(key.clone());
         }
     }

@@ -7,6 +7,7 @@
 //!   crash_log.rs  the other lines that explain an exit, which only describe it
 //! program_exits.rs, assertions.rs  the results that the user's own programs report
 //! traffic.rs      the times at which those programs contacted the nodes
+//! preload.rs      the keys with which the run started, and their final check
 //! incidents.rs    the failures of the harness
 //! legacy.rs       the facts of a run that recorded only sentences
 //! ```
@@ -17,6 +18,7 @@ mod exits;
 pub(crate) mod incidents;
 pub(crate) mod legacy;
 mod markers;
+pub(crate) mod preload;
 mod program_exits;
 pub(crate) mod runtimes;
 mod traffic;
@@ -38,6 +40,7 @@ pub use markers::{CRASH_MARKERS, FATAL_WORDS};
 pub use program_exits::{Ending, ProgramExit};
 #[doc(hidden)]
 pub use {
+    preload::{Defect, Findings, PreloadCheck, PreloadFacts},
     program_exits::{FailedTest, TestResults},
     traffic::{DriverTraffic, Periods},
 };
@@ -63,6 +66,10 @@ pub struct Facts {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub driver_traffic: Option<DriverTraffic>,
+    /// The results of the preload.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub preload: Option<PreloadFacts>,
 }
 
 impl Facts {

@@ -64,6 +64,11 @@ impl Assertions {
 #[doc(hidden)]
 pub fn expected_verdicts(plan: &Plan, records: &Records) -> BTreeMap<String, Expectation> {
     let mut expect = plan.expect.clone();
+    // A standard campaign runs without its preload if the subject does not take it.
+    let written = records.facts.as_ref().and_then(|facts| Some(facts.preload.as_ref()?.keys));
+    if written == Some(0) && plan.preload.is_some_and(|preload| preload.within_ms.is_some()) {
+        expect.remove(hearsay_plan::internal::PRELOAD);
+    }
     if records.facts.as_ref().is_some_and(|facts| !facts.assertions.is_empty()) {
         expect.entry(ASSERTIONS.to_owned()).or_insert(Expectation::Holds);
     }

@@ -27,7 +27,7 @@ const COUNTS: [(&str, &str); 7] = [
 
 /// The counts of single models: the model, its evidence, and the name of the count. They apply only if
 /// the verdict has no evidence with [`OPPORTUNITIES_PREFIX`].
-const MODEL_COUNTS: [(&str, &str, &str); 18] = [
+const MODEL_COUNTS: [(&str, &str, &str); 22] = [
     ("broadcast", "delivered_everywhere", "lost-message"),
     ("broadcast", "messages_checked", "lost-message"),
     ("convergence", "keys_compared", "divergence"),
@@ -39,6 +39,10 @@ const MODEL_COUNTS: [(&str, &str, &str); 18] = [
     ("hints-drained", "hints_kept", "undelivered-hint"),
     ("membership", "failures", "undetected-failure"),
     ("membership", "heals", "incomplete-view"),
+    ("preload", "keys_checked", "lost-key"),
+    ("preload", "keys_overwritten", "stale-key"),
+    ("preload", "keys_deleted", "resurrected-key"),
+    ("preload", "faults_during_transfers", "interrupted-transfer"),
     ("removals", "gone_as_due", "resurrected-element"),
     ("removals", "held_as_due", "lost-add"),
     ("scans", "scans", "wrong-scan"),

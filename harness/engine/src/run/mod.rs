@@ -22,7 +22,7 @@ use std::cell::{Cell, RefCell};
 use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::{Either, LocalBoxFuture, join3, select};
+use futures::future::{Either, LocalBoxFuture, OptionFuture, join, join3, select};
 use hearsay_checkers::{FinalState, Phase};
 use hearsay_core::NodeId;
 
@@ -33,6 +33,7 @@ use crate::environment::{Environment, unless_ended};
 use crate::metrics::Sample;
 use crate::observer::Observer;
 use crate::outcome::{RunOutcome, phases_until};
+use crate::preload::{FillError, Preloader};
 use crate::report::ProblemKind;
 use crate::units::NS_PER_MS;
 use hearsay_faults::{HarnessError, HarnessResult};
@@ -45,6 +46,9 @@ use nemesis::{LIMIT_HELP, Nemesis, ScheduleEnd};
 const SAMPLED_AT_ONCE: usize = 256;
 /// The number of samples of a node's counters above which a long run samples less often.
 const SAMPLES_MAX: u64 = 10_800;
+
+const PRELOAD_HELP: &str = "check that the client stores any key and values of `preload.value_bytes`, or lower \
+                            `preload.keys` or `preload.clients`";
 
 /// Executes a plan. Failures are reported in [`RunOutcome::problems`].
 pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFuture<'a, RunOutcome> {
@@ -73,6 +77,21 @@ async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcom
         }
         Some(Ok(startup)) => startup,
     };
+    let mut preloader = Preloader::new(plan, environment, &probe);
+    if let Some(filling) = &preloader
+        && let Some(Err(error)) = unless_ended(environment, filling.fill(recovery_limit(plan, startup))).await
+    {
+        if matches!(error, FillError::Harness(_)) {
+            outcome.problem(ProblemKind::Harness, error.to_string());
+            return outcome;
+        }
+        if plan.preload.is_some_and(|preload| preload.within_ms.is_none()) {
+            outcome.problem(ProblemKind::Cluster, format!("{error}; {PRELOAD_HELP}"));
+            return outcome;
+        }
+        outcome.notes.push(format!("the run has no preload, because {error}"));
+        preloader.take().into_iter().for_each(Preloader::finish);
+    }
     let plan = match unless_ended(environment, environment.calibrate(startup)).await {
         // The cluster has started, so the exit of a node is a result of the run and not an error of its setup.
         None => plan,
@@ -88,6 +107,7 @@ async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcom
         plan,
         environment,
         probe: &probe,
+        preloader: preloader.as_ref(),
         startup,
         stage: Cell::new(Stage::Faults),
         sampling_error: RefCell::default(),
@@ -98,6 +118,7 @@ async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcom
     if let Some(error) = run.sampling_error.into_inner() {
         outcome.problem(ProblemKind::Harness, error.to_string());
     }
+    preloader.into_iter().for_each(Preloader::finish);
     outcome
 }
 
@@ -115,6 +136,7 @@ struct Run<'a> {
     plan: &'a Plan,
     environment: &'a dyn Environment,
     probe: &'a ClusterProbe<'a>,
+    preloader: Option<&'a Preloader<'a>>,
     /// The time that the cluster needed to start.
     startup: Duration,
     stage: Cell<Stage>,
@@ -132,13 +154,18 @@ impl Run<'_> {
             Either::Right((never, _)) => match never {},
         }
         // The counters that a campaign limits do not include this idle time.
-        self.confirm_convergence(outcome).await
+        self.confirm_convergence(outcome).await?;
+        let has_final_reads = outcome.phases.last().is_some_and(|phase| phase.name == final_reads::PHASE);
+        if let Some(preloader) = self.preloader.filter(|_| has_final_reads) {
+            unless_ended(self.environment, preloader.check()).await;
+        }
+        Ok(())
     }
 
     /// Runs the faults and the clients concurrently, waits for convergence and performs the final
     /// reads. The nemesis injects and heals the faults.
     async fn run_phases(&self, outcome: &mut RunOutcome) -> HarnessResult<()> {
-        let mut nemesis = Nemesis::new(self.plan, self.environment, self.probe, self.startup);
+        let mut nemesis = Nemesis::new(self.plan, self.environment, self.probe, self.preloader, self.startup);
         let observer = Observer::new(self.plan, self.environment, self.probe);
         let load = join3(self.execute_faults(&mut nemesis), self.environment.clients(), self.time_load());
         let ((faults, unstarted_operations, load_stopped), polled) = match &observer {
@@ -249,7 +276,7 @@ impl Run<'_> {
         Ok(Ok(()))
     }
 
-    /// Announces the first phases and ends the workload after the last. Returns the time of that end.
+    /// Announces the first phases, changes preloaded keys, and ends the workload. Returns the time of that end.
     async fn time_load(&self) -> u64 {
         let phases = self.plan.phases;
         let announcements = async {
@@ -260,7 +287,8 @@ impl Run<'_> {
             }
             std::future::pending::<()>().await;
         };
-        unless_ended(self.environment, select(pin!(announcements), pin!(self.await_load_end()))).await;
+        let changes = OptionFuture::from(self.preloader.map(|preloader| preloader.change_keys(self.plan)));
+        unless_ended(self.environment, select(pin!(join(announcements, changes)), pin!(self.await_load_end()))).await;
 
         self.environment.end_load();
         self.environment.pace().inspect(|pace| pace.end(self.now()));

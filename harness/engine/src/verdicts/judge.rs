@@ -24,7 +24,7 @@ use crate::report::{JudgedVerdict, Problem, ProblemKind, operations_of_case, req
 use crate::store::{RunDirectory, load_case, open_lines, plain_or_compressed};
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::FORBIDDEN_LOGS;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::internal::{PRELOAD, Plan};
 
 use crate::blame::rules::Circumstances;
 use crate::ending::final_reads::require_final_reads;
@@ -34,6 +34,7 @@ use crate::forbidden_logs::judge_logs;
 use crate::gossip::{self, Topic};
 use crate::metrics::{sampled_counters, sampled_marks};
 use crate::outcome::tombstones_collected;
+use crate::preload::verdict::{judge_preload, preload_note};
 use crate::prevented::{count_prevented, prevented_operations};
 use crate::programs::history::WrittenHistory;
 use crate::programs::{expected_verdicts, judge_exits};
@@ -106,6 +107,10 @@ pub fn judge_run(
         }
     };
 
+    if let Some(&expectation) = expect.get(PRELOAD) {
+        let verdict = judge_preload(facts.preload.as_ref());
+        verdicts.push(JudgedVerdict { expectation, outcome: required_outcome(expectation, &verdict), verdict });
+    }
     if let Some(&expectation) = expect.get(ASSERTIONS) {
         let verdict = facts.assertions.verdict();
         verdicts.push(JudgedVerdict { expectation, outcome: required_outcome(expectation, &verdict), verdict });
@@ -164,7 +169,7 @@ fn judge_each(
 ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
     let mut judged = Vec::new();
     for (name, &expectation) in
-        expect.iter().filter(|(name, _)| ![RESTARTS, FORBIDDEN_LOGS, ASSERTIONS].contains(&name.as_str()))
+        expect.iter().filter(|(name, _)| ![RESTARTS, FORBIDDEN_LOGS, ASSERTIONS, PRELOAD].contains(&name.as_str()))
     {
         let verdict = match given.iter().find(|verdict| verdict.checker == *name) {
             Some(verdict) => verdict.clone(),
@@ -183,7 +188,7 @@ fn not_checked(checker: &str) -> Verdict {
 
 /// Returns whether a checker of this plan needs more than the run's [`Case`].
 pub fn needs_more_than_case(plan: &Plan, checker: &str) -> bool {
-    [MODEL_PROGRAM, ASSERTIONS].contains(&checker)
+    [MODEL_PROGRAM, ASSERTIONS, PRELOAD].contains(&checker)
         || plan.workload.command().is_some()
         || Topic::from_plan(plan).is_some_and(|topic| topic.checkers().contains(&checker))
 }
@@ -332,6 +337,7 @@ pub fn build_report(
     }
     run_outcome.notes.extend(records.facts.as_ref().and_then(|facts| facts.assertions.note()));
 
+    run_outcome.notes.extend(records.facts.as_ref().and_then(|facts| preload_note(facts.preload.as_ref()?)));
     let mut circumstances = Circumstances::new(Some(plan), case.and_then(Result::ok), &records.delays);
     circumstances.interrupted = run_outcome.interrupted;
     circumstances.facts = records.facts.as_ref();

@@ -14,7 +14,7 @@ use hearsay_core::internal::ClusterConfig;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_node::certificates::{Authority, Identity};
 use hearsay_node::client::{ClientConnection, ClientEndpoint};
-use hearsay_node::config::internal::{Address, NodeConfig};
+use hearsay_node::config::internal::{Address, JoinConfig, NodeConfig};
 use hearsay_node::config::{CertificatePaths, Member};
 
 /// How long the processes may take to serve.
@@ -45,7 +45,7 @@ pub fn serve_echo(arguments: &EchoServerArgs) -> Result<()> {
 }
 
 /// A child process that is killed on drop.
-struct Process(Child);
+pub(super) struct Process(pub(super) Child);
 
 impl Drop for Process {
     fn drop(&mut self) {
@@ -59,6 +59,8 @@ impl Drop for Process {
 pub(crate) struct LocalCluster {
     processes: Vec<Process>,
     members: BTreeMap<Member, SocketAddr>,
+    log: &'static str,
+    settings: ClusterConfig,
     authority: Authority,
     client: Identity,
     endpoint: ClientEndpoint,
@@ -80,6 +82,11 @@ impl LocalCluster {
     /// # Errors
     /// Returns an error if a process does not start or is not ready in time.
     pub(crate) async fn start_with(nodes: u16, settings: ClusterConfig) -> Result<LocalCluster> {
+        LocalCluster::start_logging(nodes, settings, "warn").await
+    }
+
+    /// Works like [`LocalCluster::start_with`], and sets the log level of the nodes.
+    pub(super) async fn start_logging(nodes: u16, settings: ClusterConfig, log: &'static str) -> Result<LocalCluster> {
         let settings = ClusterConfig { members: Vec::new(), ..settings };
         let directory = tempfile::tempdir()?;
         let authority = Authority::generate(CLUSTER)?;
@@ -88,38 +95,55 @@ impl LocalCluster {
             free_ports(nodes)?.into_iter().zip(1..).map(|(address, id)| (Member(NodeId(id)), address)).collect();
         std::fs::write(directory.path().join("ca.pem"), authority.certificate_pem())?;
 
-        let mut processes = Vec::new();
-        for &member in members.keys() {
-            let name = member.0.to_string();
-            authority.node(member.0)?.write(directory.path(), &name)?;
-            let config = NodeConfig {
-                zones: Vec::new(),
-                zone: None,
-                near_neighbors: None,
-                join: None,
-                clock_correction: None,
-                cluster: CLUSTER.to_string(),
-                node: member,
-                listen: None,
-                data: directory.path().join(format!("{name}-data")),
-                certificates: CertificatePaths {
-                    authority: directory.path().join("ca.pem"),
-                    certificate: directory.path().join(format!("{name}.pem")),
-                    key: directory.path().join(format!("{name}.key")),
-                },
-                members: members.iter().map(|(member, address)| (*member, Address::Ip(*address))).collect(),
-                settings: settings.clone(),
-                log: "warn".to_string(),
-            };
-            std::fs::write(config_path(&directory, member.0), config.to_yaml().map_err(anyhow::Error::msg)?)?;
-            processes.push(spawn(&directory, member.0)?);
-        }
-
         let socket = UdpSocket::bind(("127.0.0.1", 0))?;
         let endpoint = ClientEndpoint::new(socket, &client, authority.certificate_pem(), CLUSTER)?;
-        let cluster = LocalCluster { processes, members, authority, client, endpoint, directory };
+        let mut cluster =
+            LocalCluster { processes: Vec::new(), members, log, settings, authority, client, endpoint, directory };
+        (1..=nodes).try_for_each(|id| cluster.start_node(NodeId(id), None))?;
         cluster.wait_until_ready().await?;
         Ok(cluster)
+    }
+
+    /// Configures and starts the next node.
+    fn start_node(&mut self, node: NodeId, join: Option<JoinConfig>) -> Result<()> {
+        let directory = self.directory.path();
+        self.authority.node(node)?.write(directory, &node.to_string())?;
+        let config = NodeConfig {
+            zones: Vec::new(),
+            zone: None,
+            near_neighbors: None,
+            join,
+            clock_correction: None,
+            cluster: CLUSTER.to_string(),
+            node: Member(node),
+            listen: None,
+            data: self.data_directory(node),
+            certificates: CertificatePaths {
+                authority: directory.join("ca.pem"),
+                certificate: directory.join(format!("{node}.pem")),
+                key: directory.join(format!("{node}.key")),
+            },
+            members: self.members.iter().map(|(member, address)| (*member, Address::Ip(*address))).collect(),
+            settings: self.settings.clone(),
+            log: self.log.to_owned(),
+        };
+        std::fs::write(config_path(&self.directory, node), config.to_yaml().map_err(anyhow::Error::msg)?)?;
+        self.processes.insert(usize::from(node.0) - 1, spawn(&self.directory, node)?);
+        Ok(())
+    }
+
+    /// Starts one more node, which joins the ring. Does not wait for it.
+    pub(super) fn join(&mut self) -> Result<NodeId> {
+        let node = NodeId(u16::try_from(self.members.len() + 1)?);
+        let address = free_ports(1)?[0];
+        self.start_node(node, Some(JoinConfig { address: Address::Ip(address), replaces: None }))?;
+        self.members.insert(Member(node), address);
+        Ok(node)
+    }
+
+    /// Returns the directory of a node's store.
+    pub(super) fn data_directory(&self, node: NodeId) -> PathBuf {
+        self.directory.path().join(format!("{node}-data"))
     }
 
     /// Kills a node. Its disk stays.

@@ -16,6 +16,8 @@ pub(crate) mod local_cluster;
 mod measure;
 mod network;
 mod recorder;
+mod redis;
+mod repair;
 mod simulator;
 mod throughput;
 mod usage;
@@ -27,6 +29,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use clap::{Args, ValueEnum};
+use hearsay_core::Conflict;
 use hearsay_sandbox::Sandbox;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -34,6 +37,8 @@ use tokio::runtime::Runtime;
 
 use self::throughput::Costs;
 
+#[cfg(not(without_legacy))]
+pub use crate::legacy::bench::What;
 pub(crate) use gossip::configuration;
 pub use gossip::{Gossiped, Scope, gossiped};
 pub use idle::Sent;
@@ -42,7 +47,7 @@ pub use simulator::{BenchSimulatedArgs, measure_size};
 
 /// A group of benchmarks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum What {
+enum Group {
     /// Reads and durable writes on one node, compared with a bare QUIC echo server.
     KeyValue,
     /// Quorum reads and writes on three nodes.
@@ -61,6 +66,8 @@ pub enum What {
     Gossip,
     /// The traffic of an idle node at several cluster sizes.
     Idle,
+    /// A restart, a repair, a refill and a join with many keys, compared with QUIC and Redis.
+    Repair,
 }
 
 /// Arguments of `hearsay bench`.
@@ -68,7 +75,7 @@ pub enum What {
 pub struct BenchArgs {
     /// The benchmarks to run. By default, as many as finish within five minutes.
     #[arg(value_enum, value_name = "BENCHMARK")]
-    what: Vec<What>,
+    what: Vec<Group>,
     /// The duration of each measurement, such as 500ms.
     #[arg(long = "time", alias = "seconds", value_name = "TIME", default_value = "2s", value_parser = seconds)]
     time: Duration,
@@ -78,6 +85,9 @@ pub struct BenchArgs {
     /// The numbers of in-flight requests for the key-value and quorum benchmarks, separated by commas.
     #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 64, 256])]
     in_flight: Vec<usize>,
+    /// The numbers of keys for the repair benchmark, separated by commas [default: 100000,1000000].
+    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
+    keys: Vec<u32>,
     /// Print each result as a line of JSON instead of a table row.
     #[arg(long)]
     json: bool,
@@ -118,7 +128,7 @@ pub(crate) struct Figure {
 #[derive(Args, Debug)]
 pub struct BenchInsideArgs {
     #[arg(value_enum)]
-    what: What,
+    what: Group,
     nodes: u16,
     #[arg(long)]
     rounds: usize,
@@ -142,6 +152,11 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
         "--time, --rounds and --in-flight must be greater than 0"
     );
 
+    anyhow::ensure!(
+        args.keys.is_empty() || args.what.contains(&Group::Repair),
+        "--keys applies only to the repair benchmark\nhelp: run `hearsay bench repair`, or remove --keys"
+    );
+    let keys = if args.keys.is_empty() { &[100_000, 1_000_000] } else { &args.keys[..] };
     let options = Options { duration: args.time, rounds: args.rounds, in_flight: args.in_flight.clone() };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let begun = Instant::now();
@@ -150,7 +165,7 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
         print!("{}", row(&["benchmark", "measured", "reference", "ratio", "target", ""]));
     }
 
-    for benchmark in benchmarks(&options, &runtime) {
+    for benchmark in benchmarks(&options, keys, &runtime) {
         let is_named = args.what.contains(&benchmark.group);
         if !is_named && !args.what.is_empty() {
             continue;
@@ -183,7 +198,7 @@ const START_DEADLINE: Duration = Duration::from_secs(200);
 
 /// One measurement.
 struct Benchmark<'a> {
-    group: What,
+    group: Group,
     name: String,
     /// Whether the benchmark is so slow that it runs only when named.
     takes_minutes: bool,
@@ -191,58 +206,72 @@ struct Benchmark<'a> {
 }
 
 /// Returns all benchmarks in the order in which they run.
-fn benchmarks<'a>(options: &'a Options, runtime: &'a Runtime) -> Vec<Benchmark<'a>> {
+fn benchmarks<'a>(options: &'a Options, keys: &[u32], runtime: &'a Runtime) -> Vec<Benchmark<'a>> {
     let mut all = Vec::new();
-    let mut add = |group: What, name: &str, takes_minutes, measure: Box<dyn Fn() -> Result<Vec<Figure>> + 'a>| {
+    let mut add = |group: Group, name: &str, takes_minutes, measure: Box<dyn Fn() -> Result<Vec<Figure>> + 'a>| {
         all.push(Benchmark { group, name: name.to_owned(), takes_minutes, measure });
     };
 
-    add(What::KeyValue, "one node", false, Box::new(|| runtime.block_on(key_value::against_echo(options))));
-    add(What::KeyValue, "rateless writes", false, Box::new(|| runtime.block_on(key_value::rateless_writes(options))));
-    add(What::Quorum, "a quorum of three nodes", false, Box::new(|| runtime.block_on(key_value::quorum(options))));
-    add(What::Hints, "hints", false, Box::new(|| runtime.block_on(hints::replay(options))));
+    add(Group::KeyValue, "one node", false, Box::new(|| runtime.block_on(key_value::against_echo(options))));
+    add(Group::KeyValue, "rateless writes", false, Box::new(|| runtime.block_on(key_value::rateless_writes(options))));
+    add(Group::Quorum, "a quorum of three nodes", false, Box::new(|| runtime.block_on(key_value::quorum(options))));
+    add(Group::Hints, "hints", false, Box::new(|| runtime.block_on(hints::replay(options))));
 
     for nodes in [5, 200] {
-        let measure = move || run_in_new_sandbox(What::Partition, nodes, options);
-        add(What::Partition, &format!("partition with {nodes} nodes"), false, Box::new(measure));
+        let measure = move || run_in_new_sandbox(Group::Partition, nodes, options);
+        add(Group::Partition, &format!("partition with {nodes} nodes"), false, Box::new(measure));
     }
     let smallest = Rc::new(OnceCell::new());
     for nodes in [5, 10, 50, 100, 200] {
         let smallest = Rc::clone(&smallest);
         let measure = move || {
-            let (mut figures, costs): (Vec<Figure>, Costs) = run_in_new_sandbox(What::Cluster, nodes, options)?;
+            let (mut figures, costs): (Vec<Figure>, Costs) = run_in_new_sandbox(Group::Cluster, nodes, options)?;
             figures.extend(costs.figures(smallest.get_or_init(|| costs)));
             Ok(figures)
         };
-        add(What::Cluster, &format!("cluster with {nodes} nodes"), false, Box::new(measure));
+        add(Group::Cluster, &format!("cluster with {nodes} nodes"), false, Box::new(measure));
     }
 
-    add(What::Cluster, "1,000 simulated nodes", true, Box::new(|| simulator::idle_cluster(1_000)));
+    add(Group::Cluster, "1,000 simulated nodes", true, Box::new(|| simulator::idle_cluster(1_000)));
     for (nodes, is_simulated) in [(10, false), (100, false), (200, false), (1_000, true)] {
         add(
-            What::Cluster,
+            Group::Cluster,
             &format!("convergence of {nodes} nodes"),
             true,
             Box::new(move || convergence::measure(nodes, is_simulated)),
         );
     }
 
-    add(What::Recorder, "the recorder", false, Box::new(|| recorder::recorder(options)));
-    add(What::Simulator, "the simulator", false, Box::new(|| simulator::quickstart(options)));
-    add(What::Gossip, "broadcasts among simulated nodes", false, Box::new(dissemination::figures));
-    add(What::Simulator, "the simulator with thousands of nodes", true, Box::new(simulator::sizes));
-    add(What::Gossip, "broadcasts among real nodes", true, Box::new(gossip::figures));
-    add(What::Idle, "idle nodes", true, Box::new(idle::figures));
+    add(Group::Recorder, "the recorder", false, Box::new(|| recorder::recorder(options)));
+    add(Group::Simulator, "the simulator", false, Box::new(|| simulator::quickstart(options)));
+    add(Group::Gossip, "broadcasts among simulated nodes", false, Box::new(dissemination::figures));
+    add(Group::Simulator, "the simulator with thousands of nodes", true, Box::new(simulator::sizes));
+    add(Group::Gossip, "broadcasts among real nodes", true, Box::new(gossip::figures));
+    add(Group::Idle, "idle nodes", true, Box::new(idle::figures));
+    // These come last, because their signal handlers stay installed.
+    for (policy, conflict) in [("lww", Conflict::Lww), ("dcc", Conflict::Dcc)] {
+        for &keys in keys {
+            let name = format!("{keys} keys, {policy}");
+            let title = format!("repairs of {name}");
+            add(
+                Group::Repair,
+                &title,
+                true,
+                Box::new(move || runtime.block_on(repair::measure(&name, keys, conflict))),
+            );
+        }
+    }
+
     all
 }
 
 /// Returns the command-line name of a benchmark group.
-fn name_of(what: What) -> String {
+fn name_of(what: Group) -> String {
     what.to_possible_value().expect("no benchmark is hidden").get_name().to_owned()
 }
 
 /// A sandbox holds one network, so each measurement has a process and a sandbox of its own.
-fn run_in_new_sandbox<T: DeserializeOwned>(what: What, nodes: u16, options: &Options) -> Result<T> {
+fn run_in_new_sandbox<T: DeserializeOwned>(what: Group, nodes: u16, options: &Options) -> Result<T> {
     let name = name_of(what);
     let output = std::process::Command::new("/proc/self/exe")
         .args(["bench-inside", &name, &nodes.to_string(), "--rounds", &options.rounds.to_string()])
@@ -261,17 +290,23 @@ fn run_in_new_sandbox<T: DeserializeOwned>(what: What, nodes: u16, options: &Opt
 pub fn run_inside(args: &BenchInsideArgs, sandbox: &Sandbox) -> Result<ExitCode> {
     let options = Options { duration: args.time, rounds: args.rounds, in_flight: Vec::new() };
     let json = match args.what {
-        What::Partition => serde_json::to_string(&network::partition(sandbox, args.nodes, &options)?)?,
-        What::Cluster => {
+        Group::Partition => serde_json::to_string(&network::partition(sandbox, args.nodes, &options)?)?,
+        Group::Cluster => {
             let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
             serde_json::to_string(&runtime.block_on(cluster::cluster(sandbox, args.nodes, &options))?)?
         }
-        What::Gossip => {
+        Group::Gossip => {
             let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
             let gossiped = runtime.block_on(gossip::measure(sandbox, args.nodes, &args.protocol, args.scope))?;
             serde_json::to_string(&gossiped)?
         }
-        What::KeyValue | What::Quorum | What::Hints | What::Recorder | What::Simulator | What::Idle => {
+        Group::KeyValue
+        | Group::Quorum
+        | Group::Hints
+        | Group::Recorder
+        | Group::Simulator
+        | Group::Idle
+        | Group::Repair => {
             anyhow::bail!("this benchmark does not run in a sandbox")
         }
     };

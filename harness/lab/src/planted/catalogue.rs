@@ -458,6 +458,12 @@ pub const CASES: &[Case] = &[
     Case::of(Bug::NameResolvedOnce, "new-addresses", "convergence", 6),
     // A node that is asked for an indirect probe acknowledges it without probing the target.
     Case::of(Bug::HelperAnswersProbe, "swim", "membership", 2),
+    // An interrupted transfer resumes after its unfinished ranges instead of after its last key.
+    Case::of(Bug::TransferResumesTooLate, "large-transfers", "preload", 2),
+    // The duplicate filter of a long transfer mistakes one new key for a known key.
+    Case::of(Bug::TransferDropsOneKey, "large-transfers", "preload", 2),
+    // The position of a value in a large page wraps around.
+    Case::of(Bug::PagePositionWraps, "large-transfers", "preload", 2),
 ];
 
 #[cfg(test)]

@@ -92,6 +92,24 @@ pub fn expects_less(campaign: &Campaign) -> Vec<Promise> {
     promised.iter().filter(is_omitted).cloned().collect()
 }
 
+/// Returns whether the system guarantees that every replica ends with the preloaded keys, and with their
+/// overwrites and deletes if it `has_changes`.
+pub(crate) fn keeps_preload(campaign: &Campaign, has_changes: bool) -> bool {
+    let Campaign { cluster, zones, faults, phases, expect, .. } = campaign;
+    if campaign.subject.is_some() {
+        return crate::preload::Preload::is_strict(expect) || super::types::expects_convergence(expect);
+    }
+    let mut workload = campaign.workload.clone();
+    let load = workload.load_mut();
+    load.mix.delete = has_changes.into();
+    if !has_changes {
+        load.write_level = hearsay_workloads::internal::Level::All;
+    }
+    let promised = promised((cluster, zones), &workload, faults.as_ref(), phases);
+    let holds = |model: &str| promised.iter().any(|promise| promise.model == model);
+    holds("convergence") && (!has_changes || holds("acknowledged-writes"))
+}
+
 /// Returns the guarantees that hold under these faults.
 fn promised(
     (cluster, zones): (&ClusterConfig, &Zones),

@@ -21,7 +21,7 @@ mod tests;
 pub use crate::bounds::{FAULTS_MAX, NODES_MAX, PROCESSES_MAX, is_campaign_name};
 #[cfg(not(without_legacy))]
 pub use crate::legacy::campaign::*;
-pub(crate) use expectations::expected_in_zones;
+pub(crate) use expectations::{expected_in_zones, keeps_preload};
 pub(crate) use keys::workload::{is_setting, keys_of_workload};
 pub use keys::{CAMPAIGN_KEYS, SECTIONS};
 pub use load::CampaignError;

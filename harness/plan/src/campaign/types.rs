@@ -35,6 +35,8 @@ pub struct Campaign {
     pub disk_failure: Option<crate::FailureMode>,
     /// The workload.
     pub workload: WorkloadSpec,
+    /// The data with which a run starts. A preload without keys replaces that of a standard campaign.
+    pub preload: Option<crate::preload::Preload>,
     /// The lengths of the phases.
     pub phases: Phases,
     /// The faults, or `None` if only the workload runs.

@@ -118,6 +118,10 @@ impl Audit<'_> {
         if self.campaign.subject.is_none() {
             self.warn("deletes", "Hearsay's own node can always delete");
         }
+        if self.campaign.preload.is_none_or(|preload| preload.keys == 0) {
+            let message = "`expect.preload` has no effect, because the campaign preloads no keys";
+            self.refuse(&["expect", "preload"], message, "add `preload: {keys: 10000}`, or remove the expectation");
+        }
         if load.sticky_clients == load.clients {
             self.warn("routing", "all clients are sticky");
         }

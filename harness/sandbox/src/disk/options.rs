@@ -26,7 +26,9 @@ impl DiskOptions {
     #[doc(hidden)]
     pub fn from_plan(plan: &Plan) -> DiskOptions {
         let default_mode = if plan.subject.is_some() { FailureMode::TransientReboot } else { FailureMode::Permanent };
-        DiskOptions::new(&plan.disk, plan.disk_failure.unwrap_or(default_mode))
+        let mut settings = plan.disk;
+        settings.size = Some(plan.disk_size());
+        DiskOptions::new(&settings, plan.disk_failure.unwrap_or(default_mode))
     }
 
     fn new(settings: &DiskSettings, failure_mode: FailureMode) -> DiskOptions {

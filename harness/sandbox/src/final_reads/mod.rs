@@ -17,7 +17,7 @@ use futures::future::{select, try_join_all};
 use hearsay_checkers::{Case, EventType, Phase};
 use hearsay_engine::client::{ClientSettings, Next};
 use hearsay_engine::internal::final_reads::{
-    PHASE, checks_final_state, final_readers, is_data_missing, needs_final_read, reads,
+    PHASE, checks_final_state, final_readers, is_data_missing, needs_final_read, reads_in_order,
 };
 use hearsay_engine::internal::load::Load;
 use hearsay_engine::internal::needs_witnesses;
@@ -34,6 +34,9 @@ use crate::system::{Client, System};
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 /// An upper bound on the number of rounds. The pauses reach any deadline in fewer.
 const ROUNDS_MAX: u64 = 32;
+/// A reader of Hearsay's own nodes has one request in flight for each so many keys, up to a limit.
+const KEYS_PER_LANE: u64 = 500;
+const LANES_MAX: u64 = 16;
 /// A reader gives up its round after this many client timeouts without a successful read. A run has
 /// many retired keys, and a node that does not respond would otherwise time out on each of them.
 const SILENT_TIMEOUTS_MAX: u32 = 9;
@@ -161,6 +164,8 @@ async fn read_in_rounds<C: Client>(
 
     let (load, readers) = (Load::from_plan(plan), final_readers(plan, &needed_keys(plan, history).await?));
     let rounds = if plan.subject.is_some() { ROUNDS_MAX } else { 1 };
+    let keys_max = readers.iter().map(|reader| reader.keys.len() as u64).max().unwrap_or(0);
+    let lanes = if plan.subject.is_some() { 1 } else { (keys_max / KEYS_PER_LANE).clamp(1, LANES_MAX) };
     let final_read = |read: PlannedOperation| {
         Some(PlannedOperation { action: plan.workload.final_read(read.action.key())?, ..read })
     };
@@ -169,10 +174,12 @@ async fn read_in_rounds<C: Client>(
     for round in u64::from(has_witnesses)..rounds {
         // The last round starts at or after the deadline, so a write that is on time is never missed.
         let is_last = round + 1 == rounds || deadline.used() >= deadline.limit;
-        let readers = readers.iter().map(|reader| {
-            let (settings, operations) = reads(reader.slot, load.final_settings(), reader.node, &reader.keys);
+        let readers = readers.iter().flat_map(|reader| (0..lanes).map(move |lane| (reader, lane)));
+        let readers = readers.map(|(reader, lane)| {
+            let keys = reader.keys.iter().skip(lane as usize).step_by(lanes as usize);
+            let (settings, operations) = reads_in_order(reader.slot, load.final_settings(), reader.node, keys);
             // Each round has its own process numbers, because a process ends with an indeterminate read.
-            let slot = (reader.slot + round * load.slots(), rounds * load.slots());
+            let slot = (reader.slot + (round * lanes + lane) * load.slots(), rounds * lanes * load.slots());
             let operations = operations.into_iter().filter_map(final_read).collect();
             read_keys(client(slot, settings, operations), history, load.timeout(), deadline)
         });

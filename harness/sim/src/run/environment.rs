@@ -30,6 +30,7 @@ use crate::run::recording::Recording;
 use crate::settings::{MICROSECOND, MILLISECOND, SECOND};
 use crate::world::{ClientEvent, Event, Step, Wake, World};
 use hearsay_engine::client::Failover;
+use hearsay_engine::facts::PreloadFacts;
 use hearsay_engine::gossip::Observation;
 use hearsay_engine::internal::Pace;
 use hearsay_engine::internal::final_reads::{FinalReader, final_readers, reads};
@@ -80,6 +81,7 @@ pub(crate) struct State {
     pub(crate) metrics: Vec<u8>,
     /// The nodes' answers to polls.
     pub(crate) observations: Vec<Observation>,
+    pub(crate) preload: Option<PreloadFacts>,
     /// The wakers of futures that wait for a time, by wait ID.
     timers: BTreeMap<u64, Waker>,
     /// The wakers of futures that wait for a condition, by wait ID.
@@ -194,6 +196,7 @@ impl<'a> Simulation<'a> {
             fault_lines: Vec::new(),
             metrics: Vec::new(),
             observations: Vec::new(),
+            preload: None,
             timers: BTreeMap::new(),
             conditions: SortedMap::new(),
             probes: SortedMap::new(),
@@ -466,6 +469,10 @@ impl Environment for Simulation<'_> {
         serde_json::to_writer(&mut *metrics, sample).expect("the store's own types always serialize");
         metrics.push(b'\n');
         Ok(())
+    }
+
+    fn keep_preload(&self, facts: PreloadFacts) {
+        self.state.borrow_mut().preload = Some(facts);
     }
 
     fn keep_observation(&self, observation: &Observation) -> HarnessResult<()> {

@@ -36,8 +36,10 @@ const ACKNOWLEDGMENT_TIMEOUT: Duration = Duration::from_millis(100);
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The timeout of a full repair, in nanoseconds.
 const REPAIR_TIMEOUT: u64 = 20_000 * MILLISECOND;
-/// The interval between two checks of whether a repair has finished.
-const REPAIR_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The timeout of a read or a write of a preloaded key.
+const DATA_TIMEOUT: u64 = 5_000 * MILLISECOND;
+/// The interval between two checks of whether such a request has finished.
+const RESPONSE_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl Simulation<'_> {
     /// Calls `act` with the simulated world, which is borrowed only for that call.
@@ -45,12 +47,11 @@ impl Simulation<'_> {
         act(&mut self.state.borrow_mut().world)
     }
 
-    /// Makes `node` compare all of its data with its ring neighbors and repair the differences.
-    async fn repair(&self, node: NodeId) -> Result<ClientResponse, String> {
-        let request_id = self
-            .world(|world| world.begin_direct_request(node, ClientRequest::Repair))
-            .ok_or("its process is not running")?;
-        let until = self.now() + REPAIR_TIMEOUT;
+    /// Sends a request that involves other nodes, and waits for at most `timeout` nanoseconds.
+    async fn ask_and_wait(&self, node: NodeId, request: ClientRequest, timeout: u64) -> Result<ClientResponse, String> {
+        let request_id =
+            self.world(|world| world.begin_direct_request(node, request)).ok_or("its process is not running")?;
+        let until = self.now() + timeout;
         loop {
             if let Some(answer) = self.world(|world| world.take_direct_response(node, request_id)) {
                 return Ok(answer);
@@ -58,7 +59,7 @@ impl Simulation<'_> {
             if self.now() >= until || self.world(|world| world.died().is_some()) {
                 return Err("it did not answer in time".to_owned());
             }
-            self.sleep(REPAIR_POLL_INTERVAL).await;
+            self.sleep(RESPONSE_POLL_INTERVAL).await;
         }
     }
 }
@@ -81,7 +82,8 @@ impl Primitives for Simulation<'_> {
     /// Sends a request to `node`, bypassing the network and its faults.
     async fn ask(&self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, String> {
         match request {
-            ClientRequest::Repair => self.repair(node).await,
+            ClientRequest::Repair => self.ask_and_wait(node, request, REPAIR_TIMEOUT).await,
+            _ if request.is_coordinated() => self.ask_and_wait(node, request, DATA_TIMEOUT).await,
             request => self.world(|world| world.ask(node, request)),
         }
     }

@@ -189,8 +189,9 @@ fn join_configurations(plan: &Plan) -> BTreeMap<NodeId, Joining> {
 
 /// Converts the final state of a run into its files and the input for the checkers.
 fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
-    let State { mut world, recording, fault_lines, metrics, observations, .. } = state;
+    let State { mut world, recording, fault_lines, metrics, observations, preload, .. } = state;
     let mut facts = Facts::default();
+    facts.preload = preload;
     if let Some((node, panic)) = world.died() {
         let message = format!("{node} exited unexpectedly: {panic}");
         ran.problem(ProblemKind::NodeDied, &message);

@@ -386,7 +386,7 @@ impl World {
         self.running(id)?;
         let node = &mut *self.nodes[node_index(id)];
         let replica = node.replica.as_mut().expect("the node is running");
-        let mut response = ClientResponse::Status(replica.sampled_status(node.clock.now(self.queue.now())));
+        let mut response = ClientResponse::Status(replica.quick_status(node.clock.now(self.queue.now())));
         self.add_driver_counters(id, &mut response);
         Ok(response)
     }

@@ -182,6 +182,7 @@ fn registered_names(kind: &str) -> Option<Vec<(&'static str, &'static str)>> {
                 (MODEL_PROGRAM, "The history of a custom workload is linearizable for its model program."),
                 (COMMAND, "The drivers and checks of the command workload finish and report no violation."),
                 (ASSERTIONS, "No node, driver or check reports a failed assertion."),
+                (hearsay_plan::internal::PRELOAD, "Every replica ends with the right value of each preloaded key."),
                 (hearsay_plan::FORBIDDEN_LOGS, "No node logs a line that matches `forbidden_logs`."),
             ];
             Some(checkers.chain(others).collect())

@@ -123,6 +123,7 @@ fn load_plan(args: &RunArgs, is_outside_sandbox: bool) -> Result<Plan, String> {
         warn_about_unchecked_guarantees(name, &campaign);
     }
     let mut plan = args.plan_of(&campaign, args.seed.unwrap_or_else(random_seed));
+    hearsay_plan::internal::add_standard_preload(&mut plan, &campaign, name);
     plan.calibration = Calibration::of(name, &args.set).filter(|_| !args.swarm);
     Ok(plan)
 }

@@ -6,6 +6,7 @@ mod factory;
 mod log;
 pub(crate) mod padding;
 mod planned;
+pub(crate) mod preload;
 mod probes;
 mod results;
 mod shapes;

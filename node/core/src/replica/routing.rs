@@ -26,6 +26,8 @@ use crate::ring::topology::{Phase, View};
 
 /// The time between two steps of the sweep for expired and unowned data.
 pub(super) const SWEEP_INTERVAL_MS: u64 = 1_000;
+/// The interval while a causal store has much garbage. It leaves most of the time to requests.
+const BACKLOG_PAUSE_MS: u64 = 20;
 
 impl Replica {
     pub(super) fn take_input(&mut self, now: Now, input: Input) {
@@ -273,7 +275,10 @@ impl Replica {
                     self.storage.lww_mut().sweep(node.now.wall, &mut node.output.durable, &mut node.counters);
                 self.handoff.sweep(node);
                 self.storage.drop_unowned(&mut node.output.durable, &mut node.counters);
-                node.set_timer(if is_behind { 1 } else { SWEEP_INTERVAL_MS }, Timer::Sweep);
+                let has_backlog =
+                    self.storage.is_dcc() && self.storage.causal_mut().collect_backlog(&mut node.output.durable);
+                let pause_ms = if has_backlog { BACKLOG_PAUSE_MS } else { SWEEP_INTERVAL_MS };
+                node.set_timer(if is_behind { 1 } else { pause_ms }, Timer::Sweep);
                 self.with_repair(Repair::resume_repairs);
                 self.with_repair(Repair::fetch_deletes);
                 self.with_repair(Repair::settle_without_schedule);

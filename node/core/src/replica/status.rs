@@ -25,8 +25,7 @@ impl Replica {
         marks
     }
 
-    /// Returns counters about the stored data, for drivers to add to a status. This scans the
-    /// entire store.
+    /// Returns counters about the stored data, for drivers to add to a status.
     ///
     /// The `balance_NN` counters let a client that queries all nodes estimate how many keys differ
     /// between replicas. They hold one byte per group of keys. The last replica of a range cancels
@@ -46,7 +45,7 @@ impl Replica {
             None => self.storage.lww().table.weighted_digests(weight),
             Some(store) => {
                 let table = store.table_ref();
-                let siblings = table.count(|container| container.values().len() > 1);
+                let siblings = table.keys_with_siblings();
                 counters.push(("causal_keys_with_siblings".into(), siblings as u64));
                 table.weighted_digests(weight)
             }
@@ -70,6 +69,25 @@ impl Replica {
 
     /// Returns the status without the Merkle roots, which are only computed on request.
     pub fn sampled_status(&mut self, now: Now) -> StatusReport {
+        let state_digest = match self.causal_store() {
+            None => self.storage.lww().table.state_digest(),
+            Some(store) => store.table_ref().state_digest(),
+        };
+        self.status_with(now, state_digest)
+    }
+
+    /// Works like [`Replica::sampled_status`], but does not scan a large store. The digest of such a store is
+    /// comparable only with that of another quick status.
+    #[doc(hidden)]
+    pub fn quick_status(&mut self, now: Now) -> StatusReport {
+        let state_digest = match self.causal_store() {
+            None => self.storage.lww().table.quick_digest(),
+            Some(store) => store.table_ref().quick_digest(),
+        };
+        self.status_with(now, state_digest)
+    }
+
+    fn status_with(&mut self, now: Now, state_digest: [u8; 32]) -> StatusReport {
         self.node.now = now;
         let named = self.node.counters.named().into_iter().chain(self.repair.counters().named());
         let mut counters: BTreeMap<String, u64> = named.map(|(name, count)| (name.into(), count)).collect();
@@ -82,8 +100,8 @@ impl Replica {
         }
         counters.insert("requests_in_work".into(), self.coordinator.in_flight() as u64);
 
-        let (keys, state_digest) = match self.causal_store() {
-            None => (self.storage.lww().table.len(), self.storage.lww().table.state_digest()),
+        let keys = match self.causal_store() {
+            None => self.storage.lww().table.len(),
             Some(store) => {
                 counters.extend(store.counters().by_name().map(|(name, count)| (name.into(), count)));
                 counters.insert("causal_dots_logged".into(), store.log().len() as u64);
@@ -91,7 +109,7 @@ impl Replica {
                 counters.insert("causal_clock_entries".into(), store.clock().actors().count() as u64);
                 counters.insert("causal_clock_words".into(), store.clock().words() as u64);
                 counters.extend(store.keepers().iter().map(|member| (format!("causal_awaits_{member}"), 1)));
-                (store.table_ref().len(), store.table_ref().state_digest())
+                store.table_ref().len()
             }
         };
 

@@ -20,6 +20,7 @@ mod backups;
 mod gaps;
 mod repeats;
 mod sole_copies;
+mod transfers;
 mod triggers;
 mod waits;
 mod write_waits;
@@ -40,6 +41,7 @@ use crate::client::pace::Pace;
 use crate::cluster_probe::{ClusterProbe, Proof};
 use crate::environment::{Environment, unless_ended};
 use crate::fault_line::FaultLine;
+use crate::preload::Preloader;
 use crate::report::FaultReport;
 use crate::report::roles::NodeRoles;
 use crate::schedule::non_members::left_before;
@@ -82,6 +84,8 @@ pub(super) struct Nemesis<'a> {
     probe: &'a ClusterProbe<'a>,
     plan: &'a Plan,
     faults: &'a [PlannedFault],
+    preloader: Option<&'a Preloader<'a>>,
+    transfers: transfers::Transfers,
     waits: Waits,
     write_waits: WriteWaits,
     /// The nanoseconds by which triggers have delayed the schedule. They use up the fault phase.
@@ -130,6 +134,7 @@ impl<'a> Nemesis<'a> {
         plan: &'a Plan,
         environment: &'a dyn Environment,
         probe: &'a ClusterProbe<'a>,
+        preloader: Option<&'a Preloader<'a>>,
         startup: Duration,
     ) -> Nemesis<'a> {
         Nemesis {
@@ -137,6 +142,8 @@ impl<'a> Nemesis<'a> {
             probe,
             plan,
             faults: &plan.faults,
+            preloader,
+            transfers: Default::default(),
             waits: Waits::new(plan, startup),
             write_waits: WriteWaits::default(),
             trigger_delay: 0,
@@ -208,6 +215,7 @@ impl<'a> Nemesis<'a> {
             }
             let safety = if step == FaultStep::Inject { self.await_copies(upcoming).await? } else { Ok(()) };
             if step == FaultStep::Inject && safety.is_ok() {
+                self.await_transfers(index).await;
                 self.await_second_copies(index, gap_ms).await;
             }
             if unless_ended(environment, std::future::ready(())).await.is_none() {
@@ -233,7 +241,10 @@ impl<'a> Nemesis<'a> {
                 && !self.plan.is_paced()
                 && (step == FaultStep::Heal || !self.triggers.has(index))
             {
-                self.await_service(next_ms.saturating_sub(at_ms)).await;
+                let gap_ms = next_ms.saturating_sub(at_ms);
+                if !(step == FaultStep::Heal && upcoming.len() > 1 && self.aims_at_transfer(index, gap_ms)) {
+                    self.await_service(gap_ms).await;
+                }
             }
         }
         self.repeat_idle_faults().await?;
@@ -416,6 +427,7 @@ impl<'a> Nemesis<'a> {
             self.incarnations_before.insert(index, known.collect());
         }
 
+        let interrupts_transfer = self.has_running_transfer(is_triggered).await;
         let nodes = NodeRoles::of(self.plan).label(&report.nodes);
         self.environment.fault_begins(id, &format!("{} {nodes}", report.name));
         let began = self.environment.primitives().now();
@@ -431,6 +443,8 @@ impl<'a> Nemesis<'a> {
         }
 
         self.probe.record_injection(fault, &evidence);
+        self.preloader.filter(|_| interrupts_transfer).inspect(|preloader| preloader.note_fault_during_transfer(id));
+        self.note_transfers(index, false);
         self.update_failover();
         if self.has_restores && self.environment.primitives().nodes_tell() {
             self.restored.extend(fault.empties());
@@ -504,6 +518,7 @@ impl<'a> Nemesis<'a> {
         let (id, fault) = (&self.faults[index].id, &self.fault(index).clone());
         let mut evidence = self.probe.injector.heal(self.environment.primitives(), id).await?;
         self.write_waits.healed = self.now();
+        self.note_transfers(index, true);
         let took_effect = evidence.bit;
         if fault.changes_ring() && !self.environment.primitives().nodes_tell() {
             evidence.sentences.insert(0, injected.sentences.join(" "));

@@ -17,6 +17,7 @@ use self::workload::{
     SCAN_KEYS, SCAN_MIX_KEYS, SET_KEYS, SET_MIX_KEYS, WORKLOAD_KEYS,
 };
 use crate::bounds::NAME;
+use crate::preload;
 
 const REPLICATION: Shape = *shape_of("replication");
 
@@ -48,6 +49,9 @@ pub const CAMPAIGN_KEYS: &[KeySpec] = &[
         required,
         "The operations that clients perform, such as `{register: {keys: 5, clients: 4, rate: 100}}`."
     ),
+    key!("preload", Shape::Map(PRELOAD_KEYS), unset "the cluster starts empty",
+        "Keys that are written before the warm-up and checked at the end, such as \
+         `{keys: 1000000, value_bytes: 100}`."),
     key!(
         "phases",
         Shape::Map(PHASES_KEYS),
@@ -74,6 +78,25 @@ pub const CAMPAIGN_KEYS: &[KeySpec] = &[
         "Regular expressions for lines that are exempt from `forbidden_logs`, in addition to those of the subject."),
     key!("swarm", Shape::Map(SWARM_KEYS), unset "only the faults and the operation mix vary",
         "The settings that `--swarm` varies from seed to seed."),
+];
+
+/// The keys under `preload`.
+pub(super) const PRELOAD_KEYS: &[KeySpec] = &[
+    key!(
+        "keys",
+        Shape::Integer(0, preload::KEYS_MAX),
+        required,
+        "The number of keys. 0 disables the preload, including that of a standard campaign."
+    ),
+    key!("value_bytes", Shape::Integer(0, preload::VALUE_BYTES_MAX), unset "the workload's `value_bytes`",
+        "The minimum size of a value, in bytes. All values together may have 2 GiB."),
+    key!("changes", Shape::Integer(0, preload::CHANGES_MAX), unset "5% of the operations, at most 1,000",
+        "The number of preloaded keys that are overwritten or deleted during the workload."),
+    key!("sample", Shape::Integer(1, preload::KEYS_MAX), unset "all keys",
+        "The number of keys that the final check reads in addition to the changed keys. Requires a subject."),
+    key!("clients", Shape::Integer(1, preload::CLIENTS_MAX),
+        unset "512 for Hearsay's own node, 32 for a built-in client, and 6 for a client program",
+        "The number of requests in flight while the keys are written and checked."),
 ];
 
 const ZONE: Shape = Shape::Text("zone");

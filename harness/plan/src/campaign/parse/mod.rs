@@ -11,6 +11,7 @@ mod command;
 mod custom;
 mod faults;
 mod gossip;
+mod preload;
 mod ring;
 mod subject;
 mod subject_settings;
@@ -43,6 +44,7 @@ use crate::campaign::expectations::{ALL_GUARANTEES, all_guarantees, expected_in_
 use crate::campaign::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
 use crate::campaign::types::{Campaign, FaultSchedule, Phases, Swarm};
 use crate::campaign::unused_keys::{audit, refuse_node_keys};
+use crate::preload::PRELOAD;
 use crate::subject::Subject;
 use crate::targets::{Cluster, count};
 use crate::{FORBIDDEN_LOGS, LogPatterns, Zones};
@@ -172,6 +174,12 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let log_patterns = LogPatterns::read(&fields, reader);
 
     let mut workload = workload?.spec;
+    let preload = match fields.get(PRELOAD) {
+        Some(node) if !matches!(subject, Some(None)) => {
+            Some(preload::read_preload(node, loaded_subject, &workload, reader)?)
+        }
+        _ => None,
+    };
     if fields.get("faults").is_some() {
         workload_settings::default_cold_keys(&mut workload, expect.as_ref()?, &phases.as_ref()?.0);
     }
@@ -190,6 +198,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         disk,
         disk_failure,
         workload,
+        preload,
         phases: phases?.0,
         faults: faults?,
         swarm: swarm?,
@@ -406,7 +415,7 @@ fn read_expectations(
         on_demand.retain(|checker| !requires_own_node(checker, workload, subject));
         on_demand.extend([RESTARTS, ASSERTIONS]);
     }
-    on_demand.push(FORBIDDEN_LOGS);
+    on_demand.extend([FORBIDDEN_LOGS, PRELOAD]);
 
     let mut expect: BTreeMap<String, Expectation> =
         checkers.iter().map(|checker| ((*checker).to_owned(), Expectation::Any)).collect();

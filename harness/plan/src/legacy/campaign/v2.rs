@@ -88,6 +88,7 @@ impl From<Campaign> for current::Campaign {
             disk,
             disk_failure,
             workload: workload.into(),
+            preload: None,
             phases,
             faults,
             swarm: swarm.into(),
@@ -131,10 +132,14 @@ impl TryFrom<current::Campaign> for Campaign {
             by_promise,
             is_swim_by_default,
             warnings,
+            preload,
         } = value;
         // The released types keep the default of their release.
         if is_swim_by_default {
             cluster.detection = Detection::Timeout;
+        }
+        if preload.is_some() {
+            return Err("this type cannot hold a campaign with `preload`".to_owned());
         }
         let cluster = freeze_cluster(cluster, &mut zones)?;
         Ok(Campaign {

@@ -141,6 +141,7 @@ impl From<Plan> for current::Plan {
             triggers,
             waits,
             record_events,
+            preload: None,
             calibration: None,
             speed: None,
             operations,
@@ -183,10 +184,14 @@ impl TryFrom<current::Plan> for Plan {
             triggers,
             waits,
             record_events,
+            preload,
             calibration: _,
             speed: _,
             operations,
         } = value;
+        if preload.is_some() {
+            return Err("this type cannot hold a plan with `preload`".to_owned());
+        }
         let cluster = freeze_cluster(cluster, &mut zones)?;
         Ok(Plan {
             format,

@@ -34,6 +34,8 @@
 
 mod changes;
 mod pages;
+#[cfg(feature = "planted-bugs")]
+mod planted;
 mod rateless;
 mod responder;
 mod session;
@@ -174,6 +176,8 @@ pub struct AntiEntropy {
     /// The earliest time at which the rate limit allows the next question.
     paced_until: Time,
     rateless: Box<RatelessState>,
+    #[cfg(feature = "planted-bugs")]
+    bugs: Box<planted::TransferBugs>,
 }
 
 /// The state of rateless set reconciliation that outlasts a session.
@@ -214,6 +218,8 @@ impl AntiEntropy {
             bytes_per_s: 0,
             paced_until: now,
             rateless: Box::default(),
+            #[cfg(feature = "planted-bugs")]
+            bugs: Box::default(),
         };
         anti_entropy.on_ring(now, ring, identity);
         anti_entropy
@@ -283,6 +289,8 @@ impl AntiEntropy {
     /// Handles a message from a peer.
     pub fn on_sync<H: SyncHost>(&mut self, now: Time, from: NodeId, message: SyncMessage<H::Stored>, host: &mut H) {
         let Some(ranges) = self.shared.get(&from) else { return self.count_ignored(CoverageProbe::SyncInvalid) };
+        #[cfg(feature = "planted-bugs")]
+        let message = self.bugs.alter(message, self.sessions.get(&from), host.table_ref());
         let tracks_changes = self.tracks_changes();
         if tracks_changes && responder::has_equal_roots(&message, ranges, host.table()) {
             self.changed.on_compared(from, ranges, host.table());
@@ -415,6 +423,8 @@ impl AntiEntropy {
 
     /// Ends the session with `peer` unfinished. A requested session is retried after a delay.
     fn abandon_session(&mut self, now: Time, peer: NodeId) {
+        #[cfg(feature = "planted-bugs")]
+        self.sessions.get(&peer).inspect(|session| self.bugs.on_abandoned(session));
         if self.sessions.remove(&peer).is_some() {
             self.counters.sessions_abandoned += 1;
             self.changed.on_session_failed(peer);

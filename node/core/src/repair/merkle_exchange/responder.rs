@@ -139,7 +139,7 @@ fn compare_pages<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> Lea
 
         let mut mine = table.leaf(span.range, span.leaf, span.after.as_ref()).peekable();
         let mut theirs = page.entries.iter().peekable();
-        let mut answered_to = None;
+        let mut answered_to: Option<&Key> = None;
         loop {
             let my_position = mine.peek().map(position_of).filter(in_span);
             let their_position = theirs.peek().map(|(token, entry)| position(tokens, *token, &entry.key));
@@ -157,7 +157,7 @@ fn compare_pages<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> Lea
                 && !answer.push.is_empty()
                 && (pushed_bytes >= PAYLOAD_MAX || answer.push.len() >= VERSIONS_MAX)
             {
-                answer.resume = Some(Resume { page: index, after: answered_to });
+                answer.resume = Some(Resume { page: index, after: answered_to.cloned() });
                 return answer;
             }
             let my_item = if take_mine { mine.next() } else { None };
@@ -186,7 +186,7 @@ fn compare_pages<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> Lea
             {
                 answer.want.push(entry.key.clone());
             }
-            answered_to = my_item.map(|item| item.key).or(their_entry.map(|(_, entry)| &entry.key)).cloned();
+            answered_to = key;
         }
     }
     answer

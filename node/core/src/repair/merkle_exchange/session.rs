@@ -22,6 +22,10 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
+use rand::SeedableRng;
+use rand::seq::SliceRandom;
+use rand_chacha::ChaCha8Rng;
+
 use super::pages::{
     LEAF_ENTRIES_MAX, LEAF_PAGES_MAX, LeafSpan, NODES_MAX, PAYLOAD_MAX, VERSIONS_MAX, is_storable, key_size,
     version_size,
@@ -37,6 +41,9 @@ use crate::common::types::{Key, NodeId, Time};
 use crate::planted;
 use crate::ring::RangeId;
 use crate::storage::table::{Record, Table};
+
+/// The number of moved keys from which a session counts as a *transfer* of entire ranges.
+pub(super) const TRANSFER_KEYS_MIN: u64 = 2_048;
 
 /// A session that this node initiated.
 #[derive(Debug)]
@@ -64,6 +71,8 @@ pub(super) struct Session {
     differing_ranges: BTreeSet<RangeId>,
     /// Inner nodes found to differ, the deepest last.
     nodes: Vec<TreeNode>,
+    /// Whether the order of `nodes` has been shuffled.
+    is_shuffled: bool,
     /// The uncompared remainders of the differing leaves.
     leaves: VecDeque<LeafRemainder>,
     /// Keys that the responder wants.
@@ -112,6 +121,7 @@ impl Session {
             ranges_asked: 0,
             differing_ranges: BTreeSet::new(),
             nodes: Vec::new(),
+            is_shuffled: false,
             leaves: VecDeque::new(),
             wanted: VecDeque::new(),
             asked: None,
@@ -153,6 +163,7 @@ impl Session {
     ) -> Next<H::Stored> {
         assert!(self.asked.is_none(), "a second question while one is in flight");
 
+        self.shuffle_transfer(question);
         let entries = take_wanted_values(&mut self.wanted, host, &mut counters.marks);
         let table = host.table();
         let (asked, message) = if !entries.is_empty() {
@@ -262,6 +273,22 @@ impl Session {
             self.asked = None;
         }
         taken.is_some()
+    }
+
+    /// Returns the ranges in which differences remain to be repaired, with repetitions.
+    #[cfg(feature = "planted-bugs")]
+    pub(super) fn unfinished_ranges(&self) -> impl Iterator<Item = RangeId> {
+        self.nodes.iter().map(|node| RangeId(node.range)).chain(self.leaves.iter().map(|rest| rest.range))
+    }
+
+    /// Gives a transfer its own order of subtrees. An empty node has sessions with several peers, which would
+    /// otherwise all send the same keys at the same time.
+    fn shuffle_transfer(&mut self, seed: u64) {
+        if !self.is_shuffled && self.report.keys_received + self.report.keys_sent >= TRANSFER_KEYS_MIN {
+            let mut rng = ChaCha8Rng::seed_from_u64(seed);
+            self.nodes.chunk_by_mut(|a, b| a.level == b.level).for_each(|level| level.shuffle(&mut rng));
+            self.is_shuffled = true;
+        }
     }
 
     /// Returns the roots of the next ranges.
@@ -391,7 +418,7 @@ fn is_valid_reply<V: Record>(
         by_insertion(spans.iter().map(|span| ((span.range, span.leaf), span)));
     let was_asked = |key: &Key| {
         let span = table.leaf_of(key).and_then(|leaf| by_leaf.get(&leaf));
-        span.is_some_and(|span| span.contains(table, key))
+        span.is_some_and(|span| (span.after.is_none() && span.until.is_none()) || span.contains(table, key))
     };
 
     let advances = resume.is_none_or(|resume| match (spans.get(resume.page as usize), &resume.after) {

@@ -185,6 +185,10 @@ impl crate::storage::table::Record for Container {
     fn is_storable(&self) -> bool {
         self.values.iter().all(|(_, value)| value.0.len() <= Value::LENGTH_MAX)
     }
+    fn has_siblings(&self) -> bool {
+        self.values.len() > 1
+    }
+
     fn is_absent(&self) -> bool {
         self.values.is_empty()
     }

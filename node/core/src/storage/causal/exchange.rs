@@ -493,10 +493,15 @@ impl CausalStore {
     /// comparison skips them if the values are equal, although they may be the only record of a delete.
     /// The pages are in token order, and the counter of `after` is the last token that was sent.
     fn page_of_unstripped(&self, question: u64, peer: NodeId, after: Option<Dot>) -> Option<ExchangeMessage> {
-        let keys = self.unstripped.iter().map(|key| (Token::of_key(key).0, key));
-        let mut keys: Vec<_> = keys
-            .filter(|(token, key)| after.is_none_or(|dot| *token > dot.counter) && self.ring.is_replica(peer, key))
-            .collect();
+        let is_due = |(token, _, container): &(u64, &Key, &Container)| {
+            !container.vector().is_empty()
+                && after.is_none_or(|dot| *token > dot.counter)
+                && self.ring.replicas_at(Token(*token)).contains(&peer)
+        };
+        let with_values = self.table.after_token(after.map(|dot| dot.counter)).filter(is_due);
+        let bare = self.bare.iter().map(|(key, container)| (Token::of_key(key).0, key, container)).filter(is_due);
+        let keys = with_values.take(DOTS_MAX.min(self.unstripped.len())).chain(bare);
+        let mut keys = Vec::from_iter(keys.map(|(token, key, _)| (token, key)));
         heapsort(&mut keys);
 
         let (mut updates, mut bytes, mut last) = (Vec::new(), 0, None);

@@ -42,6 +42,8 @@ use crate::storage::table::Table;
 pub const SIBLINGS_MAX: usize = 32;
 /// The number of keys examined per stripping step, and of dots per pruning step.
 pub(super) const STEP: usize = 1_024;
+/// The number of unstripped keys or logged dots above which the garbage collection speeds up.
+const BACKLOG_MIN: usize = 8 * STEP;
 
 /// A filled container sent to another replica, with the dots that it accounts for but has no values
 /// for.
@@ -407,6 +409,20 @@ impl CausalStore {
         self.remove_from_log(&pruned, durable);
     }
 
+    /// Runs additional steps of garbage collection if a bulk load or a transfer has left far more garbage than the
+    /// exchanges collect. Returns whether another step is worthwhile soon.
+    pub(crate) fn collect_backlog(&mut self, durable: &mut WriteBatch) -> bool {
+        let before = self.unstripped.len() + self.log.len();
+        if self.unstripped.len() > BACKLOG_MIN {
+            self.strip_step(durable);
+        }
+        // A node that is still receiving a transfer would store its large clock in every step.
+        if self.log.len() > BACKLOG_MIN && self.clock.words() <= STEP {
+            self.prune_step(durable);
+        }
+        self.unstripped.len() + self.log.len() + STEP / 4 <= before
+    }
+
     /// Accounts for every dot of `actor` up to `base`, after the neighbor has sent all updates for
     /// them. This has no effect until the store is settled.
     pub(super) fn claim(&mut self, actor: ActorId, base: u64, durable: &mut WriteBatch) {
@@ -440,8 +456,10 @@ impl CausalStore {
 
     /// Drops entries from the dot log until it is within its size limit.
     fn enforce_log_limit(&mut self, durable: &mut WriteBatch) {
+        // Each drop stores the clock, which is large in a node that catches up. A large log drops many dots at once.
+        let excess = if self.log.len() > self.log_max { self.log_max / STEP } else { 0 };
         let mut dropped = Vec::new();
-        while self.log.len() > self.log_max {
+        while self.log.len() > self.log_max - excess {
             dropped.extend(self.log.drop_first());
         }
         if !dropped.is_empty() {

@@ -18,6 +18,7 @@
 //! The table is not durable: the replica writes the same versions to its disk. There are no
 //! snapshots, so hashes always reflect the current state.
 
+mod checksums;
 mod coded;
 #[cfg(test)]
 mod tests;
@@ -58,6 +59,12 @@ pub trait Record: Clone + fmt::Debug {
     fn payload_bytes(&self) -> usize;
     /// Returns whether a received record is within the length limits.
     fn is_storable(&self) -> bool;
+    /// Returns whether the record has several values.
+    #[doc(hidden)]
+    fn has_siblings(&self) -> bool {
+        false
+    }
+
     /// Returns whether the record is only sent to peers and never stored in the table.
     fn is_absent(&self) -> bool {
         false
@@ -159,6 +166,8 @@ struct OwnedRange {
     tree: MerkleTree,
     /// The coded symbols, if the table maintains them and the range has ever held a record.
     symbols: Option<Box<SymbolPrefix>>,
+    /// The sums of the digests, if the range has ever held a record.
+    checksums: Option<Box<checksums::Checksums>>,
 }
 
 impl OwnedRange {
@@ -166,6 +175,7 @@ impl OwnedRange {
     /// that the key is absent.
     fn change_tree(&mut self, depth: u8, token: Token, before: Option<&Digest>, after: Option<&Digest>) {
         self.tree.change(leaf_at(self.tokens, depth, token), before, after);
+        self.checksums.get_or_insert_default().change(token, before, after);
     }
 }
 
@@ -196,6 +206,7 @@ pub struct Table<V = Version> {
     depth: u8,
     /// The number of coded symbols per range, or 0 if the table maintains none.
     symbol_capacity: usize,
+    keys_with_siblings: usize,
     planted: Planted,
 }
 
@@ -211,6 +222,7 @@ impl<V: Record> Table<V> {
             ranges: empty_ranges(owned, depth),
             depth,
             symbol_capacity: 0,
+            keys_with_siblings: 0,
             planted: Planted::NONE,
         }
     }
@@ -228,25 +240,40 @@ impl<V: Record> Table<V> {
     /// Replaces the owned ranges with the disjoint ranges `owned`. Removes the keys outside them
     /// and returns those keys in token order.
     pub fn hold(&mut self, owned: &[TokenRange]) -> Vec<Key> {
-        let planted = self.planted;
-        let former = core::mem::replace(self, Table::new(owned, self.depth).with(planted));
-        self.symbol_capacity = former.symbol_capacity;
-        let mut removed = Vec::new();
-        for (sort_key, stored) in former.data {
-            let token = Token(sort_key.token);
-            let Some(range) = self.range_of(token) else {
-                removed.push(sort_key.key);
-                continue;
-            };
-            let range = self.ranges.get_mut(&range.until).expect("the range was found just now");
-            range.change_tree(self.depth, token, None, Some(&stored.digest));
-            if !planted!(planted, SymbolsNotRebuilt) {
-                range.change_symbols(self.symbol_capacity, token, None, Some(&stored.digest));
+        let mut changed = Vec::new();
+        for (until, former) in core::mem::replace(&mut self.ranges, empty_ranges(owned, self.depth)) {
+            match self.ranges.get_mut(&until).filter(|range| range.tokens == former.tokens) {
+                Some(range) => *range = former,
+                None => changed.push(former.tokens),
             }
-            self.keys.insert(sort_key.key.clone(), token);
-            self.data.insert(sort_key, stored);
         }
-        removed
+
+        // Only the keys of the changed ranges are visited, because the node serves no request in the meantime.
+        let mut moved = Vec::new();
+        let mut removed = Vec::new();
+        for (sort_key, stored) in changed.into_iter().flat_map(|range| self.span(range, 0, range.width(), None)) {
+            match self.range_of(Token(sort_key.token)) {
+                Some(_) => moved.push((Token(sort_key.token), stored.digest)),
+                None => removed.push(sort_key.clone()),
+            }
+        }
+        for (token, digest) in moved {
+            let range = owned_range_at(&mut self.ranges, token);
+            range.change_tree(self.depth, token, None, Some(&digest));
+            range.change_symbols(self.symbol_capacity, token, None, Some(&digest));
+        }
+        if planted!(self.planted, SymbolsNotRebuilt) {
+            self.ranges.values_mut().for_each(|range| range.symbols = None);
+        }
+        // The first range may wrap around, and then begins with the highest tokens.
+        let wrapped = removed.windows(2).position(|pair| pair[0] > pair[1]).map_or(0, |last| last + 1);
+        removed.rotate_left(wrapped);
+        for sort_key in &removed {
+            let stored = self.data.remove(sort_key).expect("the key was found just now");
+            self.keys_with_siblings -= usize::from(stored.version.has_siblings());
+            self.keys.remove(&sort_key.key);
+        }
+        removed.into_iter().map(|sort_key| sort_key.key).collect()
     }
 
     /// Whether the key lies in an owned range.
@@ -286,9 +313,13 @@ impl<V: Record> Table<V> {
         let token = Token::of_key(&key);
         let stored = Stored { digest: record_digest(&key, Some(&record)), version: record };
         let after = stored.digest;
+        self.keys_with_siblings += usize::from(stored.version.has_siblings());
         let range = owned_range_at(&mut self.ranges, token);
         let before = match self.data.entry(SortKey { token: token.0, key }) {
-            Entry::Occupied(mut entry) => Some(entry.insert(stored).digest),
+            Entry::Occupied(mut entry) => {
+                self.keys_with_siblings -= usize::from(entry.get().version.has_siblings());
+                Some(entry.insert(stored).digest)
+            }
             Entry::Vacant(entry) => {
                 self.keys.insert(entry.key().key.clone(), token);
                 entry.insert(stored);
@@ -305,6 +336,7 @@ impl<V: Record> Table<V> {
         let token = Token::of_key(key);
         let stored = self.data.remove(&SortKey::of(token, key))?;
         self.keys.remove(key);
+        self.keys_with_siblings -= usize::from(stored.version.has_siblings());
         let range = owned_range_at(&mut self.ranges, token);
         range.change_tree(self.depth, token, Some(&stored.digest), None);
         range.change_symbols(self.symbol_capacity, token, Some(&stored.digest), None);
@@ -366,18 +398,15 @@ impl<V: Record> Table<V> {
         self.ranges.iter().map(|(&until, range)| (until, digest(range))).collect()
     }
 
-    /// Returns one checksum byte per group of keys: the sum of the keys' digests, each multiplied
-    /// by the weight of its range.
-    pub fn weighted_digests(&self, weight: impl Fn(RangeId) -> u8) -> [u8; KEY_GROUPS] {
-        let mut sums = [0_u8; KEY_GROUPS];
-        for range in self.ranges.values() {
-            let weight = weight(range.tokens.id());
-            for (sort_key, stored) in self.span(range.tokens, 0, range.tokens.width(), None) {
-                let sum = &mut sums[sort_key.token as usize % KEY_GROUPS];
-                *sum = sum.wrapping_add(weight.wrapping_mul(stored.digest[0]));
-            }
-        }
-        sums
+    /// Returns the number of records that have several values.
+    pub(crate) fn keys_with_siblings(&self) -> usize {
+        self.keys_with_siblings
+    }
+
+    /// Returns the entries whose tokens exceed `after`, in token order.
+    pub(crate) fn after_token(&self, after: Option<u64>) -> impl Iterator<Item = (u64, &Key, &V)> {
+        let begin = after.map_or(0, |token| u128::from(token) + 1);
+        self.piece((begin, 1 << 64), None).map(|(sort_key, stored)| (sort_key.token, &sort_key.key, &stored.version))
     }
 
     /// Returns the number of records that match `predicate`.
@@ -533,6 +562,7 @@ impl Table {
         };
 
         if planted!(planted, MerkleMissesDeletes) && is_delete {
+            range.checksums.get_or_insert_default().change(token, before.as_ref(), Some(&after));
             range.tree.change_without_marking_dirty(
                 leaf_at(range.tokens, self.depth, token),
                 before.as_ref(),
@@ -549,8 +579,9 @@ impl Table {
 }
 
 fn empty_ranges(owned: &[TokenRange], depth: u8) -> BTreeMap<u64, OwnedRange> {
-    let range =
-        |&tokens: &TokenRange| (tokens.until, OwnedRange { tokens, tree: MerkleTree::new(depth), symbols: None });
+    let range = |&tokens: &TokenRange| {
+        (tokens.until, OwnedRange { tokens, tree: MerkleTree::new(depth), symbols: None, checksums: None })
+    };
     by_insertion(owned.iter().map(range))
 }
 

@@ -210,3 +210,36 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn new_ranges_give_the_same_table_as_a_rebuild() {
+    let ranges =
+        |members: u16| Ring::new(&Vec::from_iter((1..=members).map(NodeId)), 4, 2).owned_token_ranges(NodeId(1));
+    let mut table: Table = Table::new(&ranges(2), 4);
+    for number in 0..6_000_u64 {
+        table.merge(Key((number % 5_000).to_be_bytes().into()), Version { stamp: WallTime(number), value: None });
+    }
+    for members in [3, 4, 2, 9] {
+        let mut rebuilt: Table = Table::new(&ranges(members), 4);
+        let mut outside = Vec::new();
+        for (_, key, version) in table.after_token(None) {
+            match rebuilt.owns(key) {
+                true => rebuilt.put(key.clone(), version.clone()),
+                false => outside.push(key.clone()),
+            }
+        }
+        let before = table.quick_digest();
+        assert_eq!(table.hold(&ranges(members)), outside);
+        assert!(table.scan(None).eq(rebuilt.scan(None)));
+        assert_eq!(table.merkle_roots(), rebuilt.merkle_roots());
+        assert_eq!(table.quick_digest(), rebuilt.quick_digest());
+        assert_eq!(table.quick_digest() == before, outside.is_empty());
+
+        let mut sums = [0_u8; KEY_GROUPS];
+        for (token, key, _) in table.after_token(None) {
+            let sum = &mut sums[token as usize % KEY_GROUPS];
+            *sum = sum.wrapping_add(table.digest(key)[0].wrapping_mul(3));
+        }
+        assert_eq!(table.weighted_digests(|_| 3), sums);
+    }
+}

@@ -1,0 +1,61 @@
+//! The value that each preloaded key must have.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hearsay_workloads::stream;
+use rand::Rng;
+
+/// The values lie above those of any plan, and fit in a signed 32-bit integer.
+const VALUE_MIN: u64 = 1_000_000_002;
+/// A prime that exceeds the number of keys, so that different keys get different values.
+const MODULUS: u64 = 499_999_993;
+
+/// An overwrite or a delete that was sent.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Change {
+    pub(super) is_delete: bool,
+    /// Whether every replica must end with the change. Otherwise they only have to agree.
+    pub(super) is_required: bool,
+    /// The time of the request, in nanoseconds since the start of the workload.
+    pub(super) time: u64,
+}
+
+/// The preloaded keys, by index.
+pub(super) struct Data {
+    seed: u64,
+    offset: u64,
+    /// The number of keys that were written.
+    pub(super) keys: u32,
+    pub(super) changes: BTreeMap<u32, Change>,
+    /// The keys with an unanswered first write, which could still undo a change.
+    pub(super) retried: BTreeSet<u32>,
+    /// Whether an overwritten value may stay next to its successor. A subject's client may send no causal context.
+    pub(super) allows_siblings: bool,
+}
+
+impl Data {
+    pub(super) fn new(seed: u64, allows_siblings: bool) -> Data {
+        let offset = stream(seed, "preload-values", 0).next_u64() % MODULUS;
+        Data { seed, offset, keys: 0, changes: BTreeMap::new(), retried: BTreeSet::new(), allows_siblings }
+    }
+
+    pub(super) fn first_value(&self, index: u32) -> u64 {
+        VALUE_MIN + 2 * ((self.offset + u64::from(index) * 308_915_777) % MODULUS)
+    }
+
+    /// Returns the value of a key after a change.
+    pub(super) fn changed_value(&self, index: u32, is_delete: bool) -> Option<u64> {
+        (!is_delete).then(|| self.first_value(index) + 1)
+    }
+
+    /// Returns up to `count` different indexes in random order. Each `purpose` gets its own choice.
+    pub(super) fn scattered(&self, purpose: &str, count: u32) -> Vec<u32> {
+        let mut random = stream(self.seed, purpose, 0);
+        let indexes = rand::seq::index::sample(&mut random, self.keys as usize, count.min(self.keys) as usize);
+        indexes.into_iter().map(|index| index as u32).collect()
+    }
+
+    pub(super) fn allow_loss_of_changes(&mut self) {
+        self.changes.values_mut().for_each(|change| change.is_required = false);
+    }
+}

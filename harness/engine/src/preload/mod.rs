@@ -1,0 +1,103 @@
+//! Fills a cluster before its workload, changes a few of those keys during the faults, and checks all of them.
+//!
+//! ```text
+//! data.rs     the value that each key must have
+//! writes.rs   writes and changes the keys
+//! reads.rs    scans or reads the replicas until they are right, or the deadline passes
+//! survey.rs   compares the copies of one round of reads with the data
+//! verdict.rs  turns the recorded facts into the verdict `preload`
+//! ```
+//!
+//! A key changes at most once, and only after its first write has certainly ended. Its correct final state
+//! therefore needs no history.
+
+mod data;
+mod reads;
+mod survey;
+#[cfg(test)]
+mod tests;
+pub(crate) mod verdict;
+mod writes;
+
+use std::cell::RefCell;
+
+use hearsay_core::NodeId;
+use hearsay_plan::internal::{Plan, Preload};
+
+use crate::client::ClientSettings;
+use crate::client::preload::{NodeClient, PreloadClient};
+use crate::cluster_probe::ClusterProbe;
+use crate::environment::Environment;
+use crate::facts::PreloadFacts;
+use crate::schedule::load::Load;
+use data::Data;
+pub(crate) use writes::FillError;
+
+/// The preload of a run in progress.
+pub(crate) struct Preloader<'a> {
+    plan: &'a Plan,
+    settings: Preload,
+    client_settings: ClientSettings,
+    environment: &'a dyn Environment,
+    probe: &'a ClusterProbe<'a>,
+    data: RefCell<Data>,
+    facts: RefCell<PreloadFacts>,
+}
+
+impl<'a> Preloader<'a> {
+    /// Returns `None` if the plan has no preload.
+    pub(crate) fn new(plan: &'a Plan, environment: &'a dyn Environment, probe: &'a ClusterProbe<'a>) -> Option<Self> {
+        let settings = plan.preload.filter(|preload| preload.keys > 0)?;
+        let value_bytes = settings.value_bytes as usize;
+        let client_settings = ClientSettings { value_bytes, ..Load::from_plan(plan).settings() };
+        let data = RefCell::new(Data::new(plan.seed, plan.subject.is_some()));
+        Some(Preloader { plan, settings, client_settings, environment, probe, data, facts: RefCell::default() })
+    }
+
+    /// Records that a fault began while a node was copying data.
+    pub(crate) fn note_fault_during_transfer(&self, id: &str) {
+        self.facts.borrow_mut().faults_during_transfers.push(id.to_owned());
+    }
+
+    /// Records that a node has lost its data. Unless a subject promises otherwise, that node may have had the
+    /// only copy of any change so far.
+    pub(crate) fn note_lost_disk(&self) {
+        if self.is_eventual() {
+            self.data.borrow_mut().allow_loss_of_changes();
+        }
+    }
+
+    /// Stores the results.
+    pub(crate) fn finish(self) {
+        self.environment.keep_preload(self.facts.into_inner());
+    }
+
+    fn is_eventual(&self) -> bool {
+        self.plan.subject.is_some() && !Preload::is_strict(&self.plan.expect)
+    }
+
+    fn client(&self) -> Box<dyn PreloadClient + 'a> {
+        let primitives = self.environment.primitives();
+        let own = NodeClient { primitives, settings: self.client_settings, context: Vec::new() };
+        self.environment.preload_client().unwrap_or_else(|| Box::new(own))
+    }
+
+    /// Returns the number of requests in flight. Each request to a client program needs a process.
+    fn concurrency(&self) -> usize {
+        let default = match &self.plan.subject {
+            None => self.plan.cluster.requests_max.min(512),
+            Some(subject) if subject.client.built_in().is_some() => 32,
+            Some(_) => 6,
+        };
+        self.settings.clients.unwrap_or(default) as usize
+    }
+
+    /// Returns the members that serve clients.
+    fn servers(&self) -> Vec<NodeId> {
+        self.probe.members().into_iter().filter(|node| self.plan.serves_clients(*node)).collect()
+    }
+
+    fn now(&self) -> u64 {
+        self.environment.primitives().now()
+    }
+}

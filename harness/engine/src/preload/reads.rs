@@ -1,0 +1,270 @@
+//! Reads the preloaded keys from the replicas, in rounds until they are right or the deadline has passed.
+
+use std::cell::{Cell, RefCell};
+use std::time::Duration;
+
+use futures::future::join_all;
+use hearsay_core::ring::Ring;
+use hearsay_core::{Key, LocalEntry, NodeId, Value};
+use hearsay_plan::internal::{Preload, topology_at_end};
+
+use super::Preloader;
+use super::survey::Survey;
+use crate::client::CallError;
+use crate::client::preload::{Access, number_in};
+use crate::facts::Defect;
+use crate::units::NS_PER_MS;
+
+/// The pause after the first round. It doubles with each round, up to a quarter of `converge_within`.
+const FIRST_PAUSE: u64 = 250 * NS_PER_MS;
+/// The multiple of `converge_within` for which a repair may continue while it makes progress.
+const DEADLINES_MAX: u64 = 10;
+/// The number of consecutive failures after which a reader gives up its node for one round.
+const FAILURES_MAX: u32 = 3;
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// The number of keys that stand for all keys before the final check.
+const SPOT_CHECK_KEYS: u32 = 16;
+
+impl Preloader<'_> {
+    /// Performs the final check.
+    pub(crate) async fn check(&self) {
+        self.environment.phase("checking the preloaded keys", None);
+        let check = if self.plan.subject.is_some() {
+            self.read_until_right(&self.servers(), self.checked_keys()).await.finish()
+        } else {
+            self.in_rounds(async || self.scan_all().await).await.finish()
+        };
+        self.facts.borrow_mut().check = Some(check);
+    }
+
+    /// Waits until the nodes of a subject return the last keys and some others. The error describes the
+    /// answers if none of them was right.
+    pub(super) async fn await_last_writes(&self) -> Result<(), String> {
+        let count = self.data.borrow().keys;
+        let mut keys = self.data.borrow().scattered("preload-written", SPOT_CHECK_KEYS);
+        keys.extend(count.saturating_sub(self.concurrency() as u32)..count);
+        keys.sort_unstable();
+        keys.dedup();
+        let survey = self.read_until_right(&self.servers(), keys).await;
+        if survey.answers.iter().any(|answers| answers.has_right) {
+            return Ok(());
+        }
+        let examples = survey.check.findings.into_values().flat_map(|findings| findings.examples);
+        Err(examples.chain(survey.check.silent.into_values()).next().unwrap_or_default())
+    }
+
+    /// Returns whether a subject's replicas can be read without causing a repair.
+    pub(crate) fn reads_locally(&self) -> bool {
+        self.client().reads_locally()
+    }
+
+    /// Waits until some nodes of a subject have all unchanged keys, and returns whether they do.
+    pub(crate) async fn await_copies(&self, nodes: &[NodeId]) -> bool {
+        let survey = self.read_until_right(nodes, self.unchanged(self.checked_keys())).await;
+        survey.open_count() == 0
+    }
+
+    /// Returns whether a node of a subject lacks some of a few keys, or `None` if it does not answer.
+    pub(crate) async fn lacks_keys(&self, node: NodeId) -> Option<bool> {
+        let keys = self.unchanged(self.data.borrow().scattered("preload-copied", SPOT_CHECK_KEYS));
+        let mut client = self.client();
+        for index in keys {
+            if client.send(node, Preload::key(index), Access::Inspect).await.ok()? == Some(Vec::new()) {
+                return Some(true);
+            }
+        }
+        Some(false)
+    }
+
+    fn unchanged(&self, mut keys: Vec<u32>) -> Vec<u32> {
+        keys.retain(|index| !self.data.borrow().changes.contains_key(index));
+        keys
+    }
+
+    /// Returns the sorted keys of the final check. A sample includes every changed key.
+    fn checked_keys(&self) -> Vec<u32> {
+        let data = self.data.borrow();
+        let Some(sample) = self.settings.sample else { return (0..data.keys).collect() };
+        let mut keys = data.scattered("preload-sample", sample);
+        keys.extend(data.changes.keys());
+        keys.sort_unstable();
+        keys.dedup();
+        keys
+    }
+
+    /// Repeats a round until it decides the verdict, or until `converge_within` has passed without progress.
+    async fn in_rounds(&self, mut round: impl AsyncFnMut() -> Survey) -> Survey {
+        let limit = self.plan.phases.converge_within_ms * NS_PER_MS;
+        let began = self.now();
+        let mut last_progress = began;
+        let mut fewest = u64::MAX;
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let started = self.now();
+            let mut survey = round().await;
+            if survey.open_count() < fewest {
+                fewest = survey.open_count();
+                last_progress = started;
+            }
+            let deadline = last_progress + limit + self.environment.extension(last_progress, limit);
+            if survey.is_decided() || started >= deadline || started - began >= DEADLINES_MAX * limit {
+                survey.check.findings.values_mut().for_each(|findings| findings.examples.sort());
+                return survey;
+            }
+            self.environment.primitives().sleep_until(deadline.min(self.now() + pause)).await;
+            pause = (2 * pause).min(limit / 4).max(FIRST_PAUSE);
+        }
+    }
+
+    /// Reads keys from some nodes of a subject. Each round repeats only the keys that are still open.
+    async fn read_until_right(&self, nodes: &[NodeId], mut keys: Vec<u32>) -> Survey {
+        let all = keys.clone();
+        let mut survey = self
+            .in_rounds(async || {
+                let survey = self.read_round(nodes, &keys).await;
+                keys.retain(|index| {
+                    let answers = survey.answers[*index as usize];
+                    answers.has_wrong || answers.has_gap
+                });
+                survey
+            })
+            .await;
+        for index in all.iter().filter(|index| keys.binary_search(index).is_err()) {
+            survey.answers[*index as usize].has_right = true;
+        }
+        survey.check.keys = all.len() as u32;
+        survey
+    }
+
+    async fn read_round(&self, nodes: &[NodeId], keys: &[u32]) -> Survey {
+        let survey = RefCell::new(Survey::new(&self.data.borrow(), self.reads_locally()));
+        let done = Cell::new(0);
+        let count_read = || self.environment.progress(done.replace(done.get() + 1), (nodes.len() * keys.len()) as u64);
+        let readers = self.concurrency().div_ceil(nodes.len().max(1));
+        let parts =
+            nodes.iter().flat_map(|node| keys.chunks(keys.len().div_ceil(readers).max(1)).map(|it| (*node, it)));
+        join_all(parts.map(|(node, part)| self.read_part(node, part, &survey, &count_read))).await;
+
+        let mut survey = survey.into_inner();
+        let covers_cluster = nodes.len() == self.servers().len();
+        for &index in keys {
+            let answers = survey.answers[index as usize];
+            let has_copy = answers.has_right || answers.has_wrong;
+            // Ordinary reads describe the entire cluster, so a standby may refuse them.
+            survey.check.is_incomplete |= answers.has_gap && (survey.check.is_local || !has_copy);
+            if covers_cluster && !has_copy && !answers.has_gap {
+                // Every node denies that it is a replica.
+                survey.examine(&self.data.borrow(), index, nodes[0], &[]);
+            }
+        }
+        survey
+    }
+
+    async fn read_part(&self, node: NodeId, mut keys: &[u32], survey: &RefCell<Survey>, count_read: &dyn Fn()) {
+        let mut client = self.client();
+        let mut failures = 0;
+        while let [index, rest @ ..] = keys {
+            match client.send(node, Preload::key(*index), Access::Inspect).await {
+                Ok(held) => {
+                    held.inspect(|values| survey.borrow_mut().examine(&self.data.borrow(), *index, node, values));
+                    count_read();
+                    failures = 0;
+                    keys = rest;
+                }
+                Err(CallError::NotSent(reason) | CallError::Unknown(reason)) if failures + 1 == FAILURES_MAX => {
+                    let mut survey = survey.borrow_mut();
+                    survey.check.silent.insert(node.to_string(), format!("{}: {reason}", Preload::key(*index)));
+                    return keys.iter().for_each(|index| survey.answers[*index as usize].has_gap = true);
+                }
+                Err(_) => {
+                    failures += 1;
+                    self.environment.primitives().sleep(RETRY_PAUSE).await;
+                }
+            }
+        }
+    }
+
+    /// Scans the stored entries of Hearsay's own nodes. Their Merkle trees and digests play no part.
+    async fn scan_all(&self) -> Survey {
+        let topology = topology_at_end(self.plan);
+        let ring = topology.natural();
+        let keys = self.data.borrow().keys;
+        let mut survey = Survey::new(&self.data.borrow(), true);
+        let members = self.probe.members();
+        if !ring.members().eq(members.iter().copied()) {
+            let reason = "a planned change of the members did not happen, so the replicas are unknown";
+            survey.check.silent.insert("The cluster".to_owned(), reason.to_owned());
+            survey.check.is_incomplete = true;
+            return survey;
+        }
+
+        let scan = RefCell::new(Scan { survey, ring, found: vec![0; keys as usize], entries: 0 });
+        let results = join_all(members.iter().map(|node| self.scan_node(*node, &scan))).await;
+        let Scan { mut survey, found, .. } = scan.into_inner();
+        let mut silent = Vec::new();
+        for (node, result) in members.into_iter().zip(results) {
+            if let Err(reason) = result {
+                survey.check.silent.insert(node.to_string(), reason);
+                survey.check.is_incomplete = true;
+                silent.push(node);
+            }
+        }
+        for (index, found) in (0..).zip(found).filter(|(_, found)| found.count_ones() as usize != ring.copies()) {
+            for (position, node) in ring.replicas(&Key(Preload::key(index).into_bytes())).iter().enumerate() {
+                if found >> position & 1 == 0 && !silent.contains(node) {
+                    survey.examine(&self.data.borrow(), index, *node, &[]);
+                }
+            }
+        }
+        survey
+    }
+
+    async fn scan_node(&self, node: NodeId, scan: &RefCell<Scan<'_>>) -> Result<(), String> {
+        let mut after = None;
+        loop {
+            let (entries, more) = match self.probe.scan_page(node, after.clone()).await {
+                Ok(page) => page,
+                // One slow answer among thousands must not cost an entire round.
+                Err(_) => self.probe.scan_page(node, after).await?,
+            };
+            after = entries.last().map(|entry| entry.key.clone()).filter(|key| *key.0 < *Preload::END.as_bytes());
+            let scan = &mut *scan.borrow_mut();
+            scan.entries += entries.len() as u64;
+            entries.into_iter().for_each(|entry| self.examine_entry(node, entry, scan));
+            self.environment.progress(scan.entries, (scan.found.len() * scan.ring.copies()) as u64);
+            if !more || after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    fn examine_entry(&self, node: NodeId, LocalEntry { key, value, .. }: LocalEntry, scan: &mut Scan<'_>) {
+        let Some(index) = Preload::index_of(&key.0) else { return };
+        let Some(found) = scan.found.get_mut(index as usize) else {
+            return scan.survey.report(Defect::Unwritten, index, node, || "was never written".to_owned());
+        };
+        let Some(position) = scan.ring.replicas(&key).iter().position(|replica| *replica == node) else {
+            let describe = || "is stored although the node is not a replica".to_owned();
+            return value.iter().for_each(|_| scan.survey.report(Defect::Misplaced, index, node, describe));
+        };
+        *found |= 1 << position;
+        let bytes = self.client_settings.value_bytes;
+        let values = match value {
+            // Siblings are on separate lines.
+            Some(value) if value.0.contains(&b'\n') => {
+                value.0.split(|byte| *byte == b'\n').map(|line| number_in(&Value(line.to_vec()), bytes)).collect()
+            }
+            value => Vec::from_iter(value.map(|value| number_in(&value, bytes))),
+        };
+        scan.survey.examine(&self.data.borrow(), index, node, &values);
+    }
+}
+
+/// The state that the scans of all nodes share.
+struct Scan<'a> {
+    survey: Survey,
+    ring: &'a Ring,
+    /// For each key, the set of positions in its list of replicas at which it was found.
+    found: Vec<u32>,
+    entries: u64,
+}

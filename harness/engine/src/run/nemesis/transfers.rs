@@ -1,0 +1,119 @@
+//! Follows the nodes that copy the preloaded data after they have joined or lost their disks.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::time::Duration;
+
+use futures::future::{Either, join, join_all, select};
+use hearsay_core::NodeId;
+use hearsay_faults::ActiveFaults;
+
+use super::Nemesis;
+use crate::preload::Preloader;
+
+/// The longest time for which a fault waits to learn whether it interrupts a transfer.
+const ANSWER_WITHIN: Duration = Duration::from_millis(400);
+
+/// A shorter gap after the start of a transfer is deliberate, because the default quiet times are longer.
+const AIMED_GAP_MS: u64 = 2_000;
+
+/// The nodes that have had to copy data.
+#[derive(Default)]
+pub(super) struct Transfers {
+    /// The start of each transfer that is not known to be complete.
+    running: BTreeMap<NodeId, u64>,
+    /// The nodes of a subject whose copies have not been verified since.
+    unverified: Vec<NodeId>,
+    /// Whether a node has failed to copy its data in time.
+    has_expired: bool,
+}
+
+impl Nemesis<'_> {
+    /// Returns the nodes that the fault at `index` leaves without their data.
+    fn emptied_nodes(&self, index: usize) -> Vec<NodeId> {
+        let fault = self.fault(index);
+        match &self.plan.subject {
+            Some(subject) if subject.is_in_memory() => ActiveFaults::combined([fault]).down.into_iter().collect(),
+            _ => fault.empties().to_vec(),
+        }
+    }
+
+    fn removes_copies(&self, index: usize) -> bool {
+        self.destroys_data(self.fault(index)) || !self.emptied_nodes(index).is_empty()
+    }
+
+    /// Returns whether the step that follows the fault at `index` after `gap_ms` is meant to hit its transfer. A
+    /// subject may not serve until the transfer is over, so the schedule must not wait for that.
+    pub(super) fn aims_at_transfer(&self, index: usize, gap_ms: u64) -> bool {
+        let joins = self.fault(index).ring_change().is_some_and(|change| change.joining_node().is_some());
+        let has_transfer = joins || !self.emptied_nodes(index).is_empty();
+        self.preloader.is_some() && self.plan.subject.is_some() && has_transfer && gap_ms < AIMED_GAP_MS
+    }
+
+    /// Records the transfers that a step of the fault at `index` starts.
+    pub(super) fn note_transfers(&mut self, index: usize, is_healed: bool) {
+        let Some(preloader) = self.preloader else { return };
+        if self.removes_copies(index) {
+            preloader.note_lost_disk();
+        }
+        let joined = self.fault(index).ring_change().and_then(|change| change.joining_node());
+        for node in if is_healed { self.emptied_nodes(index) } else { Vec::from_iter(joined) } {
+            self.transfers.running.insert(node, self.now());
+            if !self.transfers.unverified.contains(&node) {
+                self.transfers.unverified.push(node);
+            }
+        }
+    }
+
+    /// Returns whether some node is still copying data. A fault with a trigger cannot wait for an answer.
+    pub(super) async fn has_running_transfer(&mut self, is_triggered: bool) -> bool {
+        let Some(preloader) = self.preloader else { return false };
+        let nodes = Vec::from_iter(self.transfers.running.keys().copied().filter(|node| self.environment.runs(*node)));
+        let within = if is_triggered { Duration::ZERO } else { ANSWER_WITHIN };
+        let answers = join_all(nodes.iter().map(|node| self.is_copying(preloader, *node, within))).await;
+        let mut is_running = false;
+        for (node, answer) in nodes.into_iter().zip(answers) {
+            // Many systems serve no request until they have their data.
+            is_running |= answer.unwrap_or_else(|| !self.probe.has_answered_since(node, self.transfers.running[&node]));
+            if answer == Some(false) {
+                self.transfers.running.remove(&node);
+            }
+        }
+        is_running
+    }
+
+    async fn is_copying(&self, preloader: &Preloader<'_>, node: NodeId, within: Duration) -> Option<bool> {
+        if within.is_zero() || (self.plan.subject.is_some() && !preloader.reads_locally()) {
+            return None;
+        }
+        let answer = async {
+            if self.plan.subject.is_some() {
+                return preloader.lacks_keys(node).await;
+            }
+            let (statuses, rings) = join(self.probe.brief_statuses([node]), self.probe.rings([node])).await;
+            Some(!statuses[&node].as_ref().ok()?.ready || !rings[&node].as_ref().ok()?.comparing_with.is_empty())
+        };
+        match select(pin!(answer), self.environment.primitives().sleep(within)).await {
+            Either::Left((answer, _)) => answer,
+            Either::Right(_) => None,
+        }
+    }
+
+    /// Waits before a fault that removes copies until the earlier transfers of a subject are complete. A node
+    /// may serve long before that, and the fault would then destroy the data of a correct system.
+    pub(super) async fn await_transfers(&mut self, index: usize) {
+        let Some(preloader) = self.preloader.filter(|it| self.plan.subject.is_some() && it.reads_locally()) else {
+            return;
+        };
+        let is_calm = self.injected.keys().all(|other| self.fault(*other).is_background());
+        if !self.removes_copies(index) || !is_calm || self.triggers.has(index) || self.transfers.has_expired {
+            return;
+        }
+        let mut nodes = std::mem::take(&mut self.transfers.unverified);
+        nodes.retain(|node| self.probe.present().contains(node) && self.plan.serves_clients(*node));
+        if !nodes.is_empty() {
+            let is_complete = self.wait_for(self.begin_wait(u64::MAX), preloader.await_copies(&nodes)).await;
+            self.transfers.has_expired = is_complete == Some(false);
+        }
+    }
+}

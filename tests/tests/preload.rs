@@ -1,0 +1,124 @@
+//! Runs that start with data.
+
+use hearsay::plan::internal::Plan;
+use hearsay_tests::{ProcessOutput, TestDirectory, require};
+
+const WIPE: &str = "wipe: {target: n2, for: 200ms, quiet: 0s, weight: 0}";
+
+fn run(place: &TestDirectory, command: &str) -> ProcessOutput {
+    place.run(&Vec::from_iter(command.split(' ')))
+}
+
+/// Writes a campaign for the store in `preload.py`.
+fn store(flaw: &str, settings: &str, kinds: &str) -> TestDirectory {
+    let place = TestDirectory::new();
+    place.file("store.py", include_str!("preload.py"));
+    let subject = format!(
+        "subject: store\nnodes: 2\nstart: [python3, store.py, {flaw}, '{{node}}', '{{data}}', '{{files}}']\n\
+         ready: {{tcp: '{{address}}:7000'}}\nclient: {{program: [python3, store.py]}}\ndeletes: permanent\n"
+    );
+    place.file("subject.yaml", &subject);
+    let campaign = format!(
+        "campaign: full\nsubject: subject.yaml\npreload: {{keys: 200, value_bytes: 40, clients: 2, {settings}}}\n\
+         workload: {{register: {{keys: 2, clients: 2, rate: 40, client_timeout: 5s}}}}\n\
+         phases: {{warmup: 1s, faults: 3s, healed: 1s, converge_within: 2s}}\n\
+         faults: {{between: 500ms, kinds: [{kinds}]}}\nexpect: {{convergence: any, preload: holds}}\n"
+    );
+    place.file("campaign.yaml", &campaign);
+    place
+}
+
+#[test]
+fn one_lost_or_truncated_key_is_named() {
+    require!(python);
+
+    for (flaw, code, text) in [("loses-one", 3, "is missing"), ("truncates", 1, "has a corrupt value")] {
+        let place = store(flaw, "changes: 0", WIPE);
+        let finding = format!("On n2, hearsay-0000123 {text}");
+        run(&place, "run campaign.yaml --seed 1").expect_code(code).expect_output(&finding);
+        run(&place, "check store/latest").expect_code(code).expect_output(&finding);
+    }
+}
+
+#[test]
+fn missed_changes_are_stale_or_resurrected_even_in_a_sample() {
+    require!(python);
+
+    let place = store("skips-updates", "changes: 20, sample: 5", "pause: {nodes: one, for: 200ms}");
+    let output = run(&place, "run campaign.yaml --seed 1");
+    output.expect_code(3).expect_output("Stale keys").expect_output("Resurrected keys").expect_output("a sample of");
+}
+
+#[test]
+fn a_wipe_waits_for_a_refill_that_outlasts_the_deadline() {
+    require!(python);
+
+    let place = store("slow", "changes: 4", &format!("{WIPE}, {}", WIPE.replace("n2", "n1")));
+    let output = run(&place, "run campaign.yaml --seed 1");
+    output.expect_code(0).expect_output("200 preloaded keys on every replica");
+}
+
+#[test]
+fn a_client_that_does_not_store_the_keys_is_not_blamed_on_the_system() {
+    require!(python);
+
+    let output = run(&store("forgets", "", WIPE), "run campaign.yaml --seed 1");
+    output.expect_code(70).expect_output("no read returned a written value");
+}
+
+#[test]
+fn real_nodes_keep_their_keys_under_both_policies() {
+    let place = TestDirectory::new();
+    let campaign = format!(
+        "campaign: full\ncluster: {{nodes: 4}}\npreload: {{keys: 2500, value_bytes: 50, clients: 32}}\n\
+         workload: {{register: {{keys: 5, clients: 3, rate: 50}}}}\nphases: {{warmup: 1s, faults: 2s, healed: 1s}}\n\
+         faults: {{between: 500ms, kinds: [{WIPE}]}}\nexpect: {{convergence: holds}}\n"
+    );
+    place.file("campaign.yaml", &campaign);
+    for policy in ["lww", "dcc"] {
+        let output = run(&place, &format!("run campaign.yaml --seed 1 --set conflict={policy}"));
+        output.expect_code(0).expect_output("2500 preloaded keys on every replica");
+    }
+}
+
+#[test]
+fn a_simulated_run_counts_the_faults_that_hit_a_transfer() {
+    let place = TestDirectory::new();
+    let count = |settings: &str| {
+        run(&place, &format!("run large-transfers --sim --seed 1 --set preload.keys=2000 {settings}")).expect_code(0);
+        let facts = std::fs::read(place.latest().join("facts.json")).expect("the run has facts");
+        let facts: serde_json::Value = serde_json::from_slice(&facts).expect("the facts are JSON");
+        facts["preload"]["faults_during_transfers"].as_array().expect("the faults are a list").len()
+    };
+    assert!(count("--set merkle_bytes_per_s=20000") > 0);
+    assert_eq!(count("--set merkle_bytes_per_s=0 --set join.for=3s"), 0);
+}
+
+#[test]
+fn shrinking_reduces_the_preload() {
+    let place = TestDirectory::new();
+    let campaign = format!(
+        "campaign: single\ncluster: {{nodes: 2, replication: 1}}\npreload: {{keys: 2000}}\n\
+         workload: {{register: {{keys: 2, clients: 1, rate: 10}}}}\nphases: {{faults: 2s, converge_within: 1s}}\n\
+         faults: {{between: 500ms, kinds: [{WIPE}]}}\nexpect: {{preload: holds}}\n"
+    );
+    place.file("campaign.yaml", &campaign);
+    run(&place, "run campaign.yaml --sim --seed 1").expect_code(1).expect_output("Lost keys");
+    let shrunk = run(&place, "shrink store/latest --json");
+    let shrunk: serde_json::Value = serde_json::from_str(&shrunk.stdout).expect("the output is JSON");
+    let directory = place.path().join(shrunk["directory"].as_str().expect("the directory is named"));
+    let plan = Plan::load(&directory.join("plan.yaml")).expect("the plan loads");
+    assert!(plan.preload.is_some_and(|preload| preload.keys <= 20), "{:?}", plan.preload);
+}
+
+#[test]
+fn an_impossible_preload_is_refused() {
+    let place = TestDirectory::new();
+    for (setting, message) in [
+        ("preload.sample=5", "remove `sample`"),
+        ("preload.value_bytes=30000", "limit of 2 GiB"),
+        ("preload.keys=10000001", "10000000"),
+    ] {
+        run(&place, &format!("run million-keys --sim --set {setting}")).expect_code(64).expect_output(message);
+    }
+}
