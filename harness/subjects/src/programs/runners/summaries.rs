@@ -54,13 +54,16 @@ pub(super) const CTEST: Format = Format {
     },
 };
 
+/// With `--parallel`, the names of the parents replace the indentation.
+const DENO_RESULT: &str = r"^(\S.* => .* \.\.\. | *)\S.* \.\.\. (?:(ignored)|ok|FAILED) \(.*\)$";
+
 pub(super) const DENO: Format = Format {
     summary: r"^( FAILURES \n\n(.+\n)+\n)?(ok|FAILED) \| \d+ passed.*",
     project: None,
     count: |it| Counts {
-        passed: it.sum(r"\| (\d+) passed"),
+        passed: it.sum(r"\| (\d+) passed") - it.count_skipped_groups(DENO_RESULT),
         failed: it.sum(r"\| (\d+) failed") - it.sum(r"\(uncaught error\)$"),
-        skipped: it.sum(r"\| (\d+) ignored"),
+        skipped: it.sum(r"\| (\d+) ignored") + it.count_skipped_groups(DENO_RESULT),
         errors: it.sum(r"\(uncaught error\)$"),
     },
 };
@@ -120,13 +123,18 @@ pub(super) const PLAYWRIGHT: Format = Format {
     },
 };
 
+/// Test2 prints the result of a group before its subtests, so the closing brace stands for that result.
+const TAP_RESULT: &str =
+    r"^( *)(?:(ok .*[^\\]# (?i:skip)|not ok .*[^\\]# TODO|1\.\.0).*|(?:not )?ok \d(?:.*[^{\n])?|\})$";
+
 pub(super) const PROVE: Format = Format {
     summary: r"^(Test Summary Report\n-+\n(.*\(Wstat: .*\n| .*\n|Displayed .*\n|Re-run .*\n)*)?Files=\d+, Tests=\d+",
     project: None,
     count: |it| {
         let failed = it.sum(r" Failed: (\d+)\)$");
         // Only the TAP lines distinguish a skipped test from a passed test.
-        let skipped = sum(r"^ok .*[^\\]# (?i:skip)|^not ok .*[^\\]# TODO", it.preceding);
+        let skipped =
+            sum(r"^ok .*[^\\]# (?i:skip)|^not ok .*[^\\]# TODO", it.preceding) + it.count_skipped_groups(TAP_RESULT);
         let hides_skips = it.sum(r"Tests=(\d+)") > 0 && sum(r"^(?:not )?ok \d", it.preceding) == 0;
         let errors = it.sum(r"^  (?:Parse errors|Non-zero \w+ status):") + i64::from(hides_skips);
         Counts { passed: it.sum(r"Tests=(\d+)") - failed - skipped, failed, skipped, errors }
@@ -160,7 +168,10 @@ impl Format {
                 events.add(
                     Kind::Error,
                     "",
-                    &format!("`{program}` reported an error or omitted results, but no test failed: {line}"),
+                    &format!(
+                        "`{program}` reported an error or omitted results, but no test failed. Read its output, and \
+                         remove any option that hides results: {line}"
+                    ),
                 );
             }
         }
@@ -194,6 +205,27 @@ struct Summary<'a> {
 impl Summary<'_> {
     fn sum(&self, pattern: &str) -> i64 {
         sum(pattern, self.text)
+    }
+
+    /// Counts the tests that skipped all their subtests, which a summary reports as passed.
+    ///
+    /// The pattern `result` captures the indentation of a result line and the mark of a skipped test. The
+    /// result of a group follows the indented results of its subtests.
+    fn count_skipped_groups(&self, result: &str) -> i64 {
+        let mut count = 0;
+        let mut previous_depth = 0;
+        let mut has_run = false;
+        for line in compile(result).captures_iter(self.preceding) {
+            let depth = line[1].len();
+            let is_skipped = line.get(2).is_some();
+            has_run |= !is_skipped && depth >= previous_depth;
+            if depth == 0 {
+                count += i64::from(!is_skipped && !has_run);
+                has_run = false;
+            }
+            previous_depth = depth;
+        }
+        count
     }
 }
 
