@@ -92,14 +92,11 @@ impl DiskSize {
         let bytes = [("MiB", MIB), ("GiB", GIB)].into_iter().find_map(with_unit)?;
         (MIB..=1024 * GIB).contains(&bytes).then_some(DiskSize(bytes))
     }
-}
 
-impl crate::types::Plan {
-    /// Returns the capacity of each disk. The default leaves space for several copies of the preloaded data.
-    pub fn disk_size(&self) -> DiskSize {
-        let bytes = self.preload.map_or(0, |preload| u64::from(preload.keys) * (u64::from(preload.value_bytes) + 100));
+    /// Returns the default capacity, which leaves space for several copies of `bytes` of data.
+    pub(crate) fn for_data(bytes: u64) -> DiskSize {
         let DiskSize(default) = DiskSize::default();
-        self.disk.size.unwrap_or(DiskSize(default * (1 + 8 * bytes / default)))
+        DiskSize(default * (1 + 8 * bytes / default))
     }
 }
 

@@ -17,6 +17,7 @@ use hearsay_workloads::internal::Level;
 use serde::{Deserialize, Serialize};
 
 use crate::campaign::Phases;
+use crate::disk::DiskSize;
 use crate::subject::Levels;
 use hearsay_faults::internal::Fault;
 use hearsay_faults::nodes::parse_number;
@@ -194,6 +195,12 @@ pub(crate) fn is_zero<T: Copy + Into<u64>>(number: &T) -> bool {
 }
 
 impl Plan {
+    /// Returns the capacity of each disk.
+    pub fn disk_size(&self) -> DiskSize {
+        let bytes = self.preload.map_or(0, |preload| u64::from(preload.keys) * (u64::from(preload.value_bytes) + 100));
+        self.disk.size.unwrap_or(DiskSize::for_data(bytes))
+    }
+
     /// Moves the values that earlier releases stored elsewhere.
     pub(crate) fn upgraded(mut self) -> Plan {
         self.zones.move_near_neighbors(&mut self.cluster);

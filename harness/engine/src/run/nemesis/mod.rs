@@ -237,14 +237,11 @@ impl<'a> Nemesis<'a> {
             }
             // A trigger aims at the recovery, and a paced plan has its own waits.
             let next_ms = upcoming.get(1).map_or(self.plan.phases.load_ms(), |(next_ms, ..)| *next_ms);
-            if !self.triggers.is_armed()
-                && !self.plan.is_paced()
-                && (step == FaultStep::Heal || !self.triggers.has(index))
-            {
-                let gap_ms = next_ms.saturating_sub(at_ms);
-                if !(step == FaultStep::Heal && upcoming.len() > 1 && self.aims_at_transfer(index, gap_ms)) {
-                    self.await_service(gap_ms).await;
-                }
+            let gap_ms = next_ms.saturating_sub(at_ms);
+            let aims_at_transfer = upcoming.len() > 1 && self.aims_at_transfer(index, gap_ms);
+            let is_aimed = if step == FaultStep::Heal { aims_at_transfer } else { self.triggers.has(index) };
+            if !self.triggers.is_armed() && !self.plan.is_paced() && !is_aimed {
+                self.await_service(gap_ms).await;
             }
         }
         self.repeat_idle_faults().await?;
