@@ -412,6 +412,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     let on_subject =
         changed(&base, json!({"subject": program, "cluster": {"arguments": ["-v"]}, "expect": {"restarts": "holds"}}));
     documents.push(changed(&on_subject, with_faults(json!([{"crash": sized}]), 0)));
+    documents.push(changed(&on_subject, json!({"preload": {"keys": 1_000}})));
     for when in [json!({"before": "write"}), json!({"after": "sync"}), json!({"log": "a"}), json!({"leader": "change"})]
     {
         let one = json!({"nodes": "one", "for": "1s", "when": when});
