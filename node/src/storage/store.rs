@@ -61,7 +61,7 @@ use crate::storage::directory::Directory;
 use crate::storage::group::{Change, Group};
 use crate::storage::journal::{Journal, record_bytes};
 use crate::storage::recovery::{Recovered, recover, replay};
-use crate::storage::table::{Labels, Table, damaged, yield_cpu};
+use crate::storage::table::{Labels, Table, damaged};
 use crate::storage::watermark::Watermark;
 
 /// The maximum number of groups in flight. Each uses its own journal.
@@ -77,6 +77,8 @@ const ENTRIES_PER_GROWTH: u64 = 1 << 16;
 const GROWTH_MAX: u64 = 63;
 /// The factor by which that growth is multiplied while the previous checkpoint still runs.
 const OVERFLOW_FACTOR: usize = 4;
+/// The smallest growth in that case. The table of a node that refills its disk is still small.
+const OVERFLOW_MIN: usize = 7;
 
 /// An error in opening, reading or writing the store.
 #[derive(Debug, thiserror::Error)]
@@ -242,6 +244,7 @@ impl Store {
     /// Waits for or performs the previous segment's checkpoint. All of its groups must be durable.
     fn wait_for_checkpoint(&self, segments: &mut Segments) -> Result<(), StoreError> {
         if let Some(checkpoint) = segments.checkpoint.take() {
+            self.files.table.set_urgent(true);
             self.check_write(checkpoint.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))?;
         }
         match segments.sealed.take() {
@@ -270,6 +273,7 @@ impl Store {
         if !segments.has_table {
             self.check_write(self.files.begin())?;
         }
+        self.files.table.set_urgent(true);
         self.check_write(self.files.checkpoint(segments.current, number + 1, Some((number, group))))?;
         segments.has_table = true;
         segments.current += 1;
@@ -300,8 +304,11 @@ impl Disk for Store {
         }
         let slot = (number % IN_FLIGHT_MAX as u64) as usize;
         let growth = (self.files.table.entries() / ENTRIES_PER_GROWTH).min(GROWTH_MAX) as usize;
-        let growth = if is_checkpointed { growth } else { OVERFLOW_FACTOR * growth };
-        if segments.used[slot] + bytes > (1 + growth) * self.journal_bytes_max {
+        let exceeds = |growth: usize| segments.used[slot] + bytes > (1 + growth) * self.journal_bytes_max;
+        if !is_checkpointed && exceeds(growth) {
+            self.files.table.set_urgent(true);
+        }
+        if exceeds(if is_checkpointed { growth } else { (OVERFLOW_FACTOR * growth).max(OVERFLOW_MIN) }) {
             if !is_checkpointed {
                 counters.store_fold_waits.one();
             }
@@ -337,6 +344,7 @@ impl Disk for Store {
         let mut segments = lock(&self.segments);
         segments.durable_end = segments.durable_end.max(durable_end);
         if let Some(first) = segments.sealed.filter(|first| *first <= segments.durable_end) {
+            self.files.table.set_urgent(false);
             let (files, segment) = (Arc::clone(&self.files), segments.current - 1);
             let thread = std::thread::Builder::new().name("checkpoint".into()).stack_size(512 << 10);
             // If spawning fails, the next group retries, or a waiting writer performs the
@@ -395,7 +403,7 @@ impl Files {
         let mut latest: Vec<Change<'_>> = Vec::new();
         for (number, group) in &groups {
             replay(*number, group, |change| latest.push(change))?;
-            yield_cpu();
+            self.table.yield_cpu();
         }
         // The sort is stable, so the last change of each key comes first.
         latest.reverse();

@@ -438,7 +438,8 @@ fn writers_wait_for_the_checkpoint_of_the_previous_segment() {
     let files = Arc::clone(&store.files);
     // Block the checkpoint of the first segment.
     let held = files.table.hold();
-    while lock(&store.segments).current < 2 || lock(&store.segments).used.iter().any(|used| used + 150 <= 300) {
+    let has_space = |used: &usize| used + 150 <= 300 * (1 + OVERFLOW_MIN);
+    while lock(&store.segments).current < 2 || lock(&store.segments).used.iter().any(has_space) {
         apply(&store, &[put(&format!("key {written}"), &value(written))]);
         written += 1;
     }

@@ -23,7 +23,7 @@ use std::fmt;
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use redb::{
     Database, Durability, ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition,
@@ -62,6 +62,8 @@ pub(crate) struct Table {
     file: DeferredFile,
     /// The number of entries at the last read or commit.
     entries: AtomicU64,
+    /// Whether writers will soon have to wait for the current checkpoint.
+    is_urgent: AtomicBool,
 }
 
 /// The entire contents of a table.
@@ -88,7 +90,21 @@ impl Table {
             .set_cache_size(CACHE_BYTES)
             .set_check_integrity_on_open(true)
             .create_with_backend(file.clone())?;
-        Ok(Table { database, file, entries: AtomicU64::new(0) })
+        Ok(Table { database, file, entries: AtomicU64::new(0), is_urgent: AtomicBool::new(false) })
+    }
+
+    /// Sets whether checkpoints keep the CPU. On a busy machine, each yield can cost an entire time slice.
+    pub(crate) fn set_urgent(&self, is_urgent: bool) {
+        self.is_urgent.store(is_urgent, Ordering::Relaxed);
+    }
+
+    /// Yields the CPU during a checkpoint that is not urgent. Without this, a checkpoint delays the
+    /// node's event loop and the commit threads. Under full load, delays of 4 ms were measured eleven
+    /// times per second.
+    pub(crate) fn yield_cpu(&self) {
+        if !self.is_urgent.load(Ordering::Relaxed) {
+            std::thread::yield_now();
+        }
     }
 
     /// Returns the number of entries, without waiting for a commit.
@@ -160,7 +176,7 @@ impl Table {
                 None => drop(table.remove(key)?),
             }
             if index % CHANGES_PER_YIELD == 0 {
-                yield_cpu();
+                self.yield_cpu();
             }
         }
         self.entries.store(table.len()?, Ordering::Relaxed);
@@ -180,13 +196,6 @@ fn is_unfinished(file: &File) -> std::io::Result<bool> {
     let mut magic = Vec::new();
     file.take(MAGIC_BYTES).read_to_end(&mut magic)?;
     Ok(!magic.is_empty() && magic.iter().all(|byte| *byte == 0))
-}
-
-/// Yields the CPU during a checkpoint, which is not urgent. Without this, a checkpoint delays the
-/// node's event loop and the commit threads. Under full load, delays of 4 ms were measured eleven
-/// times per second.
-pub(crate) fn yield_cpu() {
-    std::thread::yield_now();
 }
 
 pub(crate) fn checksum(encoded: &[u8]) -> Checksum {

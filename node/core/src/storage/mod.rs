@@ -15,6 +15,7 @@ pub(crate) mod batch;
 pub(crate) mod causal;
 pub(crate) mod disk_format;
 pub(crate) mod hints;
+mod index_key;
 pub(crate) mod joinable;
 pub(crate) mod lww;
 pub mod merkle;

@@ -102,6 +102,17 @@ impl Container {
         self.vector.join(&other.vector);
     }
 
+    /// Returns the result of [`Container::join`]. It copies no value if this container has none, as in a transfer.
+    pub(super) fn joined_with(&self, mut other: Container) -> Container {
+        if self.values.is_empty() {
+            other.join(self);
+            return other;
+        }
+        let mut joined = self.clone();
+        joined.join(&other);
+        joined
+    }
+
     /// Moves the values whose dots are selected to the actor `alias`.
     pub(super) fn rename_dots(mut self, is_selected: impl Fn(Dot) -> bool, alias: ActorId) -> Container {
         for (dot, _) in self.values.iter_mut().filter(|(dot, _)| is_selected(*dot)) {
@@ -133,6 +144,10 @@ impl Container {
 
     pub(super) fn strip_by(&mut self, base: impl Fn(ActorId) -> u64) {
         self.vector.retain(|actor, counter| counter > base(actor));
+        if self.vector.is_empty() {
+            // Most stored containers have an empty vector, which must not keep its allocation.
+            self.vector = VersionVector::default();
+        }
     }
 
     /// Restores the vector from the bases of the node clock. It uses only the actors of `replicas`,
@@ -149,6 +164,8 @@ impl Container {
 
     fn insert(&mut self, dot: Dot, value: Value) {
         if let Err(index) = self.values.binary_search_by_key(&dot, |(value_dot, _)| *value_dot) {
+            // Most keys have one value, and a vector would reserve space for four.
+            self.values.reserve_exact(1);
             self.values.insert(index, (dot, value));
         }
     }

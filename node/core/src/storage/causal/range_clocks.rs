@@ -24,7 +24,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::{CausalStore, VersionVector, codec};
-use crate::common::types::{Key, NodeId};
+use crate::common::types::NodeId;
 use crate::ring::{Token, TokenSet};
 use crate::storage::batch::WriteBatch;
 
@@ -46,14 +46,8 @@ impl RangeClocks {
     }
 
     /// Returns the vector that applies to `token`.
-    fn vector_at(&self, token: Token) -> Option<&VersionVector> {
+    pub(super) fn vector_at(&self, token: Token) -> Option<&VersionVector> {
         self.0[..self.0.partition_point(|(first, _)| *first <= token.0)].last().map(|(_, vector)| vector)
-    }
-
-    /// Returns the vector that applies to `key`.
-    pub(super) fn vector_for(&self, key: &Key) -> Option<&VersionVector> {
-        // Most stores have no range clocks and can skip hashing the key.
-        if self.0.is_empty() { None } else { self.vector_at(Token::of_key(key)) }
     }
 
     /// Returns the join of both range clocks, restricted to `tokens`.

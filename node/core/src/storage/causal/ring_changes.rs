@@ -153,8 +153,12 @@ impl CausalStore {
     /// Returns whether the clock is valid for `key`, meaning that the store has seen every dot of
     /// the key that the clock covers.
     pub fn speaks_for(&self, key: &Key) -> bool {
+        self.speaks_for_all() || self.speaks_at(Token::of_key(key))
+    }
+
+    pub(super) fn speaks_at(&self, token: Token) -> bool {
         let spoken_for = self.changed.as_ref().and_then(|changed| changed.spoken_for.as_ref());
-        spoken_for.is_none_or(|tokens| tokens.contains(Token::of_key(key)))
+        spoken_for.is_none_or(|tokens| tokens.contains(token))
     }
 
     /// Returns the tokens for which the clock is valid.
@@ -176,9 +180,13 @@ impl CausalStore {
 
     /// Returns the nodes that may have created dots for `key`.
     pub fn authors(&self, key: &Key) -> &[NodeId] {
+        self.authors_at(Token::of_key(key))
+    }
+
+    pub(super) fn authors_at(&self, token: Token) -> &[NodeId] {
         // A higher replication factor keeps all former replicas of a key.
         let changed = self.changed.as_ref().filter(|changed| changed.members.view != View::INITIAL);
-        changed.map_or_else(|| self.ring.replicas(key), |changed| &changed.members.ever)
+        changed.map_or_else(|| self.ring.replicas_at(token), |changed| &changed.members.ever)
     }
 
     /// Returns the members that have not yet confirmed that they hold no hints for this node from

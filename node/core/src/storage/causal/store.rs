@@ -33,9 +33,10 @@ use crate::common::counters::counters;
 use crate::common::types::{Key, NodeId, Value};
 use crate::planted;
 use crate::planted::Planted;
-use crate::ring::Ring;
+use crate::ring::{Ring, Token};
 use crate::storage::batch::WriteBatch;
 use crate::storage::disk_format;
+use crate::storage::index_key::IndexKey;
 use crate::storage::table::Table;
 
 /// The maximum number of siblings. A coordinator refuses a write that would exceed it.
@@ -141,7 +142,7 @@ pub struct CausalStore {
     /// Containers without values.
     pub(super) bare: BTreeMap<Key, Container>,
     /// Keys whose stored vector is not empty.
-    pub(super) unstripped: BTreeSet<Key>,
+    pub(super) unstripped: BTreeSet<IndexKey>,
     /// The position at which the next stripping step resumes.
     pub(super) strip_after: Option<Key>,
     /// The position at which the next pruning step resumes.
@@ -207,8 +208,9 @@ impl CausalStore {
             store.log.insert(dot, key);
         }
         for (key, container) in content.containers {
-            if store.owns(&key) {
-                store.store_in_memory(key, container);
+            let token = Token::of_key(&key);
+            if store.table.owns_token(token) {
+                store.store_in_memory(token, key, container);
             }
         }
         store.note_contact();
@@ -259,12 +261,17 @@ impl CausalStore {
 
     /// Returns the filled container of `key`, which has no values if the key is absent.
     pub fn get(&self, key: &Key) -> Container {
-        let mut container = self.stored(key).cloned().unwrap_or_default();
-        if !planted!(self.planted, StripWithoutFill) && self.speaks_for(key) {
-            container.fill(&self.clock, self.authors(key));
+        self.get_at(Token::of_key(key), key)
+    }
+
+    fn get_at(&self, token: Token, key: &Key) -> Container {
+        let mut container = self.stored_at(token, key).cloned().unwrap_or_default();
+        let authors = self.authors_at(token);
+        if !planted!(self.planted, StripWithoutFill) && self.speaks_at(token) {
+            container.fill(&self.clock, authors);
         }
-        if let Some(vector) = self.range_clocks.vector_for(key) {
-            container.fill_by(vector.iter(), self.authors(key));
+        if let Some(vector) = self.range_clocks.vector_at(token) {
+            container.fill_by(vector.iter(), authors);
         }
         container
     }
@@ -295,8 +302,9 @@ impl CausalStore {
         context: &VersionVector,
         durable: &mut WriteBatch,
     ) -> Update {
-        assert!(self.owns(key) && self.speaks_for(key), "a dot for a key outside the owned ranges");
-        let mut container = self.get(key);
+        let token = Token::of_key(key);
+        assert!(self.table.owns_token(token) && self.speaks_at(token), "a dot for a key outside the owned ranges");
+        let mut container = self.get_at(token, key);
 
         let mut seen = if planted!(self.planted, ContextIgnored) {
             VersionVector::default()
@@ -320,7 +328,7 @@ impl CausalStore {
             container: container.clone(),
             dots: if has_value { Vec::new() } else { [dot].into() },
         };
-        self.put(key, container, durable);
+        self.put(token, key.clone(), container, durable);
         self.enforce_log_limit(durable);
         update
     }
@@ -329,7 +337,8 @@ impl CausalStore {
     /// is invalid and was ignored.
     pub fn apply(&mut self, update: Update, durable: &mut WriteBatch) -> Option<bool> {
         let Update { key, container, dots } = update;
-        if !self.is_valid_update(&key, &container, &dots) {
+        let token = Token::of_key(&key);
+        if !self.is_valid_update(token, &key, &container, &dots) {
             self.counters.updates_invalid += 1;
             return None;
         }
@@ -340,9 +349,8 @@ impl CausalStore {
             new_dots.iter().for_each(|dot| self.record_dot(*dot, &key, durable));
         }
 
-        let before = self.get(&key);
-        let mut joined = before.clone();
-        joined.join(&container);
+        let before = self.get_at(token, &key);
+        let joined = before.joined_with(container);
         let changed = joined != before || !new_dots.is_empty();
         for dot in new_dots {
             self.record_dot(dot, &key, durable);
@@ -350,7 +358,7 @@ impl CausalStore {
 
         if changed {
             self.counters.updates_applied += 1;
-            self.put(&key, joined, durable);
+            self.put(token, key, joined, durable);
             self.enforce_log_limit(durable);
         } else {
             self.counters.updates_stale += 1;
@@ -359,11 +367,11 @@ impl CausalStore {
     }
 
     /// Returns whether a correct replica could have sent the update.
-    fn is_valid_update(&self, key: &Key, container: &Container, dots: &[Dot]) -> bool {
-        if !(1..=Key::LENGTH_MAX).contains(&key.0.len()) || !self.owns(key) {
+    fn is_valid_update(&self, token: Token, key: &Key, container: &Container, dots: &[Dot]) -> bool {
+        if !(1..=Key::LENGTH_MAX).contains(&key.0.len()) || !self.table.owns_token(token) {
             return false;
         }
-        let authors = self.authors(key);
+        let authors = self.authors_at(token);
         // The planted bug keeps its actor after a rollback, and its own dots must stay in order.
         let is_reused = |dot: Dot| dot.actor == self.writer && dot.counter > self.clock.base(self.writer);
         container.is_whole(authors)
@@ -379,13 +387,15 @@ impl CausalStore {
     pub fn strip_step(&mut self, durable: &mut WriteBatch) {
         use core::ops::Bound;
         let begin = self.strip_after.take().map_or(Bound::Unbounded, Bound::Excluded);
-        let keys: Vec<Key> = self.unstripped.range((begin, Bound::Unbounded)).take(STEP).cloned().collect();
+        let keys: Vec<Key> =
+            self.unstripped.range::<Key, _>((begin, Bound::Unbounded)).take(STEP).map(IndexKey::key).cloned().collect();
         self.strip_after = keys.last().filter(|_| keys.len() == STEP).cloned();
         for key in keys {
-            let mentioned = self.stored(&key).map(|container| container.vector().clone()).unwrap_or_default();
+            let token = Token::of_key(&key);
+            let mentioned = self.stored_at(token, &key).map(|container| container.vector().clone()).unwrap_or_default();
             self.claim_non_replica_dots(&mentioned, durable);
-            let container = self.get(&key);
-            self.put(&key, container, durable);
+            let container = self.get_at(token, &key);
+            self.put(token, key, container, durable);
         }
     }
 
@@ -484,22 +494,26 @@ impl CausalStore {
 
     /// Returns the stripped container of `key`, with or without values.
     pub(super) fn stored(&self, key: &Key) -> Option<&Container> {
-        self.table.get(key).or_else(|| self.bare.get(key))
+        self.stored_at(Token::of_key(key), key)
+    }
+
+    fn stored_at(&self, token: Token, key: &Key) -> Option<&Container> {
+        self.table.get_at(token, key).or_else(|| self.bare.get(key))
     }
 
     /// Strips and stores a filled container, or removes it if it is empty after stripping.
-    fn put(&mut self, key: &Key, mut container: Container, durable: &mut WriteBatch) {
-        if self.speaks_for(key) {
+    fn put(&mut self, token: Token, key: Key, mut container: Container, durable: &mut WriteBatch) {
+        if self.speaks_at(token) {
             container.strip(&self.clock);
         }
-        if let Some(vector) = self.range_clocks.vector_for(key) {
+        if let Some(vector) = self.range_clocks.vector_at(token) {
             container.strip_by(|actor| vector.get(actor));
         }
         if planted!(self.planted, EmptyContainerRemovedEarly) && container.values().is_empty() {
             container = Container::default();
         }
 
-        match self.stored(key) {
+        match self.stored_at(token, &key) {
             Some(stored) if *stored == container => return,
             None if container.is_empty() => return,
             _ => {}
@@ -507,23 +521,23 @@ impl CausalStore {
 
         if container.is_empty() {
             self.counters.containers_removed += 1;
-            durable.deletes.push(disk_format::data_key(key));
+            durable.deletes.push(disk_format::data_key(&key));
         } else {
-            durable.put(disk_format::data_key(key), disk_format::encode_with_prefix(codec::FORMAT, &container));
+            durable.put(disk_format::data_key(&key), disk_format::encode_with_prefix(codec::FORMAT, &container));
         }
-        self.store_in_memory(key.clone(), container);
+        self.store_in_memory(token, key, container);
     }
 
     /// Puts a stripped container into the collection where it belongs, without writing to the disk.
-    fn store_in_memory(&mut self, key: Key, container: Container) {
+    fn store_in_memory(&mut self, token: Token, key: Key, container: Container) {
         if container.vector().is_empty() {
             self.unstripped.remove(&key);
         } else {
-            self.unstripped.insert(key.clone());
+            self.unstripped.insert(IndexKey::new(key.clone()));
         }
         if !container.values().is_empty() {
             self.bare.remove(&key);
-            self.table.put(key, container);
+            self.table.put_at(token, key, container);
             return;
         }
         self.table.remove(&key);

@@ -30,6 +30,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::ops::Bound;
 
+use super::index_key::IndexKey;
 use super::merkle::{EMPTY, Hash, MerkleTree};
 use super::symbols::SymbolPrefix;
 use crate::common::collect::by_insertion;
@@ -200,7 +201,7 @@ pub const KEY_GROUPS: usize = 128;
 pub struct Table<V = Version> {
     data: BTreeMap<SortKey, Stored<V>>,
     /// An index of the keys in byte order, with their tokens.
-    keys: BTreeMap<Key, Token>,
+    keys: BTreeMap<IndexKey, Token>,
     /// Owned ranges by their end.
     ranges: BTreeMap<u64, OwnedRange>,
     depth: u8,
@@ -278,7 +279,11 @@ impl<V: Record> Table<V> {
 
     /// Whether the key lies in an owned range.
     pub fn owns(&self, key: &Key) -> bool {
-        self.range_of(Token::of_key(key)).is_some()
+        self.owns_token(Token::of_key(key))
+    }
+
+    pub(crate) fn owns_token(&self, token: Token) -> bool {
+        self.range_of(token).is_some()
     }
 
     /// The owned range that the key lies in.
@@ -310,7 +315,10 @@ impl<V: Record> Table<V> {
     /// # Panics
     /// Panics if the key is not in an owned range.
     pub fn put(&mut self, key: Key, record: V) {
-        let token = Token::of_key(&key);
+        self.put_at(Token::of_key(&key), key, record);
+    }
+
+    pub(crate) fn put_at(&mut self, token: Token, key: Key, record: V) {
         let stored = Stored { digest: record_digest(&key, Some(&record)), version: record };
         let after = stored.digest;
         self.keys_with_siblings += usize::from(stored.version.has_siblings());
@@ -321,7 +329,7 @@ impl<V: Record> Table<V> {
                 Some(entry.insert(stored).digest)
             }
             Entry::Vacant(entry) => {
-                self.keys.insert(entry.key().key.clone(), token);
+                self.keys.insert(IndexKey::new(entry.key().key.clone()), token);
                 entry.insert(stored);
                 None
             }
@@ -358,7 +366,9 @@ impl<V: Record> Table<V> {
     pub fn scan<'a>(&'a self, after: Option<&Key>) -> impl Iterator<Item = (&'a Key, &'a V)> + use<'a, V> {
         let begin = after.map_or(Bound::Unbounded, Bound::Excluded);
         let keys = self.keys.range::<Key, _>((begin, Bound::Unbounded));
-        keys.map(|(key, token)| (key, self.get_at(*token, key).expect("both orders hold the same keys")))
+        keys.map(|(entry, token)| {
+            (entry.key(), self.get_at(*token, entry.key()).expect("both orders hold the same keys"))
+        })
     }
 
     /// Keys of a range in the order of their bytes, with their versions.
@@ -369,7 +379,9 @@ impl<V: Record> Table<V> {
         let is_reversed = range.to.as_ref().is_some_and(|to| *to <= range.from);
         let keys = (!is_reversed).then(|| self.keys.range::<Key, _>((from, to)));
         let keys = keys.into_iter().flatten();
-        keys.map(|(key, token)| (key, self.get_at(*token, key).expect("both orders hold the same keys")))
+        keys.map(|(entry, token)| {
+            (entry.key(), self.get_at(*token, entry.key()).expect("both orders hold the same keys"))
+        })
     }
 
     /// Returns a digest of all entries, computed without the trees or the cached digests.
@@ -555,7 +567,7 @@ impl Table {
             }
             Entry::Vacant(entry) => {
                 let digest = stored_digest(planted, &entry.key().key, Some(&version));
-                self.keys.insert(entry.key().key.clone(), token);
+                self.keys.insert(IndexKey::new(entry.key().key.clone()), token);
                 entry.insert(Stored { version, digest });
                 (None, digest)
             }
