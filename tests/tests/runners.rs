@@ -5,6 +5,8 @@ use serde_json::{Value, json};
 
 use crate::conventions::read;
 
+mod fixtures;
+
 /// Hearsay stops the drivers when one of them has reached the node after the faults. This driver delays that until
 /// the runner has created the file `waiting`.
 const GATE: &str = ": </dev/tcp/n1/80; until [ -e waiting ]; do sleep 0.1; done; sleep 2; \
@@ -230,46 +232,6 @@ fn a_gradle_build_without_the_init_script_must_replace_every_report() {
     let place = workspace(&[("gradle.sh", "cp old.xml new.xml"), ("old.xml", report)]);
     write_campaign(&place, json!({"check": ["sh", "gradle.sh"], "check_results": "*.xml"}));
     place.run(&["run", "campaign.yaml"]).expect_code(2).expect_output("`cleanTest`");
-}
-
-#[test]
-fn rspec_and_prove_report_their_summaries() {
-    require!(python);
-    if !skip::require_tool("rspec", "ruby-rspec") || !skip::require_tool("prove", "perl") {
-        return;
-    }
-    let suite = "RSpec.describe('shop') do
-        it('good') { puts '', '1 example, 1 failure' }
-        it('bad') { raise 'charged twice' }
-        xit('skip') {}
-    end";
-    let failure = "rspec failed: 1 example, 1 failure";
-    expect_results(
-        &[
-            ("a.rb", suite),
-            ("broken", "("),
-            ("good.t", "use Test::More tests => 1; pass"),
-            ("group.t", "use Test::More tests => 1; subtest a => sub { SKIP: { skip 'no', 1 } pass if @ARGV }"),
-            ("bad.t", "use Test::More tests => 1; fail"),
-            ("skip.t", "use Test::More tests => 1; SKIP: { skip 'no database', 1 }"),
-        ],
-        None,
-        &[
-            ("rspec a.rb -e good", "1 passed"),
-            ("rspec a.rb -e bad | cat", failure),
-            ("rspec a.rb -e bad; rspec a.rb -e skip", failure),
-            ("rspec a.rb -e skip", "0 passed"),
-            ("rspec a.rb -e absent", "0 passed"),
-            ("rspec broken", "error: `rspec` reported an error"),
-            ("rspec a.rb -e skip --format json", "error: `rspec` printed no summary"),
-            ("prove good.t skip.t", "1 passed"),
-            ("prove bad.t broken", "prove failed"),
-            ("prove group.t", "0 passed"),
-            ("prove group.t :: run", "1 passed"),
-            ("prove skip.t", "0 passed"),
-            ("prove good.t broken", "error: `prove` reported an error"),
-        ],
-    );
 }
 
 const JS_SUITE: &str = "test('bad', () => { throw new Error('charged twice') });

@@ -22,6 +22,8 @@ const EXPANSIONS_MAX: usize = 200;
 #[derive(Debug)]
 pub(super) struct Invocation {
     pub(super) program: String,
+    /// The program as the command spells it.
+    path: String,
     pub(super) arguments: Vec<String>,
     pub(super) directory: PathBuf,
 }
@@ -76,6 +78,19 @@ impl Invocation {
         words.iter().any(|word| word.contains(&extended))
     }
 
+    /// Puts `wrapper` before this command, if the command names its program by a path.
+    pub(super) fn wrap_path(&self, words: &mut Vec<String>, wrapper: &str) {
+        let Some(first) = self.arguments.first().filter(|_| self.path.contains('/')) else { return };
+        if let Some(index) = words.iter().position(|word| *word == self.path) {
+            words.insert(index, wrapper.to_owned());
+        }
+        let command = format!("{} {first}", self.path);
+        let wrapped = format!("{wrapper} {command}");
+        for word in words.iter_mut().filter(|word| !word.contains(&wrapped)) {
+            *word = word.replace(&command, &wrapped);
+        }
+    }
+
     /// Returns the directory of the project that a build tool builds.
     pub(super) fn project(&self) -> PathBuf {
         let mut paths = ["-f", "--file", "-p", "--project-dir"].into_iter().flat_map(|option| self.values(option));
@@ -112,7 +127,7 @@ pub(super) fn invocations(words: &[String], directory: &Path) -> Vec<Invocation>
             ("sh" | "bash" | "dash" | "zsh", [script, ..]) if last_option.ends_with('c') => {
                 pending.extend(shell_commands(script, inner));
             }
-            ("npm" | "yarn" | "pnpm", [action, rest @ ..]) => {
+            ("npm" | "yarn" | "pnpm" | "bun", [action, rest @ ..]) if program != "bun" || action == "run" => {
                 let is_explicit = ["run", "run-script", "exec"].contains(&action.as_str());
                 let rest = skip_options(rest, &mut inner);
                 let command = if is_explicit { rest } else { operands };
@@ -128,7 +143,12 @@ pub(super) fn invocations(words: &[String], directory: &Path) -> Vec<Invocation>
             _ if WRAPPERS.contains(&program) || (program.starts_with("python") && last_option == "-m") => {
                 pending.push((operands.to_vec(), inner));
             }
-            _ => found.push(Invocation { program: program.to_owned(), arguments: arguments.to_vec(), directory }),
+            _ => found.push(Invocation {
+                program: program.to_owned(),
+                path: path.clone(),
+                arguments: arguments.to_vec(),
+                directory,
+            }),
         }
     }
     found

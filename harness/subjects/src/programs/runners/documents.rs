@@ -8,6 +8,7 @@ use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 use serde_json::Value;
 
+use super::deno;
 use super::events::{Events, Kind};
 
 /// The names under which Gradle reports an exception outside the tests of a class.
@@ -30,6 +31,8 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
     let mut groups = BTreeSet::new();
     let mut is_group = false;
     let mut result = None;
+    let mut is_deno = false;
+    let mut deno_cases = Vec::new();
     loop {
         match reader.read_event()? {
             Event::Start(element) if matches!(element.local_name().as_ref(), b"failure" | b"error") => {
@@ -43,7 +46,10 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                 is_hook_error |= events.has_hook_error(&name, &message);
                 let is_error =
                     element.local_name().as_ref() == b"error" || is_group || is_java_fixture_error(&name, &details);
-                if !is_hook_error {
+                if is_deno {
+                    let kind = if element.local_name().as_ref() == b"error" { Kind::Error } else { Kind::Failed };
+                    deno_cases.push(deno::Case { kind, file: suite.clone(), name: name.clone(), message });
+                } else if !is_hook_error {
                     events.add(if is_error { Kind::Error } else { Kind::Failed }, &test, &message);
                 }
                 result = None;
@@ -53,6 +59,7 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                     b"testsuites" | b"testsuite" => {
                         events.add(Kind::Suite, "", "");
                         suite = attribute(&element, "name")?;
+                        is_deno |= suite == "deno test";
                         test.clone_from(&suite);
                         groups.clear();
                         name.clone_from(&suite);
@@ -79,13 +86,24 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                 if open.pop().as_deref() == Some("testcase")
                     && let Some(kind) = result.take()
                 {
-                    events.add(kind, &test, "");
+                    if is_deno {
+                        deno_cases.push(deno::Case {
+                            kind,
+                            file: suite.clone(),
+                            name: name.clone(),
+                            message: String::new(),
+                        });
+                    } else {
+                        events.add(kind, &test, "");
+                    }
                 }
             }
-            Event::Eof => return open.pop().map_or(Ok(()), |name| Err(IllFormedError::MissingEndTag(name).into())),
+            Event::Eof => break,
             _ => {}
         }
     }
+    deno::read_cases(&deno_cases, events);
+    open.pop().map_or(Ok(()), |name| Err(IllFormedError::MissingEndTag(name).into()))
 }
 
 /// Returns whether a fixture threw an exception other than a failed assertion. Gradle reports both as failures.

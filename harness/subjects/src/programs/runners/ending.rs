@@ -116,7 +116,7 @@ impl Ended<'_> {
             Ending::Stopped => 0,
             _ => return None,
         };
-        if let Some(error) = events.of(Kind::Error).next() {
+        if let Some(error) = events.of(Kind::Broken).chain(events.of(Kind::Error)).next() {
             let test = if error.name.is_empty() { String::new() } else { format!("`{}`: ", error.name) };
             return Some(test + first_line(&error.message));
         }
@@ -146,8 +146,8 @@ impl Ended<'_> {
     /// Returns the reason why a runner without a summary has no result.
     pub(super) fn missing_summary(&self, program: &str) -> String {
         format!(
-            "`{program}` printed no summary, so it may not have found or loaded tests. If it has a custom formatter, \
-             let it write JUnit XML to `{{junit}}`, or set `{}: exit-code`",
+            "`{program}` printed no summary, so it may have exited early or loaded no tests. If it has a custom \
+             formatter, let it write JUnit XML to `{{junit}}`, or set `{}: exit-code`",
             self.results_key()
         )
     }

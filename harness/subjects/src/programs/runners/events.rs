@@ -20,6 +20,8 @@ pub(super) enum Kind {
     Failed,
     /// A test could not run, or its result is unknown.
     Error,
+    /// An error that the runner reports as a failed test, such as the exception of a fixture.
+    Broken,
     /// The runner repeats a test, and ignores its earlier failure.
     Retried,
     RequestPassed,
@@ -68,6 +70,13 @@ impl Events {
         self.insert(Event { kind, name: name.to_owned(), message: message.to_owned(), time: None });
     }
 
+    /// Adds an exception that is not an assertion, and that is not known to come from the body of its test.
+    pub(super) fn add_unattributed(&mut self, name: &str, message: &str) {
+        let reason = message.trim().lines().next().unwrap_or("it failed").trim_end_matches('.');
+        let help = "This error may come from a fixture. If it is a violation, report it with an assertion";
+        self.add(Kind::Broken, name, &format!("{reason}. {help}"));
+    }
+
     pub(super) fn insert(&mut self, mut event: Event) {
         event.message = without_colors(&event.message);
         match event.kind {
@@ -84,6 +93,9 @@ impl Events {
 
     /// Returns whether a hook has reported this failure of a JUnit case as an error.
     pub(super) fn has_hook_error(&self, case: &str, message: &str) -> bool {
+        if self.of(Kind::Broken).any(|error| error.name.ends_with(case)) {
+            return true;
+        }
         // Only hooks report times. They qualify names differently, so the message must match too.
         self.of(Kind::Error).any(|error| {
             error.time.is_some()

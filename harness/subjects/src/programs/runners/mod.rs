@@ -3,15 +3,18 @@
 //! ```text
 //! table.rs      the known runners: their options, their reports and their response to SIGTERM
 //! commands.rs   finds the runner in a command
-//! hooks/        the files that Python, Node.js and Go load in order to report events, and a script for Gradle
+//! hooks/        the files that runtimes and runners load in order to report their results
 //! streams.rs, documents.rs, summaries.rs  convert the other reports to events
+//! deno.rs, failures.rs  separate the failed tests in those reports from the errors of fixtures
 //! ending.rs     classifies a process by its events and its exit code
 //! ```
 
 mod commands;
+mod deno;
 mod documents;
 mod ending;
 mod events;
+mod failures;
 mod streams;
 mod summaries;
 mod table;
@@ -35,7 +38,7 @@ pub(super) use events::without_colors;
 use events::{Events, Kind};
 use table::{HOOK_OPTIONS, OnSignal, Report, Runner, runners};
 
-const HOOKS: [(&str, &str); 9] = [
+const HOOKS: [(&str, &str); 15] = [
     ("sitecustomize.py", include_str!("hooks/sitecustomize.py")),
     ("preload.cjs", include_str!("hooks/preload.cjs")),
     ("report.cjs", include_str!("hooks/report.cjs")),
@@ -43,6 +46,12 @@ const HOOKS: [(&str, &str); 9] = [
     ("mocha.cjs", include_str!("hooks/mocha.cjs")),
     ("node-test.cjs", include_str!("hooks/node-test.cjs")),
     ("vitest.cjs", include_str!("hooks/vitest.cjs")),
+    ("playwright.cjs", include_str!("hooks/playwright.cjs")),
+    ("bun.cjs", include_str!("hooks/bun.cjs")),
+    ("deno.mjs", include_str!("hooks/deno.mjs")),
+    ("rspec.rb", include_str!("hooks/rspec.rb")),
+    ("HearsayProve.pm", include_str!("hooks/HearsayProve.pm")),
+    ("bin/deno", include_str!("hooks/deno.sh")),
     ("go-exec.sh", include_str!("hooks/go-exec.sh")),
     ("init.gradle", include_str!("hooks/init.gradle")),
 ];
@@ -65,7 +74,7 @@ enum ReportError {
 
 /// Writes the hooks to a new directory.
 pub(super) fn install_hooks(directory: &Path) -> io::Result<()> {
-    fs::create_dir_all(directory)?;
+    fs::create_dir_all(directory.join("bin"))?;
     HOOKS.iter().try_for_each(|(name, text)| {
         fs::write(directory.join(name), text)?;
         fs::set_permissions(directory.join(name), Permissions::from_mode(0o755))
@@ -88,6 +97,8 @@ pub(super) struct Collector<'a> {
     commands: Vec<Invocation>,
     /// The runners that must report results.
     runners: Vec<Runner>,
+    /// The runners that a JUnit file replaces. Their own reports still identify the errors of fixtures.
+    replaced: Vec<Runner>,
     id: String,
     /// The patterns of the JUnit files.
     patterns: Vec<String>,
@@ -109,6 +120,10 @@ impl<'a> Collector<'a> {
     ) -> io::Result<Self> {
         fs::create_dir_all(&directories.results)?;
         let commands = invocations(words, directories.working);
+        let replaced = Vec::from_iter(runners().into_iter().filter(|runner| {
+            matches!((source, runner.report), (ResultSource::Junit(_), Report::Summary(_) | Report::Deno))
+                && commands.iter().any(|command| command.runs(runner))
+        }));
         let runners = Vec::from_iter(runners().into_iter().filter(|runner| match source {
             // The build directories of an image are not visible here.
             ResultSource::Auto if is_in_image && matches!(runner.report, Report::BuildFiles(_)) => false,
@@ -139,6 +154,7 @@ impl<'a> Collector<'a> {
             directories,
             commands,
             runners,
+            replaced,
             id,
             patterns,
             k6_summary,
@@ -176,13 +192,19 @@ impl<'a> Collector<'a> {
         let inserted = Vec::from_iter(builds.map(|build| build.insert_option(words, &init_script)));
         self.may_reuse_results = inserted.contains(&false) || (inserted.is_empty() && self.code.contains("gradle"));
 
+        let configured = || self.runners.iter().chain(&self.replaced);
+        if let Some(deno) = configured().find(|runner| matches!(runner.report, Report::Deno)) {
+            let wrapper = format!("{}/bin/deno", self.directories.hooks.display());
+            self.commands.iter().filter(|it| it.runs(deno)).for_each(|it| it.wrap_path(words, &wrapper));
+        }
+
         let mut variables = vec![
             ("HEARSAY_RESULTS", self.directories.results.display().to_string()),
             (K6_SUMMARY, self.k6_summary.display().to_string()),
         ];
         variables
             .extend(self.runners.iter().filter_map(|it| it.variable).map(|(name, value)| (name, value.to_owned())));
-        for (name, options) in HOOK_OPTIONS.into_iter().chain(self.runners.iter().filter_map(|runner| runner.options)) {
+        for (name, options) in HOOK_OPTIONS.into_iter().chain(configured().filter_map(|runner| runner.options)) {
             // The permission model of Node.js refuses to load the hook.
             if name == "NODE_OPTIONS"
                 && self
@@ -225,9 +247,18 @@ impl<'a> Collector<'a> {
         reports.sort();
         reports.dedup();
 
+        for runner in &self.replaced {
+            let mut own = Events::default();
+            self.read_output(runner, ended, &mut own);
+            // A JUnit file names the failed tests, but it could confuse one with a broken test of the same name.
+            if own.has(Kind::Broken) || matches!(runner.report, Report::Deno) {
+                own.of(Kind::Broken).chain(own.of(Kind::Failed)).for_each(|event| events.insert(event.clone()));
+            }
+        }
+
         // The hooks come first, because a JUnit file would repeat their tests under other names.
         reports.sort_by_key(|path| !path.starts_with(&self.directories.results));
-        let mut has_hooked_suite = false;
+        let mut has_hooked_suite = events.has(Kind::Failed);
         for path in reports {
             let name = path.file_name().unwrap_or_default();
             let is_from_hook = path.starts_with(&self.directories.results);
@@ -242,19 +273,7 @@ impl<'a> Collector<'a> {
             }
         }
         for runner in &self.runners {
-            match runner.report {
-                Report::Libtest => streams::read_libtest(ended.output, &mut events),
-                Report::Tap => streams::read_tap(ended.output, !ended.is_signalled, &mut events),
-                Report::Go => streams::read_go_packages(ended.output, &mut events),
-                Report::Summary(format) => {
-                    let program = runner.programs[0];
-                    let starts = self.commands.iter().filter(|command| command.runs(runner)).count();
-                    if !format.read(program, starts, ended.output, &mut events) {
-                        events.add(Kind::Error, "", &ended.missing_summary(program));
-                    }
-                }
-                Report::Hook | Report::BuildFiles(_) | Report::Junit => {}
-            }
+            self.read_output(runner, ended, &mut events);
         }
 
         if let [command] = &self.commands[..]
@@ -266,6 +285,23 @@ impl<'a> Collector<'a> {
         // Java has no hook, and a script can replace `PYTHONPATH`.
         let lacks_hook = self.code.contains("java") || (self.code.contains("python") && !events.has(Kind::Hooked));
         ended.classify(&self.runners, &events, lacks_hook)
+    }
+
+    fn read_output(&self, runner: &Runner, ended: &Ended<'_>, events: &mut Events) {
+        match runner.report {
+            Report::Libtest => streams::read_libtest(ended.output, events),
+            Report::Tap => streams::read_tap(ended.output, !ended.is_signalled, events),
+            Report::Go => streams::read_go_packages(ended.output, events),
+            Report::Deno => deno::read_uncaught_errors(ended.output, events),
+            Report::Summary(format) => {
+                let program = runner.programs[0];
+                let starts = self.commands.iter().filter(|command| command.runs(runner)).count();
+                if !format.read(program, starts, ended.output, events) {
+                    events.add(Kind::Error, "", &ended.missing_summary(program));
+                }
+            }
+            Report::Hook | Report::BuildFiles(_) | Report::Junit => {}
+        }
     }
 
     fn read_report(&self, path: &Path, ended: &Ended<'_>, events: &mut Events) -> Result<(), ReportError> {
@@ -280,6 +316,7 @@ impl<'a> Collector<'a> {
                 let status = fs::read_to_string(path.with_extension("status")).unwrap_or_default();
                 streams::read_go(package, &text()?, status.trim().parse().ok(), events);
             }
+            ["prove", _] => streams::read_prove(&text()?, ended.output, events),
             ["events"] => {
                 for line in text()?.lines() {
                     events.insert(serde_json::from_str(line)?);
@@ -309,7 +346,10 @@ fn extend_assignments(words: &mut [String], name: &str, addition: &str) {
         let is_code = has_program("sh") && words[index - 1].starts_with('-') && words[index - 1].ends_with('c');
         let word = &words[index];
         if is_code && !word.contains(&format!("${name}")) && !word.contains(&format!("${{{name}")) {
-            words[index] = word.replace(&assignment, &format!("{assignment}{}", addition.replace(' ', "\\ ")));
+            let extended = format!("{assignment}{}", addition.replace(' ', "\\ "));
+            words[index] = summaries::compile(&format!(r"\b{assignment}"))
+                .replace_all(word, regex::NoExpand(&extended))
+                .into_owned();
         } else if !is_code && has_program("env") && word.starts_with(&assignment) {
             words[index].insert_str(assignment.len(), addition);
         }

@@ -198,6 +198,30 @@ pub(super) fn read_tap(output: &str, has_ended: bool, events: &mut Events) {
     }
 }
 
+/// Reads the file that `hooks/HearsayProve.pm` wrote for one script. Perl prints its diagnostics to the `output`.
+pub(super) fn read_prove(copy: &str, output: &str, events: &mut Events) {
+    let (script, tap) = copy.split_once('\n').unwrap_or_default();
+    let mut results = Events::default();
+    read_tap(tap, true, &mut results);
+    events.add(Kind::Suite, "", "");
+    events.unnamed_passes += results.of(Kind::Passed).count() as u64;
+    events.unnamed_skips += results.of(Kind::Skipped).count() as u64;
+    // The harness tolerates the failures inside a group that is marked TODO.
+    if tap.ends_with("\nPASS\n") {
+        return;
+    }
+
+    for test in results.of(Kind::Failed) {
+        let rest = output.split_once(&format!("Failed test '{}'\n", test.name)).unwrap_or_default().1;
+        let lines = rest.lines().map_while(|line| line.trim_start().strip_prefix('#')).take(MESSAGE_LINES);
+        let diagnostics = Vec::from_iter(lines.map(str::trim).take_while(|it| !it.starts_with("Looks like"))).join(" ");
+        let message = if diagnostics.is_empty() { &test.message } else { &diagnostics };
+        events.add(Kind::Failed, &format!("{script} > {}", test.name), message);
+    }
+    let reason = results.of(Kind::Error).next().map_or("the script failed outside its tests", |it| &it.message);
+    events.add(Kind::Error, script, reason);
+}
+
 /// Parses a line such as `not ok 3 - name # TODO reason`.
 fn test_point(line: &str) -> Option<(Kind, &str)> {
     let line = line.trim();

@@ -5,35 +5,49 @@
 use regex::{Regex, RegexBuilder};
 
 use super::events::{Events, Kind};
+use super::failures;
 
 /// The format of a runner's summary.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Format {
     /// The pattern of a complete summary.
     summary: &'static str,
-    /// The pattern that starts the output of a project, if each project has its own summary.
+    /// The pattern that ends the output of a project, if each project has its own summary.
     project: Option<&'static str>,
+    /// The pattern of a line that the runner prints once for each summary, before its tests.
+    banner: Option<&'static str>,
+    /// Reads the names and the messages of the failed tests.
+    failures: fn(&Summary<'_>, &mut Events),
+    /// Whether the number of failed tests includes the errors of fixtures, which `failures` identifies.
+    counts_fixtures: bool,
     count: fn(&Summary<'_>) -> Counts,
 }
 
 pub(super) const AVA: Format = Format {
     summary: r"^  ─\n\n(  \S.*\n+)*",
     project: None,
+    banner: None,
+    failures: failures::read_ava,
+    counts_fixtures: false,
     count: |it| Counts {
         passed: it.sum(r"(\d+) tests? passed"),
         failed: it.sum(r"(\d+) tests? failed"),
         skipped: it.sum(r"(\d+) (tests? skipped|tests? todo|known failure)"),
-        errors: it.sum(r"(\d+) (hooks? failed|uncaught|unhandled|tests? remained)"),
+        errors: it.sum(r"(\d+) (hooks? failed|uncaught|unhandled|tests? remained)")
+            + sum(r"^  . Exiting due to process\.exit\(\)", it.preceding),
     },
 };
 
 pub(super) const BUN: Format = Format {
-    summary: r"^ +\d+ pass\n(.+\n){1,9}?Ran \d+ tests? across.*",
+    summary: r"^ *\d+ pass\n(.+\n){1,9}?Ran \d+ tests? across.*|^Bailed out after \d+ failure",
     project: None,
+    banner: Some(r"bun test v\d"),
+    failures: failures::read_bun,
+    counts_fixtures: true,
     count: |it| Counts {
         passed: it.sum(r"(\d+) pass$"),
         // A file that does not load is both an error and a failure.
-        failed: it.sum(r"(\d+) fail$") - it.sum(r"(\d+) errors?$"),
+        failed: it.sum(r"(\d+) fail(ure)?$") - it.sum(r"(\d+) errors?$"),
         skipped: it.sum(r"(\d+) (skip|todo)$"),
         errors: it.sum(r"(\d+) errors?$"),
     },
@@ -45,35 +59,38 @@ pub(super) const CTEST: Format = Format {
         r"(\n|.*(Time Summary:|sec\*proc.*)\n|(Total Test time|The following|\t).*\n)*"
     ),
     project: None,
+    banner: None,
+    failures: failures::read_ctest,
+    counts_fixtures: true,
     count: |it| Counts {
         // The total includes the skipped tests, but not the disabled tests.
-        passed: it.sum(r"\A.* out of (\d+)") - it.sum(r"\A.*, (\d+) tests failed|^\t.*\(Skipped\)"),
+        passed: it.sum(r"\A.* out of (\d+)")
+            - it.sum(r"\A.*, (\d+) tests failed|^\t.*\(Skipped\)")
+            - count_passed_fixtures(it),
         failed: it.sum(r"\A.*, (\d+) tests failed") - it.sum(r"^\t.*\(Not Run\)"),
         skipped: it.sum(r"^\t.*\((?:Skipped|Disabled)\)"),
         errors: it.sum(r"^\t.*\(Not Run\)"),
     },
 };
 
-/// With `--parallel`, the names of the parents replace the indentation.
-const DENO_RESULT: &str = r"^(\S.* => .* \.\.\. | *)\S.* \.\.\. (?:(ignored)|ok|FAILED) \(.*\)$";
-
-pub(super) const DENO: Format = Format {
-    summary: r"^( FAILURES \n\n(.+\n)+\n)?(ok|FAILED) \| \d+ passed.*",
-    project: None,
-    count: |it| Counts {
-        passed: it.sum(r"\| (\d+) passed") - it.count_skipped_groups(DENO_RESULT),
-        failed: it.sum(r"\| (\d+) failed") - it.sum(r"\(uncaught error\)$"),
-        skipped: it.sum(r"\| (\d+) ignored") + it.count_skipped_groups(DENO_RESULT),
-        errors: it.sum(r"\(uncaught error\)$"),
-    },
-};
+fn count_passed_fixtures(summary: &Summary<'_>) -> i64 {
+    let mut fixtures = failures::ctest_fixtures(summary);
+    let passed = compile(r" Test +#\d+: (.+?) \.+ +Passed ");
+    passed.captures_iter(summary.preceding).map(|test| i64::from(fixtures.remove(&test[1]))).sum()
+}
 
 /// The short and the verbose summary of VSTest, and the summary of Microsoft.Testing.Platform.
 const DOTNET_SUMMARY: &str = r"^\w+! +- Failed: +\d+, Passed:.*|^(Total tests|Test run summary): .*(\n+ +\S.*)+";
 
+/// VSTest prints this line after the summary if a test ends its process.
+const DOTNET_ABORT: &str = "\nTest Run Aborted";
+
 pub(super) const DOTNET: Format = Format {
     summary: DOTNET_SUMMARY,
     project: Some(DOTNET_SUMMARY),
+    banner: None,
+    failures: failures::read_dotnet,
+    counts_fixtures: false,
     count: |it| Counts {
         passed: it.sum(r"(?:Passed|succeeded): +(\d+)"),
         failed: it.sum(r"[Ff]ailed: +(\d+)"),
@@ -85,6 +102,9 @@ pub(super) const DOTNET: Format = Format {
 pub(super) const MIX: Format = Format {
     summary: r"^(\d+ \w+, )*\d+ failures?(, \d+ \w+| \(\d+ excluded\))*$|^Result: (0 tests|[\d/]+ passed).*",
     project: Some(r"^==> \w+$"),
+    banner: Some(r"Running ExUnit with seed: "),
+    failures: failures::read_mix,
+    counts_fixtures: true,
     count: |it| {
         let skipped = it.sum(r"(\d+) (skipped|excluded)");
         let errors = it.sum(r"(\d+) invalid");
@@ -102,6 +122,9 @@ pub(super) const MIX: Format = Format {
 pub(super) const PHPUNIT: Format = Format {
     summary: r"^(No tests executed!|OK \(\d+ tests?, \d+ assertions?\)|Tests: \d+, Assertions: \d+.*)",
     project: None,
+    banner: Some(r"PHPUnit \d\S* by Sebastian"),
+    failures: failures::read_phpunit,
+    counts_fixtures: false,
     count: |it| Counts {
         // PHPUnit 9 counts a class without tests as a test with a warning.
         passed: it.sum(r"^(?:OK \(|Tests: )(\d+)")
@@ -112,48 +135,8 @@ pub(super) const PHPUNIT: Format = Format {
     },
 };
 
-pub(super) const PLAYWRIGHT: Format = Format {
-    summary: r"^(  \d+ (failed|interrupted|flaky|skipped|did not run|passed \(.*\)|errors? \w+ not a part.*)\n(    .*\n)*)+",
-    project: None,
-    count: |it| Counts {
-        passed: it.sum(r"^  (\d+) (passed|flaky)"),
-        failed: it.sum(r"^  (\d+) failed"),
-        skipped: it.sum(r"^  (\d+) (skipped|did not run)"),
-        errors: it.sum(r"^  (\d+) (interrupted|error)"),
-    },
-};
-
-/// Test2 prints the result of a group before its subtests, so the closing brace stands for that result.
-const TAP_RESULT: &str =
-    r"^( *)(?:(ok .*[^\\]# (?i:skip)|not ok .*[^\\]# TODO|1\.\.0).*|(?:not )?ok \d(?:.*[^{\n])?|\})$";
-
-pub(super) const PROVE: Format = Format {
-    summary: r"^(Test Summary Report\n-+\n(.*\(Wstat: .*\n| .*\n|Displayed .*\n|Re-run .*\n)*)?Files=\d+, Tests=\d+",
-    project: None,
-    count: |it| {
-        let failed = it.sum(r" Failed: (\d+)\)$");
-        // Only the TAP lines distinguish a skipped test from a passed test.
-        let skipped =
-            sum(r"^ok .*[^\\]# (?i:skip)|^not ok .*[^\\]# TODO", it.preceding) + it.count_skipped_groups(TAP_RESULT);
-        let hides_skips = it.sum(r"Tests=(\d+)") > 0 && sum(r"^(?:not )?ok \d", it.preceding) == 0;
-        let errors = it.sum(r"^  (?:Parse errors|Non-zero \w+ status):") + i64::from(hides_skips);
-        Counts { passed: it.sum(r"Tests=(\d+)") - failed - skipped, failed, skipped, errors }
-    },
-};
-
-pub(super) const RSPEC: Format = Format {
-    summary: r"^\d+ examples?, \d+ failures?(, \d+ pending)?(, \d+ errors? occurred outside of examples)?$",
-    project: None,
-    count: |it| Counts {
-        passed: it.sum(r"(\d+) example") - it.sum(r"(\d+) (failure|pending)"),
-        failed: it.sum(r"(\d+) failure"),
-        skipped: it.sum(r"(\d+) pending"),
-        errors: it.sum(r"(\d+) error"),
-    },
-};
-
 impl Format {
-    /// Reads the summaries of a `program` that ran up to `starts` times, and returns whether there are any.
+    /// Reads the summaries of a `program` that ran up to `starts` times, and returns whether none is missing.
     pub(super) fn read(&self, program: &str, starts: usize, output: &str, events: &mut Events) -> bool {
         let summaries = self.last_summaries(starts, output);
         for summary in &summaries {
@@ -162,70 +145,58 @@ impl Format {
             events.add(Kind::Suite, "", "");
             events.unnamed_passes += u64::try_from(counts.passed).unwrap_or(0);
             events.unnamed_skips += u64::try_from(counts.skipped).unwrap_or(0);
-            if counts.failed > 0 {
+            let mut listed = Events::default();
+            if counts.failed > 0 || counts.errors > 0 {
+                (self.failures)(summary, &mut listed);
+            }
+            let problems =
+                Vec::from_iter([Kind::Failed, Kind::Broken, Kind::Error].into_iter().flat_map(|it| listed.of(it)));
+            if !problems.is_empty() {
+                problems.into_iter().for_each(|event| events.insert(event.clone()));
+            } else if counts.failed > 0 && !self.counts_fixtures {
                 events.add(Kind::Failed, program, &line);
-            } else if counts.errors > 0 {
+            } else if counts.failed > 0 || counts.errors > 0 {
                 events.add(
                     Kind::Error,
                     "",
-                    &format!(
-                        "`{program}` reported an error or omitted results, but no test failed. Read its output, and \
-                         remove any option that hides results: {line}"
-                    ),
+                    &format!("`{program}` reported an error or exited early, but it named no failed test: {line}"),
                 );
             }
         }
-        !summaries.is_empty()
+        let banners = self.banner.map_or(0, |banner| compile(banner).find_iter(output).count());
+        compile(self.summary).find_iter(output).count() >= banners.max(1) && !output.contains(DOTNET_ABORT)
     }
 
     fn last_summaries<'a>(&self, starts: usize, output: &'a str) -> Vec<Summary<'a>> {
         let mut bounds = vec![0];
         if let Some(project) = self.project {
-            bounds.extend(compile(project).find_iter(output).map(|found| found.start()));
+            bounds.extend(compile(project).find_iter(output).map(|found| found.end()));
         }
         bounds.push(output.len());
 
         let pattern = compile(self.summary);
         let mut summaries = Vec::new();
         for project in bounds.windows(2).map(|pair| &output[pair[0]..pair[1]]) {
-            let all = Vec::from_iter(pattern.find_iter(project).zip(pattern.split(project)));
-            let last = all.into_iter().rev().take(starts);
-            summaries.extend(last.map(|(found, preceding)| Summary { text: found.as_str(), preceding }));
+            let all = Vec::from_iter(pattern.find_iter(project));
+            let mut start = 0;
+            for found in &all[all.len().saturating_sub(starts)..] {
+                summaries.push(Summary { text: found.as_str(), preceding: &project[start..found.start()] });
+                start = found.end();
+            }
         }
         summaries
     }
 }
 
-struct Summary<'a> {
-    text: &'a str,
-    /// The output since the previous summary.
-    preceding: &'a str,
+pub(super) struct Summary<'a> {
+    pub(super) text: &'a str,
+    /// The output since the previous summary that counts.
+    pub(super) preceding: &'a str,
 }
 
 impl Summary<'_> {
-    fn sum(&self, pattern: &str) -> i64 {
+    pub(super) fn sum(&self, pattern: &str) -> i64 {
         sum(pattern, self.text)
-    }
-
-    /// Counts the tests that skipped all their subtests, which a summary reports as passed.
-    ///
-    /// The pattern `result` captures the indentation of a result line and the mark of a skipped test. The
-    /// result of a group follows the indented results of its subtests.
-    fn count_skipped_groups(&self, result: &str) -> i64 {
-        let mut count = 0;
-        let mut previous_depth = 0;
-        let mut has_run = false;
-        for line in compile(result).captures_iter(self.preceding) {
-            let depth = line[1].len();
-            let is_skipped = line.get(2).is_some();
-            has_run |= !is_skipped && depth >= previous_depth;
-            if depth == 0 {
-                count += i64::from(!is_skipped && !has_run);
-                has_run = false;
-            }
-            previous_depth = depth;
-        }
-        count
     }
 }
 
@@ -246,6 +217,6 @@ fn sum(pattern: &str, text: &str) -> i64 {
         .sum()
 }
 
-fn compile(pattern: &str) -> Regex {
+pub(super) fn compile(pattern: &str) -> Regex {
     RegexBuilder::new(pattern).multi_line(true).build().expect("the patterns of the summaries are valid")
 }

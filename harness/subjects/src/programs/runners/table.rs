@@ -11,6 +11,8 @@ pub(super) enum Report {
     Hook,
     /// Like `Hook`, and the output names the packages that do not compile.
     Go,
+    /// Like `Hook`, and the output has the errors outside tests.
+    Deno,
     Libtest,
     Tap,
     /// The JUnit files that match this pattern in any module of the project.
@@ -49,10 +51,11 @@ pub(super) struct Runner {
 }
 
 /// The options that every program gets, so that a runner also reports from inside a script.
-pub(super) const HOOK_OPTIONS: [(&str, &str); 3] = [
+pub(super) const HOOK_OPTIONS: [(&str, &str); 4] = [
     ("PYTHONPATH", "{hooks}"),
     ("NODE_OPTIONS", "--require={hooks}/preload.cjs"),
     ("GOFLAGS", "-count=1 -exec={hooks}/go-exec.sh"),
+    ("SPEC_OPTS", "--require={hooks}/rspec.rb"),
 ];
 
 const fn runner(source: ResultSource, programs: &'static [&'static str], actions: &'static [&'static str]) -> Runner {
@@ -61,11 +64,10 @@ const fn runner(source: ResultSource, programs: &'static [&'static str], actions
 
 pub(super) fn runners() -> [Runner; 24] {
     use ResultSource::{Auto, Cargo, Go, Jest, Junit, K6, Locust, Maven, Node, Pytest, Tap, Unittest};
-    let summarized = |programs, actions, format| Runner {
-        report: Report::Summary(format),
-        on_signal: OnSignal::LosesResults,
-        ..runner(Auto, programs, actions)
-    };
+    let uninterrupted =
+        |programs, actions| Runner { on_signal: OnSignal::LosesResults, ..runner(Auto, programs, actions) };
+    let summarized =
+        |programs, actions, format| Runner { report: Report::Summary(format), ..uninterrupted(programs, actions) };
     [
         runner(Pytest, &["pytest", "py.test", "pytest-3"], &[]),
         runner(Unittest, &["unittest"], &[]),
@@ -89,16 +91,18 @@ pub(super) fn runners() -> [Runner; 24] {
             ..runner(Auto, &["gradle", "gradlew"], &["test", "check", "integrationTest"])
         },
         runner(Auto, &["mocha", "_mocha"], &[]),
-        Runner { on_signal: OnSignal::LosesResults, ..runner(Auto, &["vitest"], &[]) },
+        uninterrupted(&["vitest"], &[]),
         runner(Jest, &["jest", "jest.js"], &[]),
         Runner { on_signal: OnSignal::Exits(1), ..runner(Node, &["node", "nodejs", "tsx"], &["--test"]) },
         runner(Locust, &["locust"], &[]),
         Runner { on_signal: OnSignal::Exits(105), ..runner(K6, &["k6"], &["run"]) },
         Runner { report: Report::Tap, ..runner(Tap, &["bats"], &[]) },
         Runner { report: Report::Junit, on_signal: OnSignal::LosesResults, ..runner(Junit(String::new()), &[], &[]) },
-        Runner { variable: Some(("HARNESS_VERBOSE", "1")), ..summarized(&["prove"], &[], summaries::PROVE) },
+        Runner { options: Some(("PERL5OPT", "-I{hooks} -MHearsayProve")), ..uninterrupted(&["prove"], &[]) },
+        Runner { options: Some(("PATH", "{hooks}/bin")), report: Report::Deno, ..uninterrupted(&["deno"], &["test"]) },
+        uninterrupted(&["playwright"], &["test"]),
+        uninterrupted(&["rspec"], &[]),
         summarized(&["ava"], &[], summaries::AVA),
-        summarized(&["rspec"], &[], summaries::RSPEC),
         summarized(&["phpunit"], &[], summaries::PHPUNIT),
         summarized(&["ctest"], &[], summaries::CTEST),
         Runner {
@@ -106,8 +110,9 @@ pub(super) fn runners() -> [Runner; 24] {
             ..summarized(&["dotnet"], &["test"], summaries::DOTNET)
         },
         summarized(&["mix"], &["test"], summaries::MIX),
-        summarized(&["deno"], &["test"], summaries::DENO),
-        summarized(&["bun"], &["test"], summaries::BUN),
-        summarized(&["playwright"], &["test"], summaries::PLAYWRIGHT),
+        Runner {
+            options: Some(("BUN_OPTIONS", "--preload={hooks}/bun.cjs")),
+            ..summarized(&["bun"], &["test"], summaries::BUN)
+        },
     ]
 }

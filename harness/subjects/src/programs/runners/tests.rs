@@ -53,6 +53,7 @@ fn a_command_that_sets_a_variable_keeps_the_hook() {
         ("env A=x run", "env 'A=-h x' run"),
         ("sh -c 'A=x run'", r"sh -c 'A=-h\ x run'"),
         ("sh -c 'A=x$A run'", "sh -c 'A=x$A run'"),
+        ("sh -c 'DATA=x run'", "sh -c 'DATA=x run'"),
         ("run A=x", "run A=x"),
     ] {
         let mut command = words(command);
@@ -138,7 +139,9 @@ fn counts(program: &str, output: &str) -> String {
     let Report::Summary(format) = runner.report else { panic!("{program} has no summary") };
     let mut events = Events::default();
     assert!(format.read(program, 1, output, &mut events), "{output}");
-    let problem = [(Kind::Failed, " failed"), (Kind::Error, " error")].into_iter().find(|(kind, _)| events.has(*kind));
+    let problem = [(Kind::Failed, " failed"), (Kind::Broken, " error"), (Kind::Error, " error")]
+        .into_iter()
+        .find(|(kind, _)| events.has(*kind));
     format!("{} {}{}", events.unnamed_passes, events.unnamed_skips, problem.map_or("", |(_, word)| word))
 }
 
@@ -157,8 +160,8 @@ fn only_the_last_summary_counts() {
 #[test]
 fn summaries_cover_several_projects_and_versions() {
     for (program, output, expected) in [
-        ("mix", "==> a\n1 test, 1 failure\n==> b\n1 doctest, 2 tests, 0 failures, 1 excluded\n", "2 1 failed"),
-        ("mix", "Result: 2/3 passed (1/1 doctest, 1/2 tests), 1 skipped\nFailed: 1 test\n", "2 1 failed"),
+        ("mix", "==> a\n1 test, 1 failure\n==> b\n1 doctest, 2 tests, 0 failures, 1 excluded\n", "2 1 error"),
+        ("mix", "Result: 2/3 passed (1/1 doctest, 1/2 tests), 1 skipped\nFailed: 1 test\n", "2 1 error"),
         ("mix", "Result: 0 tests, 1 skipped\n", "0 1"),
         ("dotnet", "Failed!  - Failed: 1, Passed: 1\nPassed!  - Failed: 0, Passed: 2\n", "3 0 failed"),
         ("dotnet", "Test run summary: Failed!\n  total: 2\n  failed: 1\n  succeeded: 1\n  skipped: 0\n", "1 0 failed"),

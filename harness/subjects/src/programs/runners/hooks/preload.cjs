@@ -43,12 +43,20 @@ if (/^vitest(\.mjs)?$/.test(program)) {
   process.argv.splice(2, 0, ...(hasReporter ? [] : ["--reporter=default"]), `--reporter=${__dirname}/vitest.cjs`);
 }
 
+if (/\/(playwright|playwright(\/test)?\/cli\.js)$/.test(process.argv[1] ?? "")) {
+  process.env.PW_TEST_REPORTER ??= `${__dirname}/playwright.cjs`;
+}
+
 if (isPackageManager) {
   /** @type {any} */
   const prototype = require("child_process").ChildProcess.prototype;
   const spawn = prototype.spawn;
-  prototype.spawn = function (/** @type {unknown} */ options) {
+  prototype.spawn = function (/** @type {{envPairs?: string[]}} */ options) {
     hasChild = true;
+    // The wrapper of Deno must also precede `node_modules/.bin`.
+    if (process.env.PATH?.includes(`${__dirname}/bin`)) {
+      options.envPairs = options.envPairs?.map((pair) => pair.replace(/^PATH=/, `PATH=${__dirname}/bin:`));
+    }
     return spawn.call(this, options);
   };
 }
