@@ -308,7 +308,14 @@ impl Disk for Store {
         if !is_checkpointed && exceeds(growth) {
             self.files.table.set_urgent(true);
         }
-        if exceeds(if is_checkpointed { growth } else { (OVERFLOW_FACTOR * growth).max(OVERFLOW_MIN) }) {
+        // In a bulk load, a few full segments cost less than many checkpoints that each rewrite a small table.
+        let has_overflowed = segments.used.iter().any(|used| *used > (1 + growth) * self.journal_bytes_max);
+        let allowed_growth = match (is_checkpointed, has_overflowed) {
+            (false, _) => (OVERFLOW_FACTOR * growth).max(OVERFLOW_MIN),
+            (true, true) => growth.max(OVERFLOW_MIN),
+            (true, false) => growth,
+        };
+        if exceeds(allowed_growth) {
             if !is_checkpointed {
                 counters.store_fold_waits.one();
             }

@@ -333,7 +333,10 @@ impl Model {
         let overwritten: BTreeSet<usize> =
             self.writes.iter().filter(|write| !write.void).flat_map(|write| write.seen.iter().copied()).collect();
         for (index, write) in self.writes.iter().enumerate().filter(|(_, write)| !write.void) {
-            let by_range = store.range_clocks.vector_at(crate::ring::Token::of_key(&write.key)).is_some_and(|vector| vector.contains(write.dot));
+            let by_range = store
+                .range_clocks
+                .vector_at(crate::ring::Token::of_key(&write.key))
+                .is_some_and(|vector| vector.contains(write.dot));
             let concerns = (store.clock().contains(write.dot) || by_range) && self.ring.is_replica(node, &write.key);
             if concerns && !write.deletes && !overwritten.contains(&index) {
                 let held = store.get(&write.key).dots().any(|dot| dot == write.dot);

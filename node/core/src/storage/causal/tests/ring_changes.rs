@@ -133,8 +133,9 @@ fn a_node_vouches_for_what_it_shares_and_its_clock_speaks_for() {
     let mut durable = WriteBatch::default();
     a.write(&own, None, &VersionVector::default(), &mut durable);
     save(&mut disk, durable);
-    let covers =
-        |a: &CausalStore, peer, key| a.vouch(peer).vector_at(crate::ring::Token::of_key(key)).is_some_and(|vector| vector.get(a.actor()) == 1);
+    let covers = |a: &CausalStore, peer, key| {
+        a.vouch(peer).vector_at(crate::ring::Token::of_key(key)).is_some_and(|vector| vector.get(a.actor()) == 1)
+    };
     assert_eq!([B, C].map(|peer| covers(&a, peer, &own)), [true, false]);
     for a in without_c(a, &mut disk) {
         assert_eq!([&own, &gained].map(|key| covers(&a, B, key)), [true, false]);
