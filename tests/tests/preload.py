@@ -28,15 +28,18 @@ class Handler(socketserver.StreamRequestHandler):
                 reply = dict(entries)
             elif flaw == "forgets" and request["key"].startswith("hearsay-0"):
                 pass
+            elif flaw == "refuses" and is_refill and len(entries) < 200:
+                reply = {"fail": "refilling"}
             elif request["op"] in ("write", "delete"):
-                entries[request["key"]] = [time.time_ns(), request.get("value")]
+                if not (flaw == "ignores-changes" and request["key"].startswith("hearsay-0") and request["key"] in entries):
+                    entries[request["key"]] = [time.time_ns(), request.get("value")]
             else:
                 reply = {"ok": entries.get(request["key"], [0, None])[1]}
         self.wfile.write(json.dumps(reply).encode() + b"\n")
 
 
-def merge(theirs: dict[str, list[Any]], is_refill: bool) -> None:
-    budget = 10 if flaw == "slow" and is_refill else len(theirs)
+def merge(theirs: dict[str, list[Any]]) -> None:
+    budget = 10 if flaw in ("slow", "refuses") and is_refill else len(theirs)
     for key, entry in theirs.items():
         if key in entries and entries[key][0] >= entry[0]:
             continue
@@ -50,7 +53,6 @@ def merge(theirs: dict[str, list[Any]], is_refill: bool) -> None:
 
 
 def serve(node: str, data: Path, files: Path) -> None:
-    is_refill = (files / "started").exists()
     (files / "started").touch()
     (data / "identity").write_text(node)
     socketserver.ThreadingTCPServer.allow_reuse_address = True
@@ -63,11 +65,12 @@ def serve(node: str, data: Path, files: Path) -> None:
         except (OSError, ValueError):
             continue
         with lock:
-            merge(theirs, is_refill)
+            merge(theirs)
 
 
 if len(sys.argv) > 1:
     flaw = sys.argv[1]
+    is_refill = Path(sys.argv[4], "started").exists()
     serve(sys.argv[2], Path(sys.argv[3]), Path(sys.argv[4]))
 for line in sys.stdin:
     message = json.loads(line)

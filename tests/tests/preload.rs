@@ -9,6 +9,11 @@ fn run(place: &TestDirectory, command: &str) -> ProcessOutput {
     place.run(&Vec::from_iter(command.split(' ')))
 }
 
+fn preload_facts(place: &TestDirectory) -> serde_json::Value {
+    let facts = std::fs::read(place.latest().join("facts.json")).expect("the run has facts");
+    serde_json::from_slice::<serde_json::Value>(&facts).expect("the facts are JSON")["preload"].take()
+}
+
 /// Writes a campaign for the store in `preload.py`.
 fn store(flaw: &str, settings: &str, kinds: &str) -> TestDirectory {
     let place = TestDirectory::new();
@@ -59,6 +64,28 @@ fn a_wipe_waits_for_a_refill_that_outlasts_the_deadline() {
 }
 
 #[test]
+fn a_wipe_does_not_excuse_changes_that_no_node_has_applied() {
+    require!(python);
+
+    let place = store("ignores-changes", "changes: 20", WIPE);
+    // The wipe follows almost all changes.
+    run(&place, "run campaign.yaml --seed 1 --set warmup=10s --set phases.faults=1500ms").expect_code(1);
+    let facts = preload_facts(&place);
+    let count = |name: &str| facts[name].as_u64().expect("the count is a number");
+    assert!(count("optional_deletes") < count("deletes") / 2, "{facts}");
+}
+
+#[test]
+fn a_fault_interrupts_a_node_that_refuses_requests_during_its_refill() {
+    require!(python);
+
+    let place =
+        store("refuses", "changes: 0", &format!("{WIPE}, partition: {{shapes: halves, for: 500ms, at_least: 2}}"));
+    run(&place, "run campaign.yaml --seed 1 --set warmup=3s --set phases.faults=5s").expect_code(0);
+    assert!(preload_facts(&place)["faults_during_transfers"][0].is_string());
+}
+
+#[test]
 fn a_client_that_does_not_store_the_keys_is_not_blamed_on_the_system() {
     require!(python);
 
@@ -86,9 +113,7 @@ fn a_simulated_run_counts_the_faults_that_hit_a_transfer() {
     let place = TestDirectory::new();
     let count = |settings: &str| {
         run(&place, &format!("run large-transfers --sim --seed 1 --set preload.keys=2000 {settings}")).expect_code(0);
-        let facts = std::fs::read(place.latest().join("facts.json")).expect("the run has facts");
-        let facts: serde_json::Value = serde_json::from_slice(&facts).expect("the facts are JSON");
-        facts["preload"]["faults_during_transfers"].as_array().expect("the faults are a list").len()
+        preload_facts(&place)["faults_during_transfers"].as_array().expect("the faults are a list").len()
     };
     assert!(count("--set merkle_bytes_per_s=20000") > 0);
     assert_eq!(count("--set merkle_bytes_per_s=0 --set join.for=3s"), 0);

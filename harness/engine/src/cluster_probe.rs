@@ -21,6 +21,20 @@ use hearsay_faults::internal::Fault;
 use hearsay_faults::{ActiveFaults, Evidence, Injector, Primitives, Requirements, Rings, still_off};
 use hearsay_plan::internal::{Plan, Preload};
 
+/// The reason why the local entries of a node cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ScanError {
+    /// The message of the environment or the node.
+    #[error("{0}")]
+    Request(String),
+    #[error("it returned its keys out of order")]
+    Unordered,
+    #[error("it announced more entries but returned none")]
+    EmptyPage,
+    #[error("it stores more than {SCAN_ENTRIES_MAX} entries")]
+    TooLarge,
+}
+
 /// The number of entries requested per page of a scan.
 const SCAN_PAGE: u32 = 1_000;
 /// The maximum number of entries scanned per node, which bounds the harness's memory use.
@@ -197,7 +211,11 @@ impl<'a> ClusterProbe<'a> {
     /// Returns each node's local entries, or its received broadcasts or options.
     pub async fn scans(&self, nodes: impl IntoIterator<Item = NodeId>, kind: DataKind) -> Scans {
         Self::query_each(nodes, async |node| {
-            if kind.is_fully_replicated() { self.scan_published(node, kind).await } else { self.scan(node).await }
+            if kind.is_fully_replicated() {
+                self.scan_published(node, kind).await
+            } else {
+                self.scan(node).await.map_err(|error| error.to_string())
+            }
         })
         .await
     }
@@ -212,7 +230,7 @@ impl<'a> ClusterProbe<'a> {
     }
 
     /// Reads all of a node's local entries, except for the preloaded keys, which have their own check.
-    async fn scan(&self, node: NodeId) -> Result<Vec<LocalEntry>, String> {
+    async fn scan(&self, node: NodeId) -> Result<Vec<LocalEntry>, ScanError> {
         let is_preloaded = |entry: &LocalEntry| self.has_preload && Preload::index_of(&entry.key.0).is_some();
         let mut all: Vec<LocalEntry> = Vec::new();
         let mut after = None;
@@ -225,24 +243,28 @@ impl<'a> ClusterProbe<'a> {
                 return Ok(all);
             }
             if all.len() > SCAN_ENTRIES_MAX {
-                return Err(format!("it stores more than {SCAN_ENTRIES_MAX} entries"));
+                return Err(ScanError::TooLarge);
             }
         }
     }
 
     /// Reads the next page of a node's local entries, and checks that the keys ascend. Also returns whether more follow.
-    pub(crate) async fn scan_page(&self, node: NodeId, after: Option<Key>) -> Result<(Vec<LocalEntry>, bool), String> {
+    pub(crate) async fn scan_page(
+        &self,
+        node: NodeId,
+        after: Option<Key>,
+    ) -> Result<(Vec<LocalEntry>, bool), ScanError> {
         let request = ClientRequest::LocalScan { after: after.clone(), limit: SCAN_PAGE };
-        let (entries, more) = match self.primitives.ask(node, request).await? {
+        let (entries, more) = match self.primitives.ask(node, request).await.map_err(ScanError::Request)? {
             ClientResponse::Entries { entries, more } => (entries, more),
-            other => return Err(unexpected_response(other)),
+            other => return Err(ScanError::Request(unexpected_response(other))),
         };
         let ascending = entries.is_sorted_by(|a, b| a.key < b.key);
         if !ascending || entries.first().is_some_and(|first| Some(&first.key) <= after.as_ref()) {
-            return Err("it returned its keys out of order".to_owned());
+            return Err(ScanError::Unordered);
         }
         if more && entries.is_empty() {
-            return Err("it announced more entries but returned none".to_owned());
+            return Err(ScanError::EmptyPage);
         }
         Ok((entries, more))
     }

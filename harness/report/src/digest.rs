@@ -147,7 +147,7 @@ fn write_explanation(out: &mut String, verdict: &Verdict) -> std::fmt::Result {
     for sentence in &verdict.explanation {
         writeln!(out, "  {sentence}")?;
     }
-    if verdict.judgement == Judgement::Violated && verdict.violations > 1 {
+    if verdict.judgement == Judgement::Violated && crate::text::explains_one_of_many(verdict) {
         writeln!(out, "  (This is the clearest of {} violations.)", verdict.violations)?;
     }
     verdict.assumptions.iter().try_for_each(|assumption| writeln!(out, "  assumed: {assumption}"))

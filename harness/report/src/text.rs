@@ -400,7 +400,7 @@ impl ReportWriter {
     fn explanation(&mut self, verdict: &Verdict) {
         self.add_section(&format!("{}: {}", verdict.checker, verdict.judgement));
         verdict.explanation.iter().for_each(|sentence| self.item(sentence));
-        if verdict.violations > 1 {
+        if explains_one_of_many(verdict) {
             self.item(&format!("(This is the clearest of {} violations.)", verdict.violations));
         }
         verdict.assumptions.iter().for_each(|assumption| self.item(&format!("assumed: {assumption}")));
@@ -470,6 +470,11 @@ fn evidence(verdict: &Verdict) -> String {
         (Judgement::Unknown, _) => "see below".to_owned(),
         (Judgement::Holds, _) => verdict.explanation.first().cloned().unwrap_or_default(),
     }
+}
+
+/// Returns whether an explanation shows one of several violations. The explanation of `preload` counts all of them.
+pub(crate) fn explains_one_of_many(verdict: &Verdict) -> bool {
+    verdict.violations > 1 && verdict.checker != "preload"
 }
 
 #[cfg(test)]

@@ -16,6 +16,10 @@ pub struct PreloadFacts {
     pub overwrites: u64,
     /// The acknowledged deletes during the workload.
     pub deletes: u64,
+    /// The acknowledged overwrites that a lost disk or a clock fault allowed the system to lose.
+    pub optional_overwrites: u64,
+    /// The acknowledged deletes that the system was allowed to lose.
+    pub optional_deletes: u64,
     /// The IDs of the faults that began while a new or emptied node was copying data.
     pub faults_during_transfers: Vec<String>,
     /// The final check, if the run reached its end.

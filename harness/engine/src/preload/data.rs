@@ -29,6 +29,10 @@ pub(super) struct Data {
     pub(super) changes: BTreeMap<u32, Change>,
     /// The keys with an unanswered first write, which could still undo a change.
     pub(super) retried: BTreeSet<u32>,
+    /// The changed keys whose change no single disk holds alone.
+    pub(super) settled: BTreeSet<u32>,
+    /// The number of calls of [`Data::allow_loss_of_changes`].
+    pub(super) losses: u32,
     /// Whether an overwritten value may stay next to its successor. A subject's client may send no causal context.
     pub(super) allows_siblings: bool,
 }
@@ -36,7 +40,16 @@ pub(super) struct Data {
 impl Data {
     pub(super) fn new(seed: u64, allows_siblings: bool) -> Data {
         let offset = stream(seed, "preload-values", 0).next_u64() % MODULUS;
-        Data { seed, offset, keys: 0, changes: BTreeMap::new(), retried: BTreeSet::new(), allows_siblings }
+        Data {
+            seed,
+            offset,
+            keys: 0,
+            changes: BTreeMap::new(),
+            retried: BTreeSet::new(),
+            settled: BTreeSet::new(),
+            losses: 0,
+            allows_siblings,
+        }
     }
 
     pub(super) fn first_value(&self, index: u32) -> u64 {
@@ -55,7 +68,21 @@ impl Data {
         indexes.into_iter().map(|index| index as u32).collect()
     }
 
+    /// Returns the sorted keys whose acknowledged change could still be lost with one disk.
+    pub(super) fn unsettled(&self) -> Vec<u32> {
+        let required = self.changes.iter().filter(|(_, change)| change.is_required);
+        required.map(|(index, _)| *index).filter(|index| !self.settled.contains(index)).collect()
+    }
+
     pub(super) fn allow_loss_of_changes(&mut self) {
-        self.changes.values_mut().for_each(|change| change.is_required = false);
+        self.losses += 1;
+        for (index, change) in &mut self.changes {
+            change.is_required &= self.settled.contains(index);
+        }
+    }
+
+    /// Returns the number of deletes or overwrites that every replica must have.
+    pub(super) fn count_required(&self, is_delete: bool) -> u64 {
+        self.changes.values().filter(|change| change.is_required && change.is_delete == is_delete).count() as u64
     }
 }

@@ -60,7 +60,7 @@ impl<'a> Preloader<'a> {
     }
 
     /// Records that a node has lost its data. Unless a subject promises otherwise, that node may have had the
-    /// only copy of any change so far.
+    /// only copy of any change that has not settled.
     pub(crate) fn note_lost_disk(&self) {
         if self.is_eventual() {
             self.data.borrow_mut().allow_loss_of_changes();
@@ -69,14 +69,17 @@ impl<'a> Preloader<'a> {
 
     /// Stores the results.
     pub(crate) fn finish(self) {
-        self.environment.keep_preload(self.facts.into_inner());
+        let mut facts = self.facts.into_inner();
+        facts.optional_overwrites = facts.overwrites - self.data.borrow().count_required(false);
+        facts.optional_deletes = facts.deletes - self.data.borrow().count_required(true);
+        self.environment.keep_preload(facts);
     }
 
     fn is_eventual(&self) -> bool {
         self.plan.subject.is_some() && !Preload::is_strict(&self.plan.expect)
     }
 
-    fn client(&self) -> Box<dyn PreloadClient + 'a> {
+    pub(crate) fn client(&self) -> Box<dyn PreloadClient + 'a> {
         let primitives = self.environment.primitives();
         let own = NodeClient { primitives, settings: self.client_settings, context: Vec::new() };
         self.environment.preload_client().unwrap_or_else(|| Box::new(own))

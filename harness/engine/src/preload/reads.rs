@@ -8,10 +8,11 @@ use hearsay_core::ring::Ring;
 use hearsay_core::{Key, LocalEntry, NodeId, Value};
 use hearsay_plan::internal::{Preload, topology_at_end};
 
-use super::Preloader;
 use super::survey::Survey;
+use super::{FillError, Preloader};
 use crate::client::CallError;
-use crate::client::preload::{Access, number_in};
+use crate::client::preload::{Access, PreloadClient, number_in};
+use crate::cluster_probe::ScanError;
 use crate::facts::Defect;
 use crate::units::NS_PER_MS;
 
@@ -37,11 +38,15 @@ impl Preloader<'_> {
         self.facts.borrow_mut().check = Some(check);
     }
 
-    /// Waits until the nodes of a subject return the last keys and some others. The error describes the
-    /// answers if none of them was right.
-    pub(super) async fn await_last_writes(&self) -> Result<(), String> {
+    /// Waits until the nodes of a subject have the written keys. Fails if no answer was right.
+    pub(super) async fn await_replication(&self) -> Result<(), FillError> {
         let count = self.data.borrow().keys;
-        let mut keys = self.data.borrow().scattered("preload-written", SPOT_CHECK_KEYS);
+        // An eventually consistent system replicates in any order, and a fault must not destroy a key's only copy.
+        let mut keys = if self.is_eventual() && self.reads_locally() {
+            self.checked_keys()
+        } else {
+            self.data.borrow().scattered("preload-written", SPOT_CHECK_KEYS)
+        };
         keys.extend(count.saturating_sub(self.concurrency() as u32)..count);
         keys.sort_unstable();
         keys.dedup();
@@ -50,7 +55,7 @@ impl Preloader<'_> {
             return Ok(());
         }
         let examples = survey.check.findings.into_values().flat_map(|findings| findings.examples);
-        Err(examples.chain(survey.check.silent.into_values()).next().unwrap_or_default())
+        Err(FillError::Unreadable(examples.chain(survey.check.silent.into_values()).next().unwrap_or_default()))
     }
 
     /// Returns whether a subject's replicas can be read without causing a repair.
@@ -64,16 +69,35 @@ impl Preloader<'_> {
         survey.open_count() == 0
     }
 
-    /// Returns whether a node of a subject lacks some of a few keys, or `None` if it does not answer.
-    pub(crate) async fn lacks_keys(&self, node: NodeId) -> Option<bool> {
-        let keys = self.unchanged(self.data.borrow().scattered("preload-copied", SPOT_CHECK_KEYS));
-        let mut client = self.client();
-        for index in keys {
-            if client.send(node, Preload::key(index), Access::Inspect).await.ok()? == Some(Vec::new()) {
-                return Some(true);
-            }
+    /// Waits until all nodes of an eventually consistent subject have the acknowledged changes, and returns whether
+    /// they do. The loss of a disk then no longer excuses the loss of those changes. If the cluster `is_healthy`,
+    /// the same applies to a change that no node has shown by the deadline.
+    pub(crate) async fn settle_changes(&self, is_healthy: bool) -> bool {
+        let keys = self.data.borrow().unsettled();
+        if !self.is_eventual() || keys.is_empty() {
+            return true;
         }
-        Some(false)
+        let survey = self.read_until_right(&self.servers(), keys.clone()).await;
+        let is_settled = |index: &u32| {
+            let answers = survey.answers[*index as usize];
+            !answers.has_gap && (!answers.has_wrong || (is_healthy && !answers.has_right))
+        };
+        self.data.borrow_mut().settled.extend(keys.into_iter().filter(is_settled));
+        survey.open_count() == 0
+    }
+
+    /// Returns whether a node of a subject lacks some of a few keys, or `None` if it does not answer.
+    pub(crate) async fn lacks_keys(&self, client: &mut dyn PreloadClient, node: NodeId) -> Option<bool> {
+        // A transfer in the order of the keys ends with the last key.
+        let mut keys = Vec::from_iter(self.data.borrow().keys.checked_sub(1));
+        keys.extend(self.data.borrow().scattered("preload-copied", SPOT_CHECK_KEYS));
+        let keys = self.unchanged(keys);
+        let mut answer = lacks_any(client, node, &keys).await;
+        if answer.is_err() {
+            // The client may have had a connection to the node's previous process.
+            answer = lacks_any(client, node, &keys).await;
+        }
+        answer.ok()
     }
 
     fn unchanged(&self, mut keys: Vec<u32>) -> Vec<u32> {
@@ -204,7 +228,7 @@ impl Preloader<'_> {
         let mut silent = Vec::new();
         for (node, result) in members.into_iter().zip(results) {
             if let Err(reason) = result {
-                survey.check.silent.insert(node.to_string(), reason);
+                survey.check.silent.insert(node.to_string(), reason.to_string());
                 survey.check.is_incomplete = true;
                 silent.push(node);
             }
@@ -219,7 +243,7 @@ impl Preloader<'_> {
         survey
     }
 
-    async fn scan_node(&self, node: NodeId, scan: &RefCell<Scan<'_>>) -> Result<(), String> {
+    async fn scan_node(&self, node: NodeId, scan: &RefCell<Scan<'_>>) -> Result<(), ScanError> {
         let mut after = None;
         loop {
             let (entries, more) = match self.probe.scan_page(node, after.clone()).await {
@@ -258,6 +282,15 @@ impl Preloader<'_> {
         };
         scan.survey.examine(&self.data.borrow(), index, node, &values);
     }
+}
+
+async fn lacks_any(client: &mut dyn PreloadClient, node: NodeId, keys: &[u32]) -> Result<bool, CallError> {
+    for index in keys {
+        if client.send(node, Preload::key(*index), Access::Inspect).await? == Some(Vec::new()) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// The state that the scans of all nodes share.

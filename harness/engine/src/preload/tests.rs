@@ -55,6 +55,22 @@ fn replicas_only_have_to_agree_on_an_unanswered_change() {
 }
 
 #[test]
+fn a_lost_disk_excuses_only_the_changes_that_have_not_settled() {
+    let mut data = Data::new(1, true);
+    data.changes.extend([(0, OVERWRITE), (1, DELETE)]);
+    data.settled.insert(0);
+    assert_eq!(data.unsettled(), [1]);
+    data.allow_loss_of_changes();
+    assert_eq!([data.count_required(false), data.count_required(true)], [1, 0]);
+
+    let facts =
+        PreloadFacts { deletes: 1, optional_deletes: 1, check: Some(PreloadCheck::default()), ..Default::default() };
+    let verdict = judge_preload(Some(&facts));
+    assert_eq!(verdict.evidence["keys_deleted"], 0.0);
+    assert!(verdict.explanation[0].contains("allowed the loss of 1 acknowledged change"));
+}
+
+#[test]
 fn a_missing_or_incomplete_check_is_unknown() {
     for check in [None, Some(PreloadCheck { is_incomplete: true, ..Default::default() })] {
         let facts = PreloadFacts { keys: 5, check, ..Default::default() };

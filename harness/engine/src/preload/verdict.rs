@@ -31,8 +31,8 @@ pub(crate) fn judge_preload(facts: Option<&PreloadFacts>) -> Verdict {
     let counts = [
         ("keys_preloaded", facts.keys.into()),
         ("keys_checked", check.keys.into()),
-        ("keys_overwritten", facts.overwrites),
-        ("keys_deleted", facts.deletes),
+        ("keys_overwritten", facts.overwrites.saturating_sub(facts.optional_overwrites)),
+        ("keys_deleted", facts.deletes.saturating_sub(facts.optional_deletes)),
         ("faults_during_transfers", facts.faults_during_transfers.len() as u64),
     ];
     verdict.evidence.extend(counts.map(|(name, count)| (name.to_owned(), count as f64)));
@@ -50,14 +50,20 @@ pub(crate) fn judge_preload(facts: Option<&PreloadFacts>) -> Verdict {
     let silent = check.silent.iter().take(NODES_MAX);
     let silent: String = silent.map(|(node, reason)| format!(" {node} did not return all keys ({reason}).")).collect();
     let scope = scope(facts, check);
+    let optional = facts.optional_overwrites + facts.optional_deletes;
+    let exemption = format!(
+        " A lost disk or a clock fault allowed the loss of {} of these keys.",
+        counted(optional, "acknowledged change")
+    );
+    let exemption = if optional > 0 { &exemption } else { "" };
     if verdict.violations > 0 {
-        verdict.explanation.push(format!("The check covered {scope}.{silent}"));
+        verdict.explanation.push(format!("The check covered {scope}.{exemption}{silent}"));
         verdict.liveness = !check.is_permanent && !check.findings.contains_key(&Defect::Unwritten);
         Verdict { judgement: Judgement::Violated, ..verdict }
     } else if check.is_incomplete {
         verdict.unknown(Reason::NotObserved, format!("The check of the preloaded keys is incomplete.{silent}"))
     } else {
-        verdict.explanation.push(format!("No key is lost, stale or resurrected among {scope}.{silent}"));
+        verdict.explanation.push(format!("No key is lost, stale or resurrected among {scope}.{exemption}{silent}"));
         Verdict { judgement: Judgement::Holds, ..verdict }
     }
 }

@@ -67,7 +67,7 @@ impl Preloader<'_> {
 
         // Old data has reached every replica and every disk long before a fault.
         if self.plan.subject.is_some() {
-            self.await_last_writes().await.map_err(FillError::Unreadable)?;
+            self.await_replication().await?;
         }
         self.environment.end_preload()?;
         let mut facts = self.facts.borrow_mut();
@@ -145,7 +145,9 @@ impl Preloader<'_> {
         let change = Change { is_delete, is_required: false, time: self.now() };
         self.data.borrow_mut().changes.insert(index, change);
         let value = self.data.borrow().changed_value(index, is_delete);
+        let losses = self.data.borrow().losses;
         let result = client.send(node, Preload::key(index), Access::Change(value)).await;
+        let overlaps_loss = self.data.borrow().losses != losses;
 
         let changes = &mut self.data.borrow_mut().changes;
         let mut facts = self.facts.borrow_mut();
@@ -153,7 +155,8 @@ impl Preloader<'_> {
             Ok(_) => {
                 // A slow clock can give the change an older timestamp than the first value.
                 let has_skew = self.plan.faults.iter().any(|planned| matches!(planned.fault, Fault::Clock { .. }));
-                changes.insert(index, Change { is_required: !(has_skew && self.is_eventual()), ..change });
+                let may_be_lost = overlaps_loss || (has_skew && self.is_eventual());
+                changes.insert(index, Change { is_required: !may_be_lost, ..change });
                 facts.deletes += u64::from(is_delete);
                 facts.overwrites += u64::from(!is_delete);
             }

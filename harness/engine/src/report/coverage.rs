@@ -90,7 +90,9 @@ impl Coverage {
         let omissions = plan.omissions().into_iter();
         let load = plan.workload.load();
         let may_omit_deletes = plan.subject.is_some() && load.mix.delete > 0 && load.settings.has_optional_deletes();
-        let deletes = (may_omit_deletes && !has_deletes(case)).then(|| Gap {
+        let has_operations =
+            !case.history.operations.is_empty() || case.recording.iter().any(|it| !it.records.is_empty());
+        let deletes = (may_omit_deletes && has_operations && !has_deletes(case)).then(|| Gap {
             name: "deletes".to_owned(),
             explanation: "The clients sent none. If they should work, set `deletes: permanent` in the subject file."
                 .to_owned(),

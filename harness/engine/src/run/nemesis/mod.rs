@@ -85,7 +85,7 @@ pub(super) struct Nemesis<'a> {
     plan: &'a Plan,
     faults: &'a [PlannedFault],
     preloader: Option<&'a Preloader<'a>>,
-    transfers: transfers::Transfers,
+    transfers: transfers::Transfers<'a>,
     waits: Waits,
     write_waits: WriteWaits,
     /// The nanoseconds by which triggers have delayed the schedule. They use up the fault phase.
@@ -238,7 +238,7 @@ impl<'a> Nemesis<'a> {
             // A trigger aims at the recovery, and a paced plan has its own waits.
             let next_ms = upcoming.get(1).map_or(self.plan.phases.load_ms(), |(next_ms, ..)| *next_ms);
             let gap_ms = next_ms.saturating_sub(at_ms);
-            let aims_at_transfer = upcoming.len() > 1 && self.aims_at_transfer(index, gap_ms);
+            let aims_at_transfer = upcoming.len() > 1 && self.aims_at_transfer(gap_ms);
             let is_aimed = if step == FaultStep::Heal { aims_at_transfer } else { self.triggers.has(index) };
             if !self.triggers.is_armed() && !self.plan.is_paced() && !is_aimed {
                 self.await_service(gap_ms).await;

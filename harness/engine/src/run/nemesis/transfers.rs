@@ -1,5 +1,6 @@
 //! Follows the nodes that copy the preloaded data after they have joined or lost their disks.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
@@ -7,8 +8,11 @@ use std::time::Duration;
 use futures::future::{Either, join, join_all, select};
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
+use hearsay_plan::internal::Preload;
 
-use super::Nemesis;
+use super::waits::{TOLERANCE_MIN, Wait};
+use super::{NS_PER_MS, Nemesis};
+use crate::client::preload::{Access, PreloadClient};
 use crate::preload::Preloader;
 
 /// The longest time for which a fault waits to learn whether it interrupts a transfer.
@@ -19,16 +23,20 @@ const AIMED_GAP_MS: u64 = 2_000;
 
 /// The nodes that have had to copy data.
 #[derive(Default)]
-pub(super) struct Transfers {
+pub(super) struct Transfers<'a> {
     /// The start of each transfer that is not known to be complete.
     running: BTreeMap<NodeId, u64>,
     /// The nodes of a subject whose copies have not been verified since.
     unverified: Vec<NodeId>,
     /// Whether a node has failed to copy its data in time.
     has_expired: bool,
+    /// Whether the previous step has ended a fault that left a node without its data.
+    has_just_begun: bool,
+    /// The idle client that asks whether a node lacks keys.
+    spot_checker: Cell<Option<Box<dyn PreloadClient + 'a>>>,
 }
 
-impl Nemesis<'_> {
+impl<'a> Nemesis<'a> {
     /// Returns the nodes that the fault at `index` leaves without their data.
     fn emptied_nodes(&self, index: usize) -> Vec<NodeId> {
         let fault = self.fault(index);
@@ -42,12 +50,10 @@ impl Nemesis<'_> {
         self.destroys_data(self.fault(index)) || !self.emptied_nodes(index).is_empty()
     }
 
-    /// Returns whether the step that follows the fault at `index` after `gap_ms` is meant to hit its transfer. A
-    /// subject may not serve until the transfer is over, so the schedule must not wait for that.
-    pub(super) fn aims_at_transfer(&self, index: usize, gap_ms: u64) -> bool {
-        let joins = self.fault(index).ring_change().is_some_and(|change| change.joining_node().is_some());
-        let has_transfer = joins || !self.emptied_nodes(index).is_empty();
-        self.preloader.is_some() && self.plan.subject.is_some() && has_transfer && gap_ms < AIMED_GAP_MS
+    /// Returns whether a step `gap_ms` after the previous step is meant to hit a transfer. A subject may not serve
+    /// until the transfer is over, so the schedule must not wait for that.
+    pub(super) fn aims_at_transfer(&self, gap_ms: u64) -> bool {
+        self.transfers.has_just_begun && self.plan.subject.is_some() && gap_ms < AIMED_GAP_MS
     }
 
     /// Records the transfers that a step of the fault at `index` starts.
@@ -57,6 +63,7 @@ impl Nemesis<'_> {
             preloader.note_lost_disk();
         }
         let joined = self.fault(index).ring_change().and_then(|change| change.joining_node());
+        self.transfers.has_just_begun = is_healed && (joined.is_some() || !self.emptied_nodes(index).is_empty());
         for node in if is_healed { self.emptied_nodes(index) } else { Vec::from_iter(joined) } {
             self.transfers.running.insert(node, self.now());
             if !self.transfers.unverified.contains(&node) {
@@ -70,7 +77,13 @@ impl Nemesis<'_> {
         let Some(preloader) = self.preloader else { return false };
         let nodes = Vec::from_iter(self.transfers.running.keys().copied().filter(|node| self.environment.runs(*node)));
         let within = if is_triggered { Duration::ZERO } else { ANSWER_WITHIN };
+        let began = self.now();
         let answers = join_all(nodes.iter().map(|node| self.is_copying(preloader, *node, within))).await;
+        // The fault keeps its planned length.
+        let waited = self.now() - began;
+        if waited > TOLERANCE_MIN {
+            self.extend_to(self.waits.extension + waited);
+        }
         let mut is_running = false;
         for (node, answer) in nodes.into_iter().zip(answers) {
             // Many systems serve no request until they have their data.
@@ -82,13 +95,16 @@ impl Nemesis<'_> {
         is_running
     }
 
-    async fn is_copying(&self, preloader: &Preloader<'_>, node: NodeId, within: Duration) -> Option<bool> {
+    async fn is_copying(&self, preloader: &Preloader<'a>, node: NodeId, within: Duration) -> Option<bool> {
         if within.is_zero() || (self.plan.subject.is_some() && !preloader.reads_locally()) {
             return None;
         }
         let answer = async {
             if self.plan.subject.is_some() {
-                return preloader.lacks_keys(node).await;
+                let mut client = self.transfers.spot_checker.take().unwrap_or_else(|| preloader.client());
+                let lacks_keys = preloader.lacks_keys(&mut *client, node).await;
+                self.transfers.spot_checker.set(Some(client));
+                return lacks_keys;
             }
             let (statuses, rings) = join(self.probe.brief_statuses([node]), self.probe.rings([node])).await;
             Some(!statuses[&node].as_ref().ok()?.ready || !rings[&node].as_ref().ok()?.comparing_with.is_empty())
@@ -99,21 +115,40 @@ impl Nemesis<'_> {
         }
     }
 
+    /// Uses a new client once, because a fault during the transfer cannot wait until a client program has started.
+    async fn start_spot_checker(&mut self, preloader: &Preloader<'a>, wait: Wait) {
+        let server = self.probe.present().into_iter().find(|node| self.plan.serves_clients(*node));
+        if let Some(node) = server.filter(|_| self.transfers.spot_checker.get_mut().is_none()) {
+            let mut client = preloader.client();
+            self.wait_for(wait, client.send(node, Preload::key(0), Access::Inspect)).await;
+            self.transfers.spot_checker.set(Some(client));
+        }
+    }
+
     /// Waits before a fault that removes copies until the earlier transfers of a subject are complete. A node
-    /// may serve long before that, and the fault would then destroy the data of a correct system.
+    /// may serve long before that, and the fault would then destroy the data of a correct system. The
+    /// changes of preloaded keys are awaited for the same reason.
     pub(super) async fn await_transfers(&mut self, index: usize) {
         let Some(preloader) = self.preloader.filter(|it| self.plan.subject.is_some() && it.reads_locally()) else {
             return;
         };
         let is_calm = self.injected.keys().all(|other| self.fault(*other).is_background());
-        if !self.removes_copies(index) || !is_calm || self.triggers.has(index) || self.transfers.has_expired {
+        if !is_calm || self.triggers.has(index) {
+            return;
+        }
+        let wait = self.begin_wait(self.faults[index].duration_ms * NS_PER_MS / 2);
+        if self.removes_copies(index) || self.fault(index).changes_ring() {
+            self.start_spot_checker(preloader, wait).await;
+        }
+        if !self.removes_copies(index) || self.transfers.has_expired {
             return;
         }
         let mut nodes = std::mem::take(&mut self.transfers.unverified);
         nodes.retain(|node| self.probe.present().contains(node) && self.plan.serves_clients(*node));
-        if !nodes.is_empty() {
-            let is_complete = self.wait_for(self.begin_wait(u64::MAX), preloader.await_copies(&nodes)).await;
-            self.transfers.has_expired = is_complete == Some(false);
-        }
+        let is_healthy = self.injected.is_empty();
+        let copies = async {
+            (nodes.is_empty() || preloader.await_copies(&nodes).await) && preloader.settle_changes(is_healthy).await
+        };
+        self.transfers.has_expired = self.wait_for(wait, copies).await == Some(false);
     }
 }

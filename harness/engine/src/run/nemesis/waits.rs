@@ -37,7 +37,7 @@ const LIMIT_MIN: Duration = Duration::from_secs(30);
 /// The longest wait or step that may leave the later steps at their planned times.
 pub(super) const TOLERANCE_MAX: u64 = 500 * NS_PER_MS;
 /// The shortest tolerance, which a single poll of a healthy cluster does not exceed.
-const TOLERANCE_MIN: u64 = 50 * NS_PER_MS;
+pub(super) const TOLERANCE_MIN: u64 = 50 * NS_PER_MS;
 /// A step that the plan puts closer than this to the previous one is meant to hit the recovery.
 pub(super) const DELIBERATE_GAP_MS: u64 = 100;
 pub(super) const TICK: u64 = 10 * NS_PER_MS;

@@ -65,7 +65,8 @@ impl Nemesis<'_> {
             self.write_waits.writers = pace.writes().equal_writers();
         }
         let is_overlapped = self.injected.keys().any(|other| !self.fault(*other).is_background());
-        if is_overlapped || gap_ms < DELIBERATE_GAP_MS || self.triggers.has(index) || !self.must_await_writes() {
+        let is_aimed = gap_ms < DELIBERATE_GAP_MS || self.triggers.has(index) || self.aims_at_transfer(gap_ms);
+        if is_overlapped || is_aimed || !self.must_await_writes() {
             return;
         }
 
