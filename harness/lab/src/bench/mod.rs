@@ -79,7 +79,8 @@ pub struct BenchArgs {
     /// The duration of each measurement, such as 500ms.
     #[arg(long = "time", alias = "seconds", value_name = "TIME", default_value = "2s", value_parser = seconds)]
     time: Duration,
-    /// How many times to repeat each measurement and its reference. The median is reported.
+    /// How many times to repeat each measurement and its reference. The median is reported. The repair
+    /// benchmark repeats only the refill.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
     /// The numbers of in-flight requests for the key-value and quorum benchmarks, separated by commas.
@@ -257,7 +258,7 @@ fn benchmarks<'a>(options: &'a Options, keys: &[u32], runtime: &'a Runtime) -> V
                 Group::Repair,
                 &title,
                 true,
-                Box::new(move || runtime.block_on(repair::measure(&name, keys, conflict))),
+                Box::new(move || runtime.block_on(repair::measure(&name, keys, conflict, options.rounds))),
             );
         }
     }

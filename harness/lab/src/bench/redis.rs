@@ -50,15 +50,16 @@ impl Server {
     }
 }
 
-/// Returns the time in which an empty replica copies the entries, or `None` if Redis is not installed.
-pub(super) fn full_sync(entries: impl ExactSizeIterator<Item = (String, String)>) -> Result<Option<Duration>> {
+/// Returns the median time in which an empty replica copies the entries, or `None` if Redis is not installed.
+pub(super) fn full_sync(
+    entries: impl ExactSizeIterator<Item = (String, String)>,
+    rounds: usize,
+) -> Result<Option<Duration>> {
     let primary = match Server::start() {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         started => started?,
     };
-    let replica = Server::start()?;
     primary.wait_for_keys(0)?;
-    replica.wait_for_keys(0)?;
 
     let count = entries.len();
     let mut loader = Process(primary.client(&["--pipe"]).stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?);
@@ -69,8 +70,15 @@ pub(super) fn full_sync(entries: impl ExactSizeIterator<Item = (String, String)>
     drop(input.into_inner()?);
     primary.wait_for_keys(count)?;
 
-    let began = Instant::now();
-    replica.client(&["replicaof", "127.0.0.1", &primary.port]).output()?;
-    replica.wait_for_keys(count)?;
-    Ok(Some(began.elapsed()))
+    let mut times = Vec::new();
+    for _ in 0..rounds {
+        let replica = Server::start()?;
+        replica.wait_for_keys(0)?;
+        let began = Instant::now();
+        replica.client(&["replicaof", "127.0.0.1", &primary.port]).output()?;
+        replica.wait_for_keys(count)?;
+        times.push(began.elapsed());
+    }
+    times.sort();
+    Ok(Some(times[rounds / 2]))
 }

@@ -47,8 +47,8 @@ struct Bench {
     healthy: [ClientConnection; 2],
 }
 
-/// Measures each recovery once. `name` describes the data set.
-pub(super) async fn measure(name: &str, keys: u32, conflict: Conflict) -> Result<Vec<Figure>> {
+/// Measures the refill `rounds` times, and each other recovery once. `name` describes the data set.
+pub(super) async fn measure(name: &str, keys: u32, conflict: Conflict, rounds: usize) -> Result<Vec<Figure>> {
     // The stores take gigabytes, so they must also be deleted after a signal.
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
@@ -56,12 +56,12 @@ pub(super) async fn measure(name: &str, keys: u32, conflict: Conflict) -> Result
         biased;
         _ = interrupt.recv() => bail!("interrupted"),
         _ = terminate.recv() => bail!("terminated"),
-        figures = measure_each(name, keys, conflict) => figures,
+        figures = measure_each(name, keys, conflict, rounds) => figures,
     }
 }
 
-async fn measure_each(name: &str, keys: u32, conflict: Conflict) -> Result<Vec<Figure>> {
-    let redis = redis::full_sync((0..keys).map(entry)).context("could not measure Redis")?;
+async fn measure_each(name: &str, keys: u32, conflict: Conflict, rounds: usize) -> Result<Vec<Figure>> {
+    let redis = redis::full_sync((0..keys).map(entry), rounds).context("could not measure Redis")?;
     // A starting node would warn about each poll that has given up.
     let cluster =
         LocalCluster::start_logging(3, ClusterConfig { conflict, ..ClusterConfig::default() }, "error").await?;
@@ -85,13 +85,19 @@ async fn measure_each(name: &str, keys: u32, conflict: Conflict) -> Result<Vec<F
     let mut repair = bench.cost(TARGET, bench.await_keys(stored)).await?;
     repair.bytes = bench.sent_bytes(TARGET, true).await? - sent_before;
 
-    bench.cluster.kill(TARGET);
-    std::fs::remove_dir_all(bench.cluster.data_directory(TARGET))?;
-    bench.cluster.restart(TARGET)?;
-    let refill = bench.cost(TARGET, bench.await_keys(stored)).await?;
-    let memory = resident_bytes(bench.cluster.process(TARGET.0.into()))? / stored;
+    let mut refills = Vec::new();
+    let mut memory = 0;
+    for _ in 0..rounds {
+        bench.cluster.kill(TARGET);
+        std::fs::remove_dir_all(bench.cluster.data_directory(TARGET))?;
+        bench.cluster.restart(TARGET)?;
+        refills.push(bench.cost(TARGET, bench.await_keys(stored)).await?);
+        memory = memory.max(resident_bytes(bench.cluster.process(TARGET.0.into()))? / stored);
+        bench.await_pruning().await?;
+    }
+    refills.sort_by_key(|cost| cost.time);
+    let refill = refills.swap_remove(rounds / 2);
 
-    bench.await_pruning().await?;
     let joined = bench.cluster.join()?;
     let join = bench.cost(joined, bench.await_join(joined)).await?;
 

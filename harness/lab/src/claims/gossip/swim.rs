@@ -10,7 +10,7 @@ use crate::claims::{Claim, Figure, Measured, Options, Section};
 pub(crate) const CLAIM: Claim = Claim {
     number: 22,
     sentence: "With SWIM, the messages of a node do not grow with the cluster, and one broken link marks no node down.",
-    run,
+    run: |options| run(options).map_err(|error| error.to_string()),
 };
 
 const SMALL_NODES: u16 = 10;
@@ -18,6 +18,17 @@ const LARGE_NODES: u16 = 50;
 /// The length of each step: the start, the idle period, the broken link and the crash.
 const STEP_MS: u64 = 15_000;
 const POLL_INTERVAL_MS: u64 = 250;
+
+/// A failure of the simulated cluster, with the simulator's message.
+#[derive(Debug, thiserror::Error)]
+enum ClusterError {
+    #[error("the simulated cluster did not start: {0}")]
+    Start(String),
+    #[error("a node did not report its status: {0}")]
+    Status(String),
+    #[error("a node answered a status request with a response of the wrong type")]
+    WrongResponse,
+}
 
 /// The results of one detector at one cluster size.
 struct Measurement {
@@ -35,7 +46,7 @@ impl Measurement {
     }
 }
 
-fn run(options: &Options) -> Result<Vec<Section>, String> {
+fn run(options: &Options) -> Result<Vec<Section>, ClusterError> {
     let mut rows = Vec::new();
     let mut figures = Vec::new();
     for (name, detection) in [("heartbeats", Detection::Heartbeats), ("swim", Detection::Swim)] {
@@ -67,10 +78,10 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     Ok(vec![Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures }])
 }
 
-fn measure(nodes: u16, detection: Detection, options: &Options) -> Result<Measurement, String> {
+fn measure(nodes: u16, detection: Detection, options: &Options) -> Result<Measurement, ClusterError> {
     let config = ClusterConfig { members: (1..=nodes).map(NodeId).collect(), detection, ..ClusterConfig::default() };
     let members = &config.members;
-    let mut cluster = SimulatedCluster::from_config(&config, 1, options.planted())?;
+    let mut cluster = SimulatedCluster::from_config(&config, 1, options.planted()).map_err(ClusterError::Start)?;
     cluster.pass(STEP_MS);
 
     let sent = count_during_step(&mut cluster, members, "heartbeats_sent")?;
@@ -84,7 +95,7 @@ fn measure(nodes: u16, detection: Detection, options: &Options) -> Result<Measur
 }
 
 /// Runs the cluster for one step, and returns the increase of a counter over all nodes.
-fn count_during_step(cluster: &mut SimulatedCluster, nodes: &[NodeId], counter: &str) -> Result<u64, String> {
+fn count_during_step(cluster: &mut SimulatedCluster, nodes: &[NodeId], counter: &str) -> Result<u64, ClusterError> {
     let sum = |all: Vec<StatusReport>| all.iter().filter_map(|status| status.counters.get(counter)).sum::<u64>();
     let before = sum(statuses(cluster, nodes)?);
     cluster.pass(STEP_MS);
@@ -92,7 +103,7 @@ fn count_during_step(cluster: &mut SimulatedCluster, nodes: &[NodeId], counter: 
 }
 
 /// Kills `victim`, and returns the time until all `others` have marked it down.
-fn time_crash(cluster: &mut SimulatedCluster, victim: NodeId, others: &[NodeId]) -> Result<Option<u64>, String> {
+fn time_crash(cluster: &mut SimulatedCluster, victim: NodeId, others: &[NodeId]) -> Result<Option<u64>, ClusterError> {
     cluster.kill(victim);
     for poll in 1..=STEP_MS / POLL_INTERVAL_MS {
         cluster.pass(POLL_INTERVAL_MS);
@@ -104,11 +115,11 @@ fn time_crash(cluster: &mut SimulatedCluster, victim: NodeId, others: &[NodeId])
     Ok(None)
 }
 
-fn statuses(cluster: &mut SimulatedCluster, nodes: &[NodeId]) -> Result<Vec<StatusReport>, String> {
+fn statuses(cluster: &mut SimulatedCluster, nodes: &[NodeId]) -> Result<Vec<StatusReport>, ClusterError> {
     let requests = nodes.iter().map(|node| (*node, ClientRequest::Status)).collect();
-    let status = |answer: Result<ClientResponse, String>| match answer? {
+    let status = |answer: Result<ClientResponse, _>| match answer.map_err(ClusterError::Status)? {
         ClientResponse::Status(status) => Ok(status),
-        other => Err(format!("unexpected response to a status request: {other:?}")),
+        _ => Err(ClusterError::WrongResponse),
     };
     cluster.requests(requests, STEP_MS).into_iter().map(status).collect()
 }
