@@ -199,12 +199,16 @@ fn deno_reports_its_tests() {
         &[
             ("a.test.js", suite),
             ("node.js", framework),
+            ("deno.json", r#"{"tasks": {"all": "echo a && deno test", "plain": "echo deno test && true"}}"#),
             ("package.json", r#"{"type": "module", "scripts": {"test": "deno test"}}"#),
         ],
         None,
         &[
             ("deno test --filter good --junit-path own/a.xml && grep good own/a.xml", "1 passed"),
             ("deno test --filter skip --reporter=dot", "0 passed"),
+            ("deno task all --filter skip", "0 passed"),
+            ("deno task all --filter good -- beforeEach", error),
+            ("deno task plain", "exited:0"),
             ("deno test --filter exit", "error: `exit`"),
             ("deno test --filter good; deno test --filter quit", EARLY_EXIT),
             ("deno test --filter good -- beforeEach", error),
@@ -289,7 +293,7 @@ fn phpunit_reports_its_tests() {
         &[("ShopTest.php", suite)],
         None,
         &[
-            ("phpunit --filter Good .", "1 passed"),
+            ("phpunit --version && phpunit --filter Good .", "1 passed"),
             ("phpunit --filter Bad .", "ShopTest::testBad failed: charged twice"),
             ("DOWN=1 phpunit --filter Good .", "error: `ShopTest"),
             ("phpunit --filter Good .; phpunit --filter Exit .", "error: `phpunit` printed no summary"),

@@ -88,9 +88,24 @@ pub(super) fn ctest_fixtures(summary: &Summary<'_>) -> BTreeSet<String> {
 }
 
 pub(super) fn read_dotnet(summary: &Summary<'_>, events: &mut Events) {
-    let entry = compile(r"^  Failed (.+?)(?: \[[^\[\n]*\])?$(?:\n  Error Message:\n(.*))?");
-    for test in entry.captures_iter(summary.preceding) {
-        events.add(Kind::Failed, &test[1], test.get(2).map_or("", |message| message.as_str()));
+    // VSTest indents a result, and Microsoft.Testing.Platform does not.
+    let entry = compile(r"^(?:  Failed (.+?)(?: \[[^\[\n]*\])?|failed (.+) \(\d[^()\n]*s\))$(?:\n  Error Message:)?");
+    // The frameworks print the type of every exception except their own assertions.
+    let exception = compile(r"\b((?:\w+\.)+\w*Exception) ?:");
+    for (test, rest) in entry.captures_iter(summary.preceding).zip(entry.split(summary.preceding).skip(1)) {
+        let name = test.get(1).or(test.get(2)).map_or("", |name| name.as_str());
+        let details = rest.split("\n  Standard ").next().unwrap_or_default().trim();
+        let method = name.split(['(', ' ']).next().and_then(|path| path.rsplit('.').next()).unwrap_or(name);
+        let is_test_frame = |line: &str| {
+            line.trim_start().starts_with("at ")
+                && (line.contains(&format!(".{method}(")) || line.contains(&format!(".<{method}>")))
+        };
+        let is_assertion = exception.captures(details).is_none_or(|found| found[1].contains("Assert"));
+        if is_assertion || details.lines().any(is_test_frame) {
+            events.add(Kind::Failed, name, details);
+        } else {
+            events.add_unattributed(name, details);
+        }
     }
 }
 

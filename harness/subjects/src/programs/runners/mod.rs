@@ -97,8 +97,9 @@ pub(super) struct Collector<'a> {
     commands: Vec<Invocation>,
     /// The runners that must report results.
     runners: Vec<Runner>,
-    /// The runners that a JUnit file replaces. Their own reports still identify the errors of fixtures.
-    replaced: Vec<Runner>,
+    /// The runners that need not report, because they may not run or a JUnit file replaces them. Their own
+    /// reports still identify the errors of fixtures.
+    optional: Vec<Runner>,
     id: String,
     /// The patterns of the JUnit files.
     patterns: Vec<String>,
@@ -120,9 +121,18 @@ impl<'a> Collector<'a> {
     ) -> io::Result<Self> {
         fs::create_dir_all(&directories.results)?;
         let commands = invocations(words, directories.working);
-        let replaced = Vec::from_iter(runners().into_iter().filter(|runner| {
-            matches!((source, runner.report), (ResultSource::Junit(_), Report::Summary(_) | Report::Deno))
-                && commands.iter().any(|command| command.runs(runner))
+        let paths = words.iter().flat_map(|word| word.split([' ', ';'])).map(|word| directories.working.join(word));
+        let code = Vec::from_iter(words.iter().cloned().chain(paths.filter_map(|path| shell_script(&path)))).join("\n");
+        let optional = Vec::from_iter(runners().into_iter().filter(|runner| {
+            let is_named = commands.iter().any(|command| command.runs(runner));
+            match (source, runner.report) {
+                (ResultSource::Junit(_), Report::Summary(_) | Report::Deno) if is_named => true,
+                // The wrapper finds the tests in a task or a script, and changes no other command.
+                (ResultSource::Auto | ResultSource::Junit(_), Report::Deno) => {
+                    !is_named && code.split_whitespace().any(|word| word == "deno")
+                }
+                _ => false,
+            }
         }));
         let runners = Vec::from_iter(runners().into_iter().filter(|runner| match source {
             // The build directories of an image are not visible here.
@@ -147,14 +157,12 @@ impl<'a> Collector<'a> {
             }
         }
 
-        let paths = words.iter().flat_map(|word| word.split([' ', ';'])).map(|word| directories.working.join(word));
-        let code = Vec::from_iter(words.iter().cloned().chain(paths.filter_map(|path| shell_script(&path)))).join("\n");
         let k6_summary = directories.results.join("k6.json");
         Ok(Collector {
             directories,
             commands,
             runners,
-            replaced,
+            optional,
             id,
             patterns,
             k6_summary,
@@ -192,7 +200,7 @@ impl<'a> Collector<'a> {
         let inserted = Vec::from_iter(builds.map(|build| build.insert_option(words, &init_script)));
         self.may_reuse_results = inserted.contains(&false) || (inserted.is_empty() && self.code.contains("gradle"));
 
-        let configured = || self.runners.iter().chain(&self.replaced);
+        let configured = || self.runners.iter().chain(&self.optional);
         if let Some(deno) = configured().find(|runner| matches!(runner.report, Report::Deno)) {
             let wrapper = format!("{}/bin/deno", self.directories.hooks.display());
             self.commands.iter().filter(|it| it.runs(deno)).for_each(|it| it.wrap_path(words, &wrapper));
@@ -247,7 +255,7 @@ impl<'a> Collector<'a> {
         reports.sort();
         reports.dedup();
 
-        for runner in &self.replaced {
+        for runner in &self.optional {
             let mut own = Events::default();
             self.read_output(runner, ended, &mut own);
             // A JUnit file names the failed tests, but it could confuse one with a broken test of the same name.
@@ -295,8 +303,10 @@ impl<'a> Collector<'a> {
             Report::Deno => deno::read_uncaught_errors(ended.output, events),
             Report::Summary(format) => {
                 let program = runner.programs[0];
-                let starts = self.commands.iter().filter(|command| command.runs(runner)).count();
-                if !format.read(program, starts, ended.output, events) {
+                let commands = self.commands.iter().filter(|command| command.runs(runner));
+                let queries = commands.clone().filter(|command| command.arguments == ["--version"]).count();
+                let output = format.without_banners(ended.output, queries);
+                if !format.read(program, commands.count() - queries, &output, events) {
                     events.add(Kind::Error, "", &ended.missing_summary(program));
                 }
             }

@@ -2,6 +2,8 @@
 //!
 //! A test can print anything, but it prints it before the runner's summary. Only the last summary counts.
 
+use std::borrow::Cow;
+
 use regex::{Regex, RegexBuilder};
 
 use super::events::{Events, Kind};
@@ -90,7 +92,7 @@ pub(super) const DOTNET: Format = Format {
     project: Some(DOTNET_SUMMARY),
     banner: None,
     failures: failures::read_dotnet,
-    counts_fixtures: false,
+    counts_fixtures: true,
     count: |it| Counts {
         passed: it.sum(r"(?:Passed|succeeded): +(\d+)"),
         failed: it.sum(r"[Ff]ailed: +(\d+)"),
@@ -165,6 +167,11 @@ impl Format {
         }
         let banners = self.banner.map_or(0, |banner| compile(banner).find_iter(output).count());
         compile(self.summary).find_iter(output).count() >= banners.max(1) && !output.contains(DOTNET_ABORT)
+    }
+
+    /// Removes the banners of `count` commands that only printed the runner's version.
+    pub(super) fn without_banners<'a>(&self, output: &'a str, count: usize) -> Cow<'a, str> {
+        self.banner.filter(|_| count > 0).map_or(output.into(), |banner| compile(banner).replacen(output, count, ""))
     }
 
     fn last_summaries<'a>(&self, starts: usize, output: &'a str) -> Vec<Summary<'a>> {

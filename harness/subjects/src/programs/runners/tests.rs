@@ -163,10 +163,26 @@ fn summaries_cover_several_projects_and_versions() {
         ("mix", "==> a\n1 test, 1 failure\n==> b\n1 doctest, 2 tests, 0 failures, 1 excluded\n", "2 1 error"),
         ("mix", "Result: 2/3 passed (1/1 doctest, 1/2 tests), 1 skipped\nFailed: 1 test\n", "2 1 error"),
         ("mix", "Result: 0 tests, 1 skipped\n", "0 1"),
-        ("dotnet", "Failed!  - Failed: 1, Passed: 1\nPassed!  - Failed: 0, Passed: 2\n", "3 0 failed"),
-        ("dotnet", "Test run summary: Failed!\n  total: 2\n  failed: 1\n  succeeded: 1\n  skipped: 0\n", "1 0 failed"),
+        ("dotnet", "Failed!  - Failed: 1, Passed: 1\nPassed!  - Failed: 0, Passed: 2\n", "3 0 error"),
+        ("dotnet", "Test run summary: Failed!\n  total: 2\n  failed: 1\n  succeeded: 1\n  skipped: 0\n", "1 0 error"),
     ] {
         assert_eq!(counts(program, output), expected, "{output}");
+    }
+}
+
+#[test]
+fn a_dotnet_fixture_fails_only_by_an_assertion() {
+    for (message, method, expected) in [
+        ("Assert.Equal() Failure: Values differ", "Dispose", "failed"),
+        ("System.IO.IOException : refused", "Pays", "failed"),
+        ("System.IO.IOException : refused", ".ctor", "error"),
+        ("OneTimeSetUp: System.Exception : refused", "Open", "error"),
+        ("Initialization method Shop.Open threw exception. System.Exception: refused", "Open", "error"),
+    ] {
+        for heading in ["  Failed Shop.Pays(price: 1.5) [3 ms]\n  Error Message:", "failed Pays (3ms)"] {
+            let output = format!("{heading}\n   {message}\n     at Shop.{method}()\nFailed!  - Failed: 1, Passed: 0\n");
+            assert_eq!(counts("dotnet", &output), format!("0 0 {expected}"), "{output}");
+        }
     }
 }
 

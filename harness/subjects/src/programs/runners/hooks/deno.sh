@@ -16,6 +16,7 @@ case $1 in */deno) deno=$1 && shift ;; esac
 report=$HEARSAY_RESULTS/deno-$$.xml
 own_report=
 action=
+task=
 previous=
 for argument; do
   [ "$previous" != --junit-path ] || own_report=$argument
@@ -24,18 +25,37 @@ for argument; do
     --no-run | --help) exec "$deno" "$@" ;;
     --junit-path=*) own_report=${argument#*=} ;;
     -*) ;;
-    *) action=${action:-$argument} ;;
+    *)
+      [ "$action" != task ] || task=${task:-$argument}
+      action=${action:-$argument}
+      ;;
   esac
   previous=$argument
 done
-[ "$action" = test ] || exec "$deno" "$@"
+
+# Prints the command of the task. The list of tasks has it after the name and the description.
+task_command() {
+  NO_COLOR=1 "$deno" task 2>&1 | awk -v name="$task" '/^- / { is_task = $2 == name; next } is_task && !/^ *\/\// { print; exit }'
+}
+
+# A task does not search the PATH for Deno, but it passes its arguments to its last command.
+if [ -n "$task" ]; then
+  last=$(task_command)
+  case " ${last##*[;&|]} " in
+    *" -- "* | *--junit-path* | *--no-run*) exec "$deno" "$@" ;;
+    *" deno test "*) action=$task ;;
+    *) exec "$deno" "$@" ;;
+  esac
+elif [ "$action" != test ]; then
+  exec "$deno" "$@"
+fi
 
 # Deno writes only one report, so the project gets a copy.
 for argument; do
   shift
   [ "${argument%%=*}" = --junit-path ] || [ "$previous" = --junit-path ] || set -- "$@" "$argument"
   previous=$argument
-  if [ -n "$action" ] && [ "$argument" = test ]; then
+  if [ -n "$action" ] && [ "$argument" = "$action" ]; then
     action=
     set -- "$@" "--junit-path=$report"
     # The versions without this option have no fixtures either.
