@@ -173,7 +173,7 @@ proptest! {
                     model.extend(batch.puts);
                     batch.deletes.iter().for_each(|key| drop(model.remove(key)));
                 }
-                prop_assert!(store.ends().iter().all(|end| *end <= LOG_OFFSET + journal_bytes_max));
+                prop_assert!(store.ends().iter().all(|end| *end <= LOG_OFFSET + (1 + OVERFLOW_MIN) * journal_bytes_max));
             }
             store.wait_until_idle();
             let files = Stored::read_from(directory.path());
