@@ -3,9 +3,10 @@
 //! Positions are `u32` indices into [`History::operations`]. Failed deletes and unsuccessful reads
 //! are dropped. Failed writes are stored separately.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::internal::OrderBy;
 
 use super::event::{Function, History, Operation, Outcome};
+use crate::util::hash::{Table, hash_bytes};
 
 /// The operations on one key.
 #[derive(Debug)]
@@ -49,31 +50,29 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
     assert!(u32::try_from(operations.len()).is_ok(), "a history of 2^32 operations or more is not supported");
 
     let mut keys: Vec<KeyHistory<'_>> = Vec::new();
-    let mut key_indices: SortedMap<&str, usize> = SortedMap::new();
-    // A small cache indexed by key hash. With few keys, it avoids nearly every map lookup.
-    let mut recent = [usize::MAX; 256];
+    let mut key_indices = Table::default();
+    let mut hashes = Vec::new();
     let register_operations = operations.iter().enumerate().filter(|(_, operation)| operation.f.is_of_register());
     for (position, operation) in register_operations {
         let name = operation.key.as_str();
-        let hash = name.bytes().fold(0_u8, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte));
-        let key_index = &mut recent[usize::from(hash)];
-        if keys.get(*key_index).is_none_or(|key| key.key != name) {
-            *key_index = *key_indices.entry(name).or_insert(keys.len());
-            if *key_index == keys.len() {
-                keys.push(KeyHistory {
-                    key: name,
-                    operations,
-                    writes: Vec::new(),
-                    written_values: Vec::new(),
-                    failed_writes: Vec::new(),
-                    deletes: Vec::new(),
-                    reads: Vec::new(),
-                    duplicate: None,
-                });
-            }
+        let hash = hash_bytes(name.as_bytes());
+        let is_same = |index: u32| keys[index as usize].key == name;
+        let key_index = key_indices.find_or_insert(hash, keys.len() as u32, is_same, |index| hashes[index as usize]);
+        if key_index as usize == keys.len() {
+            hashes.push(hash);
+            keys.push(KeyHistory {
+                key: name,
+                operations,
+                writes: Vec::new(),
+                written_values: Vec::new(),
+                failed_writes: Vec::new(),
+                deletes: Vec::new(),
+                reads: Vec::new(),
+                duplicate: None,
+            });
         }
 
-        let key = &mut keys[*key_index];
+        let key = &mut keys[key_index as usize];
         match (operation.f, operation.outcome) {
             (Function::Write, Outcome::Fail) => &mut key.failed_writes,
             (Function::Write, _) => &mut key.writes,

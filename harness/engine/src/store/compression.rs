@@ -17,6 +17,8 @@ use super::{StoreError, failed};
 
 /// Files up to this size are not compressed, because a file occupies a disk block anyway.
 const PLAIN_BYTES_MAX: u64 = 4096;
+/// The default level would take twice as long for a slightly smaller history.
+const LEVEL: Compression = Compression::new(3);
 
 /// Returns `path`, or the path of its compressed form if only that exists.
 pub fn plain_or_compressed(path: &Path) -> PathBuf {
@@ -52,7 +54,7 @@ pub(super) fn compress(path: &Path) -> Result<(), StoreError> {
     }
     let partial = path.with_extension("partial");
     let mut write = || -> io::Result<()> {
-        let mut encoder = GzEncoder::new(File::create(&partial)?, Compression::default());
+        let mut encoder = GzEncoder::new(File::create(&partial)?, LEVEL);
         io::copy(&mut plain, &mut encoder)?;
         encoder.finish()?.sync_all()?;
         fs::rename(&partial, compressed_path(path))

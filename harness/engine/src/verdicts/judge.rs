@@ -4,6 +4,7 @@
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::LazyLock;
 
 use hearsay_checkers::gossip::{check_acknowledged_writes, check_final_state};
 use hearsay_checkers::internal::check_availability;
@@ -118,6 +119,11 @@ pub fn judge_run(
     Ok(verdicts)
 }
 
+/// The length from which a history is checked against several models in parallel.
+const PARALLEL_OPERATIONS_MIN: usize = 100_000;
+/// The number of those models. Each needs its own indexes of the history.
+const MODELS_AT_ONCE: u64 = 2;
+
 /// Checks the history of a workload whose operations Hearsay generated.
 fn judge_planned_operations(
     (plan, case, records): (&Plan, &Case, &Records),
@@ -134,31 +140,48 @@ fn judge_planned_operations(
     }
 
     let settings = &plan.workload.load().settings;
-    let facts = LazyCell::new(|| gossip::facts_of(plan, case, &semantics));
-    let mut verdicts = judge_each(case, expect, &[given, &polled].concat(), |name| {
-        let options = options(name);
-        let check = |semantics: &Semantics| judge_with_semantics(case, name, &options, semantics);
+    let facts = LazyLock::new(|| gossip::facts_of(plan, case, &semantics));
+    let check_model = |(name, options): &(&str, CheckOptions)| {
+        let name = *name;
+        let check = |semantics: &Semantics| judge_with_semantics(case, name, options, semantics);
         // Only the general route can apply a clock error.
         let has_facts = case.final_state.is_some() && options.clock_error == 0;
         let mut verdict = match name {
-            "convergence" if has_facts => check_final_state(case, &options, &facts),
-            "acknowledged-writes" if has_facts => check_acknowledged_writes(case, &options, &facts),
+            "convergence" if has_facts => check_final_state(case, options, &facts),
+            "acknowledged-writes" if has_facts => check_acknowledged_writes(case, options, &facts),
             "availability" => {
                 let prevented = Vec::from_iter(prevented_operations(plan, case).iter().map(|prevented| prevented.due));
-                check_availability(case, &options, &prevented)
+                check_availability(case, options, &prevented)
             }
             STALENESS if settings.bounds_staleness() || options.staleness_ms_max.is_some() => {
-                check_staleness(case, &options, settings.stale_per_million_max())
+                check_staleness(case, options, settings.stale_per_million_max())
             }
             _ => check(&semantics)?,
         };
         qualify_pass((plan, case, records), &semantics, &mut verdict, |stricter| {
             check(stricter).map_or(Judgement::Unknown, |verdict| verdict.judgement)
         });
-        Ok(verdict)
-    })?;
+        Ok((name.to_owned(), verdict))
+    };
+
+    let given = [given, &polled].concat();
+    let models = Vec::from_iter(expect.keys().filter(|name| needs_check(name, &given)).map(|it| (&**it, options(it))));
+    let threads = if case.history.operations.len() >= PARALLEL_OPERATIONS_MIN { MODELS_AT_ONCE } else { 1 };
+    let checked: BTreeMap<String, Verdict> =
+        hearsay_support::parallel::map(&models, threads, check_model).into_iter().collect::<Result<_, _>>()?;
+    let mut verdicts = judge_each(case, expect, &given, |name| Ok(checked[name].clone()))?;
     crate::evidence::require_evidence(plan, case, &mut verdicts);
     Ok(verdicts)
+}
+
+/// The checkers that do not read the history.
+const WITHOUT_HISTORY: [&str; 4] = [RESTARTS, FORBIDDEN_LOGS, ASSERTIONS, PRELOAD];
+
+/// Returns whether [`judge_each`] asks for the verdict of a checker.
+fn needs_check(name: &str, given: &[Verdict]) -> bool {
+    !WITHOUT_HISTORY.contains(&name)
+        && ![MEMBERSHIP, MODEL_PROGRAM].contains(&name)
+        && given.iter().all(|verdict| verdict.checker != name)
 }
 
 fn judge_each(
@@ -168,13 +191,11 @@ fn judge_each(
     check: impl Fn(&str) -> Result<Verdict, UnknownChecker>,
 ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
     let mut judged = Vec::new();
-    for (name, &expectation) in
-        expect.iter().filter(|(name, _)| ![RESTARTS, FORBIDDEN_LOGS, ASSERTIONS, PRELOAD].contains(&name.as_str()))
-    {
+    for (name, &expectation) in expect.iter().filter(|(name, _)| !WITHOUT_HISTORY.contains(&name.as_str())) {
         let verdict = match given.iter().find(|verdict| verdict.checker == *name) {
             Some(verdict) => verdict.clone(),
-            None if [MEMBERSHIP, MODEL_PROGRAM].contains(&name.as_str()) => not_checked(name),
-            None => check(name)?,
+            None if needs_check(name, given) => check(name)?,
+            None => not_checked(name),
         };
         let verdict = require_final_reads(case, verdict);
         judged.push(JudgedVerdict { expectation, outcome: required_outcome(expectation, &verdict), verdict });
