@@ -85,6 +85,34 @@ fn a_field_may_hold_conditions_without_any_refusal() {
 }
 
 #[test]
+fn a_placeholder_does_not_hide_a_field_of_conditions() {
+    assert_hidden("op,value,zq; put,a,none; get,a,none; put,b,a; put,c,?; get,c,none", REGISTER, "b", "a");
+    let blind_writes = "put,a,any; put,b,any; put,c,any; put,d,any; put,e,any; put,f,any";
+    assert_hidden(&format!("op,value,zq; {blind_writes}; put,g,f; put,h,?; get,h,"), REGISTER, "g", "f");
+}
+
+#[test]
+fn a_text_or_a_list_may_contain_conditions_and_results() {
+    for table in [
+        "op,value,zq; put,v1,/kv/k; put,v2,/kv/k/if=v1; put,v3,/kv/k/if=?; get,v3,/kv/k",
+        "op,value,zq; put,v1,stored; get,v1,got v1; put,v2,stored; get,v2,got ?",
+        r#"op,value,zq; put,v1,[]; put,v2,["v1"]; put,v3,["?"]; get,v3,[]"#,
+    ] {
+        let [_, json, _] = forms(&completed(table));
+        for (cell, expected) in [("v2", Holds), ("v1", Unknown)] {
+            assert_eq!(check(&json.replace('?', cell), REGISTER, Reading::default()).0.judgement, expected, "{json}");
+        }
+    }
+    assert_hidden("op,value,zq; put,v1,stored; get,v1,got v1; put,v2,stored; get,v2,got ?", REGISTER, "v2", "v1");
+}
+
+#[test]
+fn a_number_in_a_message_may_equal_a_value_by_chance() {
+    let rows = "put,1200,took 1650 us; put,1300,took 1710 us; get,1300,took 1200 us; get,1300,took 1420 us";
+    assert_table(&completed(&format!("op,value,zq; {rows}")), REGISTER, Holds);
+}
+
+#[test]
 fn a_count_that_equals_request_numbers_is_no_condition() {
     assert_table(&completed("op,value,zq,n; put,a,2,1; get,a,,2; put,b,2,3; put,c,3,4; get,c,,5"), REGISTER, Holds);
 }

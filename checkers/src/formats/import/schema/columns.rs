@@ -25,6 +25,15 @@ pub(crate) struct Column {
     entries: SortedMap<Datum, usize>,
 }
 
+impl Column {
+    /// Creates a column from the number of each cell's row and its value.
+    pub(crate) fn from_cells(field: Field, cells: &[(u32, Datum)]) -> Column {
+        let mut values = ValueInterner::default();
+        let cells = cells.iter().map(|(row, value)| (*row, values.number(value))).collect();
+        Column { field, cells, values, entries: SortedMap::new() }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Columns {
     pub(crate) all: Vec<Column>,
@@ -59,7 +68,7 @@ impl Columns {
     }
 
     fn create(&mut self, field: Field) -> usize {
-        self.all.push(Column { field, cells: Vec::new(), values: ValueInterner::default(), entries: SortedMap::new() });
+        self.all.push(Column::from_cells(field, &[]));
         self.all.len() - 1
     }
 

@@ -81,6 +81,8 @@ type Requirement<'r> = (u32, &'r Datum);
 
 /// Returns the line of a write, if the field could hold conditions.
 pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>, sources: &Sources) -> Option<u32> {
+    let filled = without_placeholders(log, cells);
+    let cells = filled.as_ref().unwrap_or(cells);
     let writes = writes(cells);
     let line = writes.last()?.entry.operation.invocation.line;
     if are_flags(cells) {
@@ -93,6 +95,8 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>, sources: &Sources) 
 }
 
 pub(super) fn apply<'r>(log: &Log<'_, 'r>, cells: &Cells<'_, 'r>, sources: &Sources, edits: &mut Edits<'r>) {
+    let filled = without_placeholders(log, cells);
+    let cells = filled.as_ref().unwrap_or(cells);
     let writes = writes(cells);
     let found = match are_flags(cells) {
         true => Some(writes.iter().filter(|cell| is_set(cell)).map(|cell| (cell.at, &Datum::Nil)).collect()),
@@ -107,6 +111,47 @@ pub(super) fn apply<'r>(log: &Log<'_, 'r>, cells: &Cells<'_, 'r>, sources: &Sour
         |cell: &&&Cell<'_, '_>| is_set(cell) && found.binary_search_by_key(&cell.at, |(at, _)| *at).is_err();
     let opaque: Vec<_> = writes.iter().filter(is_opaque).map(|cell| (cell.entry.operation, cell.value)).collect();
     require_unused_tags(log.operations, &opaque, edits);
+}
+
+/// Removes the words that stand for "no condition", or returns `None` if the field has none.
+///
+/// A condition refers to one state of a key. A placeholder such as `none` or `any` is not a written value, and it
+/// accompanies several states: those that reads return, an absent key, or those that many writes replace.
+fn without_placeholders<'l, 'r>(log: &Log<'_, '_>, cells: &Cells<'l, 'r>) -> Option<Cells<'l, 'r>> {
+    #[derive(Clone, Default)]
+    struct Uses<'r> {
+        first_result: Option<&'r Datum>,
+        has_other_results: bool,
+        has_creation: bool,
+        overwrites: usize,
+        is_written: bool,
+    }
+
+    let is_word =
+        |value: &Datum| value.as_name().is_some_and(|text| !text.contains(|letter: char| letter.is_ascii_digit()));
+    if are_flags(cells) || !cells.values.values().iter().any(is_word) {
+        return None;
+    }
+    let mut all = vec![Uses::default(); cells.distinct()];
+    for cell in cells.all.iter().filter(|cell| is_word(cell.value) && cell.entry.operation.is_ok()) {
+        let uses = &mut all[cell.number as usize];
+        uses.is_written |= log.writer(cell.entry.key, cell.value).is_some();
+        if cell.entry.is_read {
+            uses.has_other_results |= *uses.first_result.get_or_insert(cell.entry.value) != cell.entry.value;
+        } else if cell.entry.previous.is_nil() {
+            uses.has_creation = true;
+        } else {
+            uses.overwrites += 1;
+        }
+    }
+
+    let is_placeholder = |uses: &Uses<'_>| {
+        let has_several_states =
+            uses.has_other_results || uses.overwrites > FEW || (uses.has_creation && uses.first_result.is_some());
+        has_several_states && !uses.is_written
+    };
+    let others = cells.all.iter().filter(|cell| !is_placeholder(&all[cell.number as usize]));
+    all.iter().any(is_placeholder).then(|| Cells { all: others.copied().collect(), ..*cells })
 }
 
 /// Returns the cells of the successful writes and deletes that have no known condition.

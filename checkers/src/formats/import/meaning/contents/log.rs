@@ -92,9 +92,23 @@ impl<'l, 'r> Log<'l, 'r> {
         Some(&self.entries[at])
     }
 
+    /// Returns whether a change of any key has this value.
+    pub(super) fn has_written(&self, value: &Datum) -> bool {
+        self.values.find(value).is_some()
+    }
+
+    pub(super) fn entry_of_row(&self, row: u32) -> Option<&Entry<'l, 'r>> {
+        Some(&self.entries[self.of_rows[row as usize]? as usize])
+    }
+
     /// Returns the ignored fields that some operation fills.
     pub(super) fn fields(&self) -> impl Iterator<Item = Cells<'_, 'r>> {
         self.ignored.columns.all.iter().map(|column| self.join(column)).filter(|cells| !cells.all.is_empty())
+    }
+
+    /// Returns the cells of a column that was found inside an ignored field.
+    pub(super) fn join_part<'c>(&'c self, column: &'c Column) -> Cells<'c, 'r> {
+        Cells { is_part: true, ..self.join(column) }
     }
 
     fn join<'c>(&'c self, column: &'c Column) -> Cells<'c, 'r> {
@@ -110,7 +124,7 @@ impl<'l, 'r> Log<'l, 'r> {
             number,
             value: column.values.datum(number),
         };
-        Cells { field: &column.field, values: &column.values, all: last.map(cell).collect() }
+        Cells { field: &column.field, values: &column.values, all: last.map(cell).collect(), is_part: false }
     }
 }
 
@@ -130,6 +144,8 @@ pub(super) struct Cells<'l, 'r> {
     pub(super) field: &'l Field,
     pub(super) values: &'l ValueInterner,
     pub(super) all: Vec<Cell<'l, 'r>>,
+    /// Whether the cells are parts of another field's cells, which can only be results or conditions.
+    pub(super) is_part: bool,
 }
 
 impl<'l, 'r> Cells<'l, 'r> {

@@ -6,6 +6,7 @@
 mod conditions;
 mod log;
 mod nodes;
+mod parts;
 mod questions;
 mod results;
 mod screen;

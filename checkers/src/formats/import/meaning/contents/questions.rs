@@ -3,10 +3,11 @@
 use super::conditions::{self, Sources};
 use super::log::{Cells, Log};
 use super::nodes::{self, Disputes};
-use super::{results, sessions};
+use super::{parts, results, sessions};
 use crate::formats::import::fields::reading::{Conditions, Contents, FinalReads, Reading};
 use crate::formats::import::fields::roles::Role;
 use crate::formats::import::meaning::edits::Edits;
+use crate::formats::import::schema::columns::Column;
 use crate::history::recording::alternatives::Scope;
 use crate::history::recording::pairing::RecordedOperation;
 
@@ -16,16 +17,25 @@ pub(super) struct Survey<'l, 'r> {
     stated: &'l Reading,
     sources: Sources,
     disputes: Disputes,
+    /// The columns inside the fields whose contents the user has not stated.
+    parts: Vec<Column>,
 }
 
 impl<'l, 'r> Survey<'l, 'r> {
     pub(super) fn new(log: &'l Log<'l, 'r>, stated: &'l Reading) -> Survey<'l, 'r> {
-        Survey { log, stated, sources: Sources::default(), disputes: Disputes::new(log) }
+        let open = log.ignored.columns.all.iter().filter(|column| !stated.contents.contains_key(&*column.field.name));
+        let parts = open.flat_map(|column| parts::find(log, column)).collect();
+        Survey { log, stated, sources: Sources::default(), disputes: Disputes::new(log), parts }
+    }
+
+    /// Returns the ignored fields, and then the columns inside them.
+    pub(super) fn fields(&self) -> impl Iterator<Item = Cells<'_, 'r>> {
+        self.log.fields().chain(self.parts.iter().map(|column| self.log.join_part(column)))
     }
 
     /// Returns the contents that the field could have, each with a line that it would affect.
     pub(super) fn suspicions(&self, cells: &Cells<'_, '_>) -> Vec<(Contents, u32)> {
-        let Survey { log, stated, sources, disputes } = self;
+        let Survey { log, stated, sources, disputes, .. } = self;
         let map = &log.ignored.map;
         let find = |contents: Contents| match contents {
             _ if stated.contents.values().any(|meanings| meanings[..] == [contents]) => None,
@@ -37,6 +47,7 @@ impl<'l, 'r> Survey<'l, 'r> {
             {
                 conditions::find(log, cells, sources)
             }
+            _ if cells.is_part => None,
             Contents::Sessions if !map.has(Role::Process) || log.ignored.has_threads => sessions::find(log, cells),
             Contents::Nodes => nodes::find(log, cells, disputes),
             _ => None,
@@ -56,11 +67,11 @@ pub(in super::super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits:
     let mut has_suspect = false;
     let mut with_sessions = None;
 
-    for cells in log.fields() {
+    for cells in survey.fields() {
         let field = &*cells.field.name;
-        are_marks_explained = are_marks_explained
-            || survey.disputes.are_retries(&log, &cells)
-            || nodes::find(&log, &cells, &survey.disputes).is_some();
+        let explains_marks =
+            || survey.disputes.are_retries(&log, &cells) || nodes::find(&log, &cells, &survey.disputes).is_some();
+        are_marks_explained = are_marks_explained || (!cells.is_part && explains_marks());
         let (meanings, line) = match stated.contents.get(field) {
             Some(meanings) if meanings.len() == 1 || !has_suspect => {
                 (meanings.clone(), cells.all[0].entry.operation.invocation.line)

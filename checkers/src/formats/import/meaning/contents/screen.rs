@@ -64,7 +64,7 @@ impl Screen {
         let stated = &settings.synonyms.stated;
         let log = Log::new(&operations, &ignored);
         let survey = Survey::new(&log, stated);
-        for cells in log.fields() {
+        for cells in survey.fields() {
             let name = cells.field.name.to_string();
             let is_open = !stated.contents.contains_key(&name) && !self.suspects.contains(&name);
             if is_open
