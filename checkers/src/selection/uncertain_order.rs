@@ -1,7 +1,7 @@
 //! Checks a history whose real-time order or sessions are not fully known.
 //!
 //! A *session* is the sequence of operations of one client. Clocks may differ by up to
-//! [`CheckOptions::clock_error`], records may have equal times, and a completion without a process
+//! [`CheckOptions::clock_error`], records may have equal or rounded times, and a completion without a process
 //! may match several invocations. A verdict must not depend on these unknowns, so the history is
 //! checked under bounds ([`Bound`]) on the true real-time order:
 //!
@@ -100,6 +100,14 @@ pub(crate) fn check_model_with(
             "Line {line} could be the completion of any of several operations that began at different times, and \
              the verdict depends on which one it completes. Give each operation a `process`."
         ),
+        None if recording.reading.rounding_error > 0 => {
+            let error = format_duration(recording.reading.rounding_error);
+            format!(
+                "The times or the durations are rounded to {error}, and the verdict depends on the missing digits. \
+                 Log more precise times, or use `--clock-error {}` to treat such close operations as concurrent.",
+                error.replace(' ', "")
+            )
+        }
         None if recording.reading.tied => {
             "Several records have the same `time`, and the verdict depends on their order. Give each record an \
              `index`, or use more precise timestamps."
@@ -182,6 +190,9 @@ fn confirm_violation(
     tight: Verdict,
     message: String,
 ) -> Verdict {
+    let rounding_error = case.recording.as_ref().map_or(0, |recording| recording.reading.rounding_error);
+    let options = &CheckOptions { clock_error: options.clock_error.saturating_add(rounding_error), ..options.clone() };
+
     // Transactions that are not in a recording have no looser bound than their sessions.
     if case.transactions.is_none() {
         let loose = check_bounded(checker, case, Bound::Loose, options);

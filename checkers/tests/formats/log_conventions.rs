@@ -52,12 +52,15 @@ pub(super) fn forms(table: &str) -> [String; 3] {
 /// Checks a table before and after a conversion, which must preserve the verdict.
 #[track_caller]
 pub(super) fn assert_table(table: &str, model: &str, expected: Judgement) {
-    for log in forms(table) {
-        assert_log(&log, "", model, expected);
-        let mut converted = Vec::new();
-        write_recording(&import(&log, "").unwrap(), ExportFormat::Edn, &mut converted).unwrap();
-        assert_log(&String::from_utf8(converted).unwrap(), "", model, expected);
-    }
+    forms(table).iter().for_each(|log| assert_with_conversion(log, model, expected));
+}
+
+#[track_caller]
+fn assert_with_conversion(log: &str, model: &str, expected: Judgement) {
+    assert_log(log, "", model, expected);
+    let mut converted = Vec::new();
+    write_recording(&import(log, "").unwrap(), ExportFormat::Edn, &mut converted).unwrap();
+    assert_log(&String::from_utf8(converted).unwrap(), "", model, expected);
 }
 
 /// Checks that the table holds with `?` replaced by `correct`, and is violated with `broken`.
@@ -368,5 +371,31 @@ fn the_time_of_a_logger_is_suggested_as_the_end() {
     for (log, expected) in [(log.to_owned(), "end=ts"), (log.replace("level=info ", ""), "start=ts")] {
         let error = import(&log, "").unwrap_err();
         assert_eq!(error.split('`').find_map(|code| code.strip_prefix("--map ")), Some(expected), "{error}");
+    }
+}
+
+#[test]
+fn a_time_that_follows_from_a_duration_is_only_as_precise_as_its_parts() {
+    for (fields, write, read, expected) in [
+        // The read could have begun at 7.9 ms, and then overlaps the write.
+        ("start_ms,latency_ms", "8,0.4", "7,0.6", Unknown),
+        ("start_ms,latency_ms", "9,0.4", "7,0.6", Violated),
+        ("start_ms,latency_ms", "8.01,0.41", "7.01,0.61", Violated),
+        ("start_ms,latency_ms", "7.81,1", "7.01,0", Unknown),
+        ("end_ms,latency_ms", "8,0.4", "7,0.6", Unknown),
+        ("start_ms,latency_ms", "7,0.4", "8,0.6", Holds),
+    ] {
+        let log = format!("client,op,key,value,{fields}\na,put,x,v1,1,0\na,put,x,v2,{write}\nb,get,x,v2,{read}\n");
+        assert_with_conversion(&log, REGISTER, expected);
+    }
+}
+
+#[test]
+fn rounded_times_do_not_make_a_client_overlap_itself() {
+    for time in ["start_ms", "end_ms"] {
+        let rows = "a,put,x,v1,5,0.1\na,put,x,v2,5,0.4\na,get,x,v2,5,0.2\na,put,x,v3,8,0.2\na,get,x,?,11,0.2\n";
+        let log = format!("client,op,key,value,{time},latency_ms\n{rows}");
+        assert_with_conversion(&log.replace('?', "v3"), REGISTER, Holds);
+        assert_with_conversion(&log.replace('?', "v1"), REGISTER, Violated);
     }
 }

@@ -88,7 +88,7 @@ fn write_records(recording: &Recording, format: ExportFormat, writer: &mut dyn W
     let mut hints = hints(recording).to_datum();
     let layout = Layout {
         keys_in_pairs: format != ExportFormat::Jsonl && can_pair_keys(recording),
-        needs_times: recording.reading.tied,
+        needs_times: recording.reading.tied || recording.reading.rounding_error > 0,
         needs_indices: recording.reading.paired_by_index && !recording.has_sessions(),
     };
     for record in &recording.records {
@@ -122,6 +122,7 @@ fn hints(recording: &Recording) -> Hints {
         undecided: recording.reading.is_undecided || readings_disagree(recording) || hides_weak_violation(recording),
         sessions_only: recording.no_real_time,
         tied: recording.reading.tied,
+        rounding_error: recording.reading.rounding_error,
         unkeyed: recording.looks_keyed(),
         nil_reads_unknown: has_nil_reads && nil_reads::default_for_recording(recording) == NilReads::Unknown,
     }

@@ -250,6 +250,10 @@ impl Settings {
         notes.extend(field_notes(scan, description));
         let rows = scan.rows.as_ref();
         let is_textual = rows.is_some_and(|rows| rows.decoder.is_textual);
+        let rounding_error = rows.map_or(0, |rows| rows.decoder.clock.rounding_error());
+        if has_intervals && rounding_error > 0 {
+            intervals::remove_rounded_overlaps(&mut records, rounding_error);
+        }
         let tied = has_intervals && intervals::order(&mut records);
         records.shrink_to_fit();
 
@@ -257,6 +261,7 @@ impl Settings {
         let mut recording =
             Recording { records, notes, format, no_real_time: scan.no_real_time, ..Recording::default() };
         recording.reading.numbered = !numbered.is_empty();
+        recording.reading.rounding_error = rounding_error;
         if names.len() > 1 && !numbered.is_all() && !recording.has_times() {
             recording.no_real_time = true;
             recording.notes.push(

@@ -20,7 +20,11 @@ pub(crate) struct Hints {
     pub(crate) ambiguous: bool,
     /// The plausible readings of the original log have different verdicts.
     pub(crate) undecided: bool,
+    /// Nanoseconds by which rounding can have moved the times.
+    pub(crate) rounding_error: u64,
 }
+
+const ROUNDING_ERROR: &str = "rounding-error";
 
 impl Hints {
     fn flags(&mut self) -> [(&'static str, &mut bool); 6] {
@@ -39,19 +43,26 @@ impl Hints {
         for (name, flag) in hints.flags() {
             *flag = value.get(name) == Some(&Datum::Bool(true));
         }
+        let rounding_error = value.get(ROUNDING_ERROR).and_then(Datum::as_int);
+        hints.rounding_error = rounding_error.and_then(|error| u64::try_from(error).ok()).unwrap_or(0);
         hints
     }
 
     /// The value of the field. Returns `None` if no hint is set.
     pub(crate) fn to_datum(mut self) -> Option<Datum> {
         let set = self.flags().into_iter().filter(|(_, flag)| **flag);
-        let entries: Vec<_> = set.map(|(name, _)| (Datum::keyword(name), Datum::Bool(true))).collect();
+        let mut entries: Vec<_> = set.map(|(name, _)| (Datum::keyword(name), Datum::Bool(true))).collect();
+        if self.rounding_error > 0 {
+            entries.push((Datum::keyword(ROUNDING_ERROR), Datum::Int(self.rounding_error.cast_signed())));
+            entries.sort();
+        }
         (!entries.is_empty()).then_some(Datum::Map(entries))
     }
 
     pub(crate) fn apply(self, recording: &mut Recording) {
         recording.no_real_time |= self.sessions_only;
         recording.reading.tied |= self.tied;
+        recording.reading.rounding_error = recording.reading.rounding_error.max(self.rounding_error);
         recording.reading.nil_reads = self.nil_reads_unknown.then_some(NilReads::Unknown);
         let caveat = "This history was converted from an ambiguous log. Check that log to see the cause.";
         recording.reading.caveat = (self.ambiguous || self.undecided).then(|| caveat.to_owned());

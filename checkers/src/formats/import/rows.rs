@@ -277,6 +277,8 @@ impl Rows {
                 scale: mapping.scale(&fields, &sample, settings.time_unit),
                 has_times: false,
                 previous: None,
+                time_step: None,
+                duration_step: None,
                 user_unit: settings.time_unit,
             },
             audit: Audit::default(),

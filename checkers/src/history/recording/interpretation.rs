@@ -37,6 +37,8 @@ pub struct Reading {
     pub(crate) numbered: bool,
     /// Whether some records share a timestamp, so that their true order is unknown.
     pub(crate) tied: bool,
+    /// Nanoseconds by which rounding can have moved the starts or ends that were computed from durations.
+    pub(crate) rounding_error: u64,
     /// Whether a completion without a process has the index of its invocation.
     pub(crate) paired_by_index: bool,
     /// The meaning of a read of nil in the format from which the history was converted.

@@ -70,6 +70,27 @@ pub(crate) fn schedule(intervals: &mut [Interval]) -> (Vec<u32>, bool) {
     (events.iter().map(|(_, event)| sorted[*event as usize / 2] * 2 + event % 2).collect(), tied)
 }
 
+/// Separates the consecutive operations of a process that overlap by at most the `error` of their rounded times.
+/// The records come in pairs of an invocation and its completion.
+pub(crate) fn remove_rounded_overlaps(records: &mut [Record], error: u64) {
+    let mut numbers = ProcessNumbers::default();
+    let mut last_of_process = Vec::new();
+    let operations = records.as_chunks_mut::<2>().0;
+    for at in 0..operations.len() {
+        let Some(process) = numbers.of(&operations[at][0].process) else { continue };
+        last_of_process.resize(numbers.count as usize, None);
+        let Some(previous) = last_of_process[process as usize].replace(at) else { continue };
+        let times = |at: usize| operations[at][0].time.zip(operations[at][1].time);
+        let Some(((previous_start, previous_end), (start, end))) = times(previous).zip(times(at)) else { continue };
+        if (1..=error).contains(&previous_end.saturating_sub(start)) {
+            let boundary = start.max(previous_start);
+            operations[previous][1].time = Some(boundary);
+            operations[at][0].time = Some(boundary);
+            operations[at][1].time = Some(end.max(boundary));
+        }
+    }
+}
+
 /// Sorts and numbers records that come in pairs of an invocation and its completion.
 ///
 /// Returns whether the order of some records with equal times had to be chosen arbitrarily.

@@ -27,6 +27,18 @@ pub(crate) struct Clock {
     pub(crate) user_unit: Option<TimeUnit>,
     /// The previous time of day, counted from the midnight that starts the first day.
     pub(crate) previous: Option<u64>,
+    /// The largest power of ten that divides every time that was combined with a duration, in nanoseconds.
+    pub(crate) time_step: Option<u64>,
+    /// The largest power of ten that divides every such duration, in nanoseconds.
+    pub(crate) duration_step: Option<u64>,
+}
+
+/// Reduces `step` until it divides `value`. The first step is the `unit` in which the value was written.
+fn refine(step: &mut Option<u64>, value: u64, unit: TimeUnit) {
+    let step = step.get_or_insert(unit.nanoseconds());
+    while !value.is_multiple_of(*step) {
+        *step /= 10;
+    }
 }
 
 /// The time unit in the name of a cell's field.
@@ -185,12 +197,29 @@ impl Clock {
                 "this operation ends before it starts\nhelp: check the fields with `hearsay inspect`",
             ),
             (Some(start), ..) if mapping.has_instants => Ok((start, Some(start))),
-            (Some(start), end, duration) => {
-                Ok((start, end.or(duration.map(|duration| start.saturating_add(duration)))))
+            (Some(start), None, Some(duration)) => {
+                self.note_steps(start, duration, slots, mapping);
+                Ok((start, Some(start.saturating_add(duration))))
             }
-            (None, Some(end), Some(duration)) => Ok((end.saturating_sub(duration), Some(end))),
+            (Some(start), end, _) => Ok((start, end)),
+            (None, Some(end), Some(duration)) => {
+                self.note_steps(end, duration, slots, mapping);
+                Ok((end.saturating_sub(duration), Some(end)))
+            }
             (None, ..) => syntax_error(0, "this operation has no start time\nhelp: add the time, or remove the record"),
         }
+    }
+
+    fn note_steps(&mut self, time: u64, duration: u64, slots: &Slots<'_>, mapping: &Mapping) {
+        let time_unit = if let Some(Scale::Numbers(unit, _)) = self.scale { unit } else { TimeUnit::Seconds };
+        let named_unit = slots.cell(Role::Duration).and_then(|cell| unit_in_field_name(cell, mapping));
+        refine(&mut self.time_step, time, time_unit);
+        refine(&mut self.duration_step, duration, named_unit.or(self.user_unit).unwrap_or(TimeUnit::Milliseconds));
+    }
+
+    /// Returns the nanoseconds by which rounding can have moved a time that was computed from a duration.
+    pub(crate) fn rounding_error(&self) -> u64 {
+        self.time_step.max(self.duration_step).filter(|step| *step > 1).unwrap_or(0)
     }
 
     fn duration(&self, slots: &Slots<'_>, mapping: &Mapping) -> Parsed<Option<u64>> {
