@@ -83,6 +83,11 @@ class T(unittest.TestCase):
     def test_import(self): import absent
     def test_long(self): pathlib.Path('waiting').touch(); threading.Event().wait(600)
     def test_skip(self): self.skipTest('no database')
+    def test_optional(self):
+        with self.subTest(): self.skipTest('no database')
+    def test_rows(self):
+        with self.subTest(): self.skipTest('no database')
+        with self.subTest(): pass
     def test_thread(self): thread = threading.Thread(target=self.fail, args=['lost']); thread.start(); thread.join()
 class Broken(unittest.TestCase):
     def setUp(self): raise OSError('no database')
@@ -94,7 +99,11 @@ fn unittest_reports_its_tests() {
     require!(python);
     let failure = "suite.T.test_bad failed: AssertionError: charged twice";
     expect_results(
-        &[("suite.py", PYTHON_SUITE), ("all.sh", "python3 -m unittest suite -k $1 && false")],
+        &[
+            ("suite.py", PYTHON_SUITE),
+            ("all.sh", "python3 -m unittest suite -k $1 && false"),
+            ("path.sh", "export PYTHONPATH=.\npython3 -m unittest suite -k bad | cat"),
+        ],
         Some(("python3 -m unittest suite -k bad -k long", failure)),
         &[
             ("PYTHONPATH=. python3 -m unittest suite -k good", "1 passed"),
@@ -106,6 +115,7 @@ fn unittest_reports_its_tests() {
             ("python3 -E -m unittest suite -k skip", "error: it reported no test"),
             ("sh all.sh bad", failure),
             ("sh all.sh good", "exited:1"),
+            ("sh path.sh", "error: it reported no test. A script replaces `PYTHONPATH`"),
         ],
     );
 }
@@ -116,12 +126,21 @@ fn pytest_reports_its_tests() {
     let own = "def test_bad(): assert 1 == 2, 'charged twice'\ndef test_fixture(absent): pass\ndef test_exit(): import os; os._exit(0)\n";
     let failure = "own.py::test_bad failed: AssertionError: charged twice";
     expect_results(
-        &[("suite.py", PYTHON_SUITE), ("own.py", own), ("broken.py", "import absent")],
+        &[
+            ("suite.py", PYTHON_SUITE),
+            ("own.py", own),
+            ("broken.py", "import absent"),
+            ("path.sh", "export PYTHONPATH=$(printenv PYTHONPATH | cut -s -d: -f2-)\npython3 -m pytest \"$@\" | cat"),
+        ],
         Some(("python3 -m pytest --maxfail 9 own.py::test_bad suite.py::T::test_long", failure)),
         &[
             ("python3 -m pytest suite.py -k good", "1 passed"),
             ("python3 -m pytest own.py -k bad --junitxml {junit}", failure),
             ("python3 -m pytest suite.py -k skip", "0 passed"),
+            ("python3 -m pytest suite.py -k optional", "0 passed"),
+            ("python3 -m pytest suite.py -k rows", "1 passed"),
+            ("sh path.sh suite.py -k good", "1 passed"),
+            ("sh path.sh own.py -k bad", "own.test_bad failed: AssertionError: charged twice"),
             ("python3 -m pytest suite.py -k thread", "worker-failed:AssertionError: lost"),
             ("python3 -m pytest own.py -k fixture", "error: `own.py::test_fixture`: fixture 'absent' not found"),
             ("python3 -m pytest own.py -k exit", "error: it exited before its tests had finished"),
@@ -169,6 +188,7 @@ fn go_reports_its_tests_and_caches_nothing() {
             ("broken/a_test.go", "package broken\nvar a = b"),
             ("tool/main.go", "package main\nfunc main() {}"),
             ("once.sh", "go test -vet=off -run Once $(go list .)"),
+            ("ci.sh", "go test -vet=off ./broken 2>&1 | tee log"),
         ],
         Some(("go test -vet=off .", failure)),
         &[
@@ -177,6 +197,7 @@ fn go_reports_its_tests_and_caches_nothing() {
             ("go test -vet=off -json -run Bad .", failure),
             ("go test -vet=off -run Skip", "0 passed"),
             ("go test -vet=off ./broken | cat", "error: `shop/broken`: build failed"),
+            ("sh ci.sh", "error: `shop/broken`: build failed"),
             ("go run ./broken", "error: `go run` failed"),
             ("go test -vet=off ./tool", "error: it reported no test"),
             ("go run ./tool", "exited:0"),
@@ -192,13 +213,20 @@ fn cargo_reports_its_tests() {
         #[test] fn long() { std::fs::write("waiting", "").unwrap(); std::thread::park() }
         #[test] #[ignore] fn skip() {}"#;
     expect_results(
-        &[("Cargo.toml", "[package]\nname = 'shop'\nedition = '2021'\n[workspace]"), ("src/main.rs", suite)],
+        &[
+            ("Cargo.toml", "[package]\nname = 'shop'\nedition = '2021'\n[workspace]"),
+            ("src/main.rs", suite),
+            ("Makefile", "test:\n\tcargo test --target-dir target $(NAME) 2>&1 | tail -20\n"),
+        ],
         Some(("cargo test --target-dir target -- --test-threads 1", "bad failed")),
         &[
             ("cargo test --target-dir target good -- --nocapture", "1 passed"),
             ("cargo test --target-dir target -q bad", "bad failed: charged twice"),
             ("cargo test --target-dir target bad -- --nocapture", "bad failed: charged twice"),
             ("cargo test --target-dir target skip", "0 passed"),
+            ("make NAME=good", "1 passed"),
+            ("make NAME=bad", "bad failed: charged twice"),
+            ("make NAME=absent", "0 passed"),
             ("cargo test --manifest-path absent/Cargo.toml", "error: it exited with code 101, but no test failed"),
         ],
     );
@@ -215,10 +243,10 @@ fn maven_reports_its_tests() {
         public class ShopTest { @Test public void good() {} @Test public void bad() { Assert.fail("charged twice"); } }"#;
     let maven = |options| format!("mvn -B -o -Dmaven.repo.local=/usr/share/maven-repo -f shop/pom.xml test {options}");
     expect_results(
-        &[("shop/pom.xml", project), ("shop/src/test/java/ShopTest.java", suite)],
+        &[("shop/pom.xml", project), ("shop/src/test/java/ShopTest.java", suite), ("ci.sh", &maven("| tee log"))],
         None,
         &[
-            (&maven(""), "ShopTest.bad failed: charged twice"),
+            ("sh ci.sh", "ShopTest.bad failed: charged twice"),
             (&maven("-Dtest=ShopTest#good"), "1 passed"),
             (&maven("-DskipTests"), "error: it reported no test"),
         ],
@@ -246,7 +274,7 @@ fn jest_reports_its_tests() {
     if !skip::require_tool("jest", "jest") {
         return;
     }
-    let manifest = r#"{"scripts": {"test": "jest"}, "jest": {"testTimeout": 600000, "cacheDirectory": "cache"}}"#;
+    let manifest = r#"{"scripts": {"test": "NODE_OPTIONS=--no-warnings jest"}, "jest": {"testTimeout": 600000, "cacheDirectory": "cache"}}"#;
     let failure = "suite.test.js > bad failed: Error: charged twice";
     expect_results(
         &[("package.json", manifest), ("suite.test.js", JS_SUITE), ("broken.test.js", "require('absent')")],
@@ -330,6 +358,7 @@ fn node_reports_its_tests() {
             ("suite.js", &suite),
             ("broken.js", "require('absent')"),
             ("empty.js", ""),
+            ("group.js", "require('node:test')('a', (t) => t.test('b', { skip: !process.env.ALL }))"),
             ("a.js", "setTimeout(() => {}, 6e5)"),
         ],
         // Node.js holds back the results of the second file until the first has ended.
@@ -338,6 +367,8 @@ fn node_reports_its_tests() {
             ("node --test --test-name-pattern=good suite.js", "1 passed"),
             ("node --test --test-name-pattern=bad --test-reporter=tap suite.js", failure),
             ("node --test --test-name-pattern=pays suite.js", "error: `suite.js > fixture > pays`"),
+            ("node --test group.js", "0 passed"),
+            ("ALL=1 node --test group.js", "1 passed"),
             ("node --test empty.js", "error: it reported no test"),
             ("node --test broken.js", "error: `broken.js`: Error: Cannot find module"),
             ("node broken.js", "error: Error: Cannot find module"),
@@ -387,7 +418,7 @@ fn k6_reports_thresholds_and_checks() {
         return;
     }
     let script = "import { check, sleep } from 'k6';
-        export const options = { noUsageReport: true, thresholds: __ENV.LIMIT ? { checks: ['rate==1'] } : {} };
+        export const options = { noUsageReport: true, thresholds: __ENV.LIMIT ? { [__ENV.LIMIT]: ['rate==1'] } : {} };
         export default () => { check(0, { 'pays once': () => !__ENV.BAD }); console.log('ran'); sleep(0.1); if (__ENV.THROW) absent() }; // the case itself: an iteration takes time";
     expect_results(
         &[("a.js", script)],
@@ -396,9 +427,10 @@ fn k6_reports_thresholds_and_checks() {
             "1 passed",
         )),
         &[
-            ("LIMIT=1 k6 run --summary-export own.json a.js", "1 passed"),
+            ("LIMIT=checks k6 run --summary-export own.json a.js", "1 passed"),
             ("BAD=1 k6 run a.js", "pays once failed"),
-            ("BAD=1 LIMIT=1 k6 run a.js", "checks: rate==1 failed"),
+            ("BAD=1 LIMIT=checks k6 run a.js", "checks: rate==1 failed"),
+            ("BAD=1 LIMIT='checks{kind:status}' k6 run a.js", "checks without a threshold failed"),
             ("THROW=1 k6 run a.js", "error: `iteration`"),
             ("k6 run ./absent.js", "error"),
         ],

@@ -23,7 +23,7 @@ const EXPANSIONS_MAX: usize = 200;
 pub(super) struct Invocation {
     pub(super) program: String,
     /// The program as the command spells it.
-    path: String,
+    pub(super) path: String,
     pub(super) arguments: Vec<String>,
     pub(super) directory: PathBuf,
 }
@@ -110,7 +110,7 @@ impl Invocation {
     }
 }
 
-/// Returns the commands that `words` run in `directory`. Script files are not examined.
+/// Returns the commands that `words` run in `directory`. `scripts.rs` examines the files that they run.
 pub(super) fn invocations(words: &[String], directory: &Path) -> Vec<Invocation> {
     let mut found = Vec::new();
     let mut pending = vec![(words.to_vec(), directory.to_owned())];
@@ -171,14 +171,15 @@ fn skip_options<'a>(mut arguments: &'a [String], directory: &mut PathBuf) -> &'a
 }
 
 /// Splits a line of shell code into its commands, each with its directory.
-fn shell_commands(script: &str, mut directory: PathBuf) -> Vec<(Vec<String>, PathBuf)> {
+pub(super) fn shell_commands(script: &str, mut directory: PathBuf) -> Vec<(Vec<String>, PathBuf)> {
     let spaced = script.replace("\\\n", "").replace('\n', "\n;").replace([';', '|', '&'], " ; ");
     let words = shlex::split(&spaced).unwrap_or_default();
     let mut commands = Vec::new();
     for command in words.split(|word| word == ";") {
         match command {
             [] => {}
-            [program, target] if program == "cd" => directory.push(target),
+            // A computed directory is usually that of the script or the project.
+            [program, target] if program == "cd" => directory.extend((!target.contains(['$', '`'])).then_some(target)),
             _ => commands.push((command.to_vec(), directory.clone())),
         }
     }

@@ -19,6 +19,9 @@ const JAVA_FIXTURE_FRAMES: [&str; 4] =
 /// Parts of the class names of failed assertions.
 const JAVA_ASSERTIONS: [&str; 3] = ["Assert", "ComparisonFailure", "MultipleFailuresError"];
 
+/// The name of the test that stands for the checks of k6 that no threshold covers.
+const UNCOVERED_CHECKS: &str = "checks without a threshold";
+
 /// Reads a JUnit document. Dialects differ in their attributes, so only the test cases are read.
 pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<()> {
     let mut reader = Reader::from_str(text);
@@ -126,10 +129,15 @@ pub(super) fn read_k6(summary: &Value, log: &str, is_check: bool, events: &mut E
     let mut has_threshold_on_checks = false;
     for (metric, values) in entries(&summary["metrics"]) {
         for (threshold, is_crossed) in entries(&values["thresholds"]) {
-            has_threshold_on_checks |= metric.split('{').next() == Some("checks");
+            let is_of_checks = metric.split('{').next() == Some("checks");
+            has_threshold_on_checks |= is_of_checks;
             let numbers = entries(values).filter(|(_, value)| value.is_number());
             let numbers = Vec::from_iter(numbers.map(|(name, value)| format!("{name}={value}"))).join(", ");
-            let kind = if *is_crossed == true { Kind::Failed } else { Kind::Passed };
+            let kind = match *is_crossed == true {
+                true => Kind::Failed,
+                false if is_of_checks && values["passes"] == 0 && values["fails"] == 0 => Kind::Skipped,
+                false => Kind::Passed,
+            };
             events.add(kind, &format!("{metric}: {threshold}"), &format!("the threshold was crossed ({numbers})"));
         }
     }
@@ -150,6 +158,18 @@ pub(super) fn read_k6(summary: &Value, log: &str, is_check: bool, events: &mut E
                 fails => failures.push((name.as_str(), fails, "Add a threshold on `checks` to decide the result")),
             }
         }
+    }
+
+    // A threshold such as `checks{kind:status}` covers only the checks with its tags.
+    let fails_of = |values: &Value| values["fails"].as_u64().unwrap_or(0);
+    let with_threshold = entries(&summary["metrics"]).filter(|(metric, values)| {
+        metric.split('{').next() == Some("checks") && entries(&values["thresholds"]).next().is_some()
+    });
+    let covered: u64 = with_threshold.map(|(_, values)| fails_of(values)).sum();
+    match fails_of(&summary["metrics"]["checks"]).saturating_sub(covered) {
+        fails if fails == 0 || !has_threshold_on_checks => {}
+        fails if is_check => events.add(Kind::Failed, UNCOVERED_CHECKS, &format!("{fails} evaluations were false")),
+        fails => failures.push((UNCOVERED_CHECKS, fails, "Add a threshold on `checks` to decide the result")),
     }
 
     // The summary omits the exceptions that ended iterations. k6 marks their records in its log.

@@ -122,7 +122,8 @@ impl Ended<'_> {
         }
 
         // A script can go on after its tests, and a load generator can choose its exit code.
-        let has_own_code = events.has(Kind::RequestPassed) || (runners.is_empty() && events.has(Kind::Passed));
+        let is_script = runners.iter().all(|runner| runner.is_in_script);
+        let has_own_code = events.has(Kind::RequestPassed) || (is_script && events.has(Kind::Passed));
         let is_silent = !events.has(Kind::Suite) && !events.has(Kind::Load);
         let key = self.results_key();
         if code != 0 {
@@ -135,7 +136,8 @@ impl Ended<'_> {
             Some("SIGTERM ended it before it reported a test. Set `stop: wait` or `repeat: true`".to_owned())
         } else if is_silent {
             Some(format!(
-                "it reported no test, as a cached build does. If it did run tests, name the source of its results in `{key}`"
+                "it reported no test, as a cached build does. If it did run tests, name the source of its results in \
+                 `{key}`. If it needs none, set `{key}: exit-code`"
             ))
         } else {
             (events.has(Kind::RequestFailed) && !events.has(Kind::RequestPassed))

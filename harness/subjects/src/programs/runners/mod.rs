@@ -3,6 +3,7 @@
 //! ```text
 //! table.rs      the known runners: their options, their reports and their response to SIGTERM
 //! commands.rs   finds the runner in a command
+//! scripts.rs    finds the commands in a shell script or a makefile
 //! hooks/        the files that runtimes and runners load in order to report their results
 //! streams.rs, documents.rs, summaries.rs  convert the other reports to events
 //! deno.rs, failures.rs  separate the failed tests in those reports from the errors of fixtures
@@ -15,6 +16,7 @@ mod documents;
 mod ending;
 mod events;
 mod failures;
+mod scripts;
 mod streams;
 mod summaries;
 mod table;
@@ -36,6 +38,7 @@ use commands::{Invocation, invocations};
 pub(super) use ending::Ended;
 pub(super) use events::without_colors;
 use events::{Events, Kind};
+use scripts::{Scripts, shell_script};
 use table::{HOOK_OPTIONS, OnSignal, Report, Runner, runners};
 
 const HOOKS: [(&str, &str); 15] = [
@@ -55,11 +58,12 @@ const HOOKS: [(&str, &str); 15] = [
     ("go-exec.sh", include_str!("hooks/go-exec.sh")),
     ("init.gradle", include_str!("hooks/init.gradle")),
 ];
+/// The name of the JUnit file that replaces the Python hook. It sorts after the events of the hook.
+const PYTEST_REPORT: &str = "pytest.xml";
 const K6_SUMMARY: &str = "K6_SUMMARY_EXPORT";
 /// The depth to which the modules of a project are searched.
 const MODULE_DEPTH_MAX: usize = 4;
 const REPORT_BYTES_MAX: u64 = 1 << 30;
-const SCRIPT_BYTES_MAX: u64 = 64 << 10;
 
 /// The reason why a report cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -95,6 +99,7 @@ pub(super) struct Directories<'a> {
 pub(super) struct Collector<'a> {
     directories: Directories<'a>,
     commands: Vec<Invocation>,
+    scripts: Scripts,
     /// The runners that must report results.
     runners: Vec<Runner>,
     /// The runners that need not report, because they may not run or a JUnit file replaces them. Their own
@@ -121,6 +126,7 @@ impl<'a> Collector<'a> {
     ) -> io::Result<Self> {
         fs::create_dir_all(&directories.results)?;
         let commands = invocations(words, directories.working);
+        let scripts = if is_in_image { Scripts::default() } else { Scripts::behind(&commands) };
         let paths = words.iter().flat_map(|word| word.split([' ', ';'])).map(|word| directories.working.join(word));
         let code = Vec::from_iter(words.iter().cloned().chain(paths.filter_map(|path| shell_script(&path)))).join("\n");
         let optional = Vec::from_iter(runners().into_iter().filter(|runner| {
@@ -134,11 +140,14 @@ impl<'a> Collector<'a> {
                 _ => false,
             }
         }));
-        let runners = Vec::from_iter(runners().into_iter().filter(|runner| match source {
+        let runners = Vec::from_iter(runners().into_iter().filter_map(|runner| match source {
             // The build directories of an image are not visible here.
-            ResultSource::Auto if is_in_image && matches!(runner.report, Report::BuildFiles(_)) => false,
-            ResultSource::Auto => commands.iter().any(|command| command.runs(runner)),
-            named => discriminant(named) == discriminant(&runner.source),
+            ResultSource::Auto if is_in_image && matches!(runner.report, Report::BuildFiles(_)) => None,
+            ResultSource::Auto if commands.iter().any(|command| command.runs(&runner)) => Some(runner),
+            // The wrapper of Deno reports its own start.
+            ResultSource::Auto if matches!(runner.report, Report::Deno) => None,
+            ResultSource::Auto => scripts.commands.iter().any(|it| it.runs(&runner)).then(|| runner.in_script()),
+            named => (discriminant(named) == discriminant(&runner.source)).then_some(runner),
         }));
 
         let id = format!("hearsay{}", UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos());
@@ -151,7 +160,8 @@ impl<'a> Collector<'a> {
         for runner in &runners {
             let Report::BuildFiles(pattern) = runner.report else { continue };
             let pattern = pattern.replace("{id}", &id);
-            for project in commands.iter().map(Invocation::project) {
+            let builds = scripts.commands.iter().filter(|command| command.runs(runner));
+            for project in commands.iter().chain(builds).map(Invocation::project) {
                 let at_depth = |depth| format!("{}/{}{pattern}", literal(&project), "*/".repeat(depth));
                 patterns.extend((0..=MODULE_DEPTH_MAX).map(at_depth));
             }
@@ -161,6 +171,7 @@ impl<'a> Collector<'a> {
         Ok(Collector {
             directories,
             commands,
+            scripts,
             runners,
             optional,
             id,
@@ -187,7 +198,7 @@ impl<'a> Collector<'a> {
         let value_of =
             |name: &str| environment.get(name).cloned().or_else(|| inherited(name)).filter(|it| !it.is_empty());
         let own_summary =
-            self.commands.iter().find_map(|it| Some(it.directory.join(it.values("--summary-export").next()?)));
+            self.all_commands().find_map(|it| Some(it.directory.join(it.values("--summary-export").next()?)));
         if let Some(path) = own_summary.or_else(|| Some(self.directories.working.join(value_of(K6_SUMMARY)?))) {
             self.k6_summary = path;
         }
@@ -198,7 +209,8 @@ impl<'a> Collector<'a> {
         let init_script = format!("--init-script={}/init.gradle", self.directories.hooks.display());
         let builds = self.commands.iter().filter(|it| it.is_gradle());
         let inserted = Vec::from_iter(builds.map(|build| build.insert_option(words, &init_script)));
-        self.may_reuse_results = inserted.contains(&false) || (inserted.is_empty() && self.code.contains("gradle"));
+        self.may_reuse_results = inserted.contains(&false)
+            || (inserted.is_empty() && (self.code.contains("gradle") || self.scripts.code.contains("gradle")));
 
         let configured = || self.runners.iter().chain(&self.optional);
         if let Some(deno) = configured().find(|runner| matches!(runner.report, Report::Deno)) {
@@ -212,6 +224,15 @@ impl<'a> Collector<'a> {
         ];
         variables
             .extend(self.runners.iter().filter_map(|it| it.variable).map(|(name, value)| (name, value.to_owned())));
+        // pytest can still report if a script removes the hook. A second command would overwrite that report.
+        let pytest = self.runners.iter().find(|runner| runner.source == ResultSource::Pytest);
+        if self.scripts.replace("PYTHONPATH")
+            && pytest.is_some_and(|pytest| self.all_commands().filter(|it| it.runs(pytest)).count() == 1)
+        {
+            let report = self.directories.results.join(PYTEST_REPORT);
+            let earlier = value_of("PYTEST_ADDOPTS").unwrap_or_default();
+            variables.push(("PYTEST_ADDOPTS", format!("--junitxml={} {earlier}", report.display())));
+        }
         for (name, options) in HOOK_OPTIONS.into_iter().chain(configured().filter_map(|runner| runner.options)) {
             // The permission model of Node.js refuses to load the hook.
             if name == "NODE_OPTIONS"
@@ -283,6 +304,17 @@ impl<'a> Collector<'a> {
         for runner in &self.runners {
             self.read_output(runner, ended, &mut events);
         }
+        if !self.runners.is_empty()
+            && !events.has(Kind::Suite)
+            && !events.has(Kind::Load)
+            && let Some((name, _)) = HOOK_OPTIONS.iter().find(|(name, _)| self.scripts.replace(name))
+        {
+            let reason = format!(
+                "it reported no test. A script replaces `{name}`, which loads Hearsay's hook, so add `${name}` to the \
+                 new value"
+            );
+            events.add(Kind::Error, "", &reason);
+        }
 
         if let [command] = &self.commands[..]
             && let Some(ending) = ended.behind_build_tool(command)
@@ -303,7 +335,7 @@ impl<'a> Collector<'a> {
             Report::Deno => deno::read_uncaught_errors(ended.output, events),
             Report::Summary(format) => {
                 let program = runner.programs[0];
-                let commands = self.commands.iter().filter(|command| command.runs(runner));
+                let commands = self.all_commands().filter(|command| command.runs(runner));
                 let queries = commands.clone().filter(|command| command.arguments == ["--version"]).count();
                 let output = format.without_banners(ended.output, queries);
                 if !format.read(program, commands.count() - queries, &output, events) {
@@ -321,6 +353,7 @@ impl<'a> Collector<'a> {
             _ if path == self.k6_summary => {
                 documents::read_k6(&serde_json::from_str(&text()?)?, ended.output, ended.is_check, events)
             }
+            _ if name == PYTEST_REPORT && events.has(Kind::Suite) => {}
             ["xml", ..] => documents::read_junit(&text()?.replace(&format!("({})", self.id), ""), events)?,
             ["go", _process, package] => {
                 let status = fs::read_to_string(path.with_extension("status")).unwrap_or_default();
@@ -335,6 +368,10 @@ impl<'a> Collector<'a> {
             _ => {}
         }
         Ok(())
+    }
+
+    fn all_commands(&self) -> impl Iterator<Item = &Invocation> + Clone {
+        self.commands.iter().chain(&self.scripts.commands)
     }
 
     fn junit_files(&self) -> Vec<PathBuf> {
@@ -371,12 +408,6 @@ fn stored_go_flags(value_of: &impl Fn(&str) -> Option<String>) -> Option<String>
     let directory = value_of("XDG_CONFIG_HOME").or_else(|| Some(value_of("HOME")? + "/.config"));
     let settings = fs::read_to_string(value_of("GOENV").or_else(|| Some(directory? + "/go/env"))?).ok()?;
     settings.lines().find_map(|line| line.strip_prefix("GOFLAGS=")).map(str::to_owned)
-}
-
-fn shell_script(path: &Path) -> Option<String> {
-    let text = read_text(path, SCRIPT_BYTES_MAX).ok()?;
-    let has_shell = text.starts_with("#!") && text.lines().next()?.contains("sh");
-    (has_shell || path.extension()? == "sh").then_some(text)
 }
 
 fn read_text(path: &Path, bytes_max: u64) -> io::Result<String> {

@@ -48,6 +48,16 @@ pub(super) struct Runner {
     pub(super) variable: Option<(&'static str, &'static str)>,
     pub(super) report: Report,
     pub(super) on_signal: OnSignal,
+    /// Whether a script starts the runner. The script can go on after the tests, and has its own exit code.
+    pub(super) is_in_script: bool,
+}
+
+impl Runner {
+    /// Returns this runner as a part of a script. Hearsay stops a script with SIGTERM, because it may be a loop.
+    pub(super) fn in_script(self) -> Runner {
+        let on_signal = if self.on_signal == OnSignal::LosesResults { OnSignal::Dies } else { self.on_signal };
+        Runner { on_signal, is_in_script: true, ..self }
+    }
 }
 
 /// The options that every program gets, so that a runner also reports from inside a script.
@@ -59,7 +69,16 @@ pub(super) const HOOK_OPTIONS: [(&str, &str); 4] = [
 ];
 
 const fn runner(source: ResultSource, programs: &'static [&'static str], actions: &'static [&'static str]) -> Runner {
-    Runner { source, programs, actions, options: None, variable: None, report: Report::Hook, on_signal: OnSignal::Dies }
+    Runner {
+        source,
+        programs,
+        actions,
+        options: None,
+        variable: None,
+        report: Report::Hook,
+        on_signal: OnSignal::Dies,
+        is_in_script: false,
+    }
 }
 
 pub(super) fn runners() -> [Runner; 24] {

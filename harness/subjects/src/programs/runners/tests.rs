@@ -48,6 +48,38 @@ fn the_command_selects_a_runner_through_its_wrappers() {
 }
 
 #[test]
+fn a_script_or_a_makefile_selects_the_runners_that_it_always_starts() {
+    use ResultSource::{Cargo, Go, Maven, Pytest};
+    let directory = tempfile::tempdir().unwrap();
+    let makefile = "A := b\n.PHONY: all\nall: unit\nunit:\n\t@cd a && \\\n\tgo test\nci:\n\t./ci.sh\n\
+                    ifdef B\n\tpytest\nendif\nloop: loop\n\t$(MAKE) loop\nlint:\n\tcargo clippy\n";
+    for (name, text) in [
+        ("Makefile", makefile),
+        ("ci.sh", "#!/bin/sh\n# Don't run pytest.\ncd \"$(dirname \"$0\")\"\ncargo test 2>&1 | tail\n"),
+        ("loop", "#!/bin/bash\nlog() { echo \"$1\"; }\nif true; then log a; fi\nwhile true; do mvn test; done\n"),
+        ("branches.sh", "f() {\npytest\n}\ncase $1 in\na)\npytest;;\nesac\nif false; then\npytest\nfi\ngo test -c\n"),
+        ("plain", "python3 -m pytest"),
+    ] {
+        fs::write(directory.path().join(name), text).unwrap();
+    }
+
+    for (command, expected) in [
+        ("make", Some(Go)),
+        ("make -s A=c unit", Some(Go)),
+        ("make ci", Some(Cargo)),
+        ("make lint loop", None),
+        ("./loop", Some(Maven)),
+        ("bash -e branches.sh", None),
+        ("sh plain", Some(Pytest)),
+        ("cat ci.sh", None),
+    ] {
+        let commands = Scripts::behind(&invocations(&words(command), directory.path())).commands;
+        let runner = runners().into_iter().find(|runner| commands.iter().any(|command| command.runs(runner)));
+        assert_eq!(runner.map(|runner| runner.source), expected, "{command}");
+    }
+}
+
+#[test]
 fn a_command_that_sets_a_variable_keeps_the_hook() {
     for (command, expected) in [
         ("env A=x run", "env 'A=-h x' run"),

@@ -11,6 +11,8 @@ let hasFailure = false;
 const path = [];
 /** @type {Map<string, string>} The full name of each test that has started. */
 const names = new Map();
+/** @type {Set<string>} The full names of the tests with subtests. Such a test passes even if it skips all of them. */
+const parents = new Set();
 
 /** @type {(bytes: Uint8Array) => {failureType?: string, message?: string}} */
 function decodeError(bytes) {
@@ -29,6 +31,7 @@ function observe(type, { name, line, nesting, skip, todo, details }) {
   if (type === "test:dequeue") {
     path.splice(nesting, Infinity, name);
     names.set(id, path.join(" > "));
+    parents.add(path.slice(0, -1).join(" > "));
   }
   const test = `${file} > ${names.get(id) ?? name}`;
   const isTest = details?.type !== "suite";
@@ -43,7 +46,7 @@ function observe(type, { name, line, nesting, skip, todo, details }) {
     const isFailure = isTest && !["hookFailed", "cancelledByParent", "testAborted"].includes(failureType);
     if (failureType !== "subtestsFailed") report(isFailure ? "failed" : "error", test, message);
     hasFailure = true;
-  } else if (isTest) {
+  } else if (isTest && !parents.has(names.get(id) ?? name)) {
     report("passed", test);
   }
 }

@@ -51,8 +51,12 @@ if (isPackageManager) {
   /** @type {any} */
   const prototype = require("child_process").ChildProcess.prototype;
   const spawn = prototype.spawn;
-  prototype.spawn = function (/** @type {{envPairs?: string[]}} */ options) {
+  prototype.spawn = function (/** @type {{args?: string[], envPairs?: string[]}} */ options) {
     hasChild = true;
+    // A script of the package must not remove this hook.
+    const keepHook = (/** @type {string} */ word) =>
+      /\$\{?NODE_OPTIONS/.test(word) ? word : word.replace(/\bNODE_OPTIONS=/g, `$&--require=${__filename}\\ `);
+    options.args = options.args?.map((word, index, all) => (all[index - 1] === "-c" ? keepHook(word) : word));
     // The wrapper of Deno must also precede `node_modules/.bin`.
     if (process.env.PATH?.includes(`${__dirname}/bin`)) {
       options.envPairs = options.envPairs?.map((pair) => pair.replace(/^PATH=/, `PATH=${__dirname}/bin:`));

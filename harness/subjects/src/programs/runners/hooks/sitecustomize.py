@@ -182,6 +182,8 @@ class PytestPlugin:
             is_failure = find_assertion(error) or (result.when == "call" and not isinstance(error, BROKEN))
             details = [line[1:].strip() for line in result.longreprtext.splitlines() if line.startswith("E ")]
             report("failed" if is_failure else "error", result.nodeid, "\n".join(details) or result.longreprtext.rpartition("\n")[2])
+        elif result.passed and not hasattr(result, "context") and ("skipped", result.nodeid) in reported:
+            pass  # A test passes even if it skips all its subtests. A subtest has a context and reports its own pass.
         elif result.skipped or (result.passed and result.when == "call"):
             report(result.outcome, result.nodeid)
 
