@@ -11,6 +11,7 @@ from typing import Any
 
 entries: dict[str, list[Any]] = {}
 lock = threading.Lock()
+cached: set[str] = set()
 
 
 def call(host: str, request: dict[str, Any]) -> Any:
@@ -28,6 +29,10 @@ class Handler(socketserver.StreamRequestHandler):
                 reply = dict(entries)
             elif flaw == "forgets" and request["key"].startswith("hearsay-0"):
                 pass
+            elif flaw == "fills-up" and request["key"].startswith("hearsay-0") and request["key"] > "hearsay-0000000":
+                pass
+            elif flaw == "cold" and request["op"] == "read" and request["key"] == "hearsay-0000123" and not cached:
+                cached.add(request["key"])
             elif flaw == "refuses" and is_refill and len(entries) < 200:
                 reply = {"fail": "refilling"}
             elif request["op"] in ("write", "delete"):

@@ -94,6 +94,35 @@ fn a_client_that_does_not_store_the_keys_is_not_blamed_on_the_system() {
 }
 
 #[test]
+fn a_store_that_acknowledges_and_drops_most_keys_has_lost_them() {
+    require!(python);
+
+    run(&store("fills-up", "changes: 0", WIPE), "run campaign.yaml --seed 1").expect_code(1).expect_output("Lost keys");
+}
+
+#[test]
+fn a_later_read_does_not_excuse_a_wrong_read_of_a_linearizable_store() {
+    require!(python);
+
+    for (flaw, code, text) in [("none", 0, "200 preloaded keys"), ("cold", 1, "hearsay-0000123 is missing")] {
+        let place = store(flaw, "", WIPE);
+        let campaign = "campaign: cold\nsubject: subject.yaml\ncluster: {nodes: 1}\npreload: {keys: 200, clients: 2}\n\
+                        workload: {register: {keys: 2, clients: 2, rate: 40, client_timeout: 5s}}\n\
+                        phases: {warmup: 1s}\nexpect: {linearizable: holds}\n";
+        place.file("campaign.yaml", campaign);
+        run(&place, "run campaign.yaml --seed 1").expect_code(code).expect_output(text);
+    }
+}
+
+#[test]
+fn a_clock_fault_excuses_only_the_changes_within_its_offset() {
+    require!(python);
+
+    let place = store("ignores-changes", "changes: 20", "clock: {nodes: one, offset: 20ms, for: 500ms}");
+    run(&place, "run campaign.yaml --seed 1").expect_code(1).expect_output("Stale keys");
+}
+
+#[test]
 fn real_nodes_keep_their_keys_under_both_policies() {
     let place = TestDirectory::new();
     let campaign = format!(

@@ -237,7 +237,7 @@ impl Search {
         let episode_ms = (self.counts.episodes_ms + 3_000) / (self.counts.episodes + 1);
         let factor = if self.campaign.preload.is_some_and(|preload| preload.keys > 0) { PRELOAD_FACTOR } else { 1 };
         let count = (factor * RUN_MS).min(remaining_ms) / episode_ms.max(1);
-        let count = count.clamp(factor * EPISODES.0, factor * EPISODES.1);
+        let count = count.clamp(EPISODES.0, factor * EPISODES.1);
         let pairs = self.chooser().choose(count as usize, &self.in_flight, &mut rng);
 
         // Surveys alternate with other runs at first, so that even a short search tries some sites.

@@ -1,6 +1,7 @@
 //! The value that each preloaded key must have.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use hearsay_workloads::stream;
 use rand::Rng;
@@ -18,6 +19,12 @@ pub(super) struct Change {
     pub(super) is_required: bool,
     /// The time of the request, in nanoseconds since the start of the workload.
     pub(super) time: u64,
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} at {:.1} s", if self.is_delete { "delete" } else { "overwrite" }, self.time as f64 / 1e9)
+    }
 }
 
 /// The preloaded keys, by index.

@@ -23,6 +23,7 @@ use std::cell::RefCell;
 
 use hearsay_core::NodeId;
 use hearsay_plan::internal::{Plan, Preload};
+use hearsay_plan::subject::WriteOrder;
 
 use crate::client::ClientSettings;
 use crate::client::preload::{NodeClient, PreloadClient};
@@ -31,6 +32,7 @@ use crate::environment::Environment;
 use crate::facts::PreloadFacts;
 use crate::schedule::load::Load;
 use data::Data;
+use survey::Survey;
 pub(crate) use writes::FillError;
 
 /// The preload of a run in progress.
@@ -41,6 +43,8 @@ pub(crate) struct Preloader<'a> {
     environment: &'a dyn Environment,
     probe: &'a ClusterProbe<'a>,
     data: RefCell<Data>,
+    /// The wrong results of ordinary reads that the subject's promises forbid, even if later reads are right.
+    wrong_reads: RefCell<Survey>,
     facts: RefCell<PreloadFacts>,
 }
 
@@ -50,8 +54,18 @@ impl<'a> Preloader<'a> {
         let settings = plan.preload.filter(|preload| preload.keys > 0)?;
         let value_bytes = settings.value_bytes as usize;
         let client_settings = ClientSettings { value_bytes, ..Load::from_plan(plan).settings() };
-        let data = RefCell::new(Data::new(plan.seed, plan.subject.is_some()));
-        Some(Preloader { plan, settings, client_settings, environment, probe, data, facts: RefCell::default() })
+        let allows_siblings = plan.subject.as_ref().is_some_and(|it| it.write_order() != WriteOrder::RealTime);
+        let data = Data::new(plan.seed, allows_siblings);
+        Some(Preloader {
+            plan,
+            settings,
+            client_settings,
+            environment,
+            probe,
+            wrong_reads: RefCell::new(Survey::new(&data, false)),
+            data: RefCell::new(data),
+            facts: RefCell::default(),
+        })
     }
 
     /// Records that a fault began while a node was copying data.
@@ -77,6 +91,16 @@ impl<'a> Preloader<'a> {
 
     fn is_eventual(&self) -> bool {
         self.plan.subject.is_some() && !Preload::is_strict(&self.plan.expect)
+    }
+
+    /// Records the result of an ordinary read, if the subject promises that such reads are never stale.
+    fn note_read(&self, index: u32, node: NodeId, values: &[u64]) {
+        // The promises of a lock or a queue do not cover the registers next to it.
+        let workload = &self.plan.workload;
+        let is_covered = matches!(workload.name(), "register" | "cas") || Preload::follows(workload);
+        if self.plan.subject.is_some() && !self.is_eventual() && is_covered {
+            self.wrong_reads.borrow_mut().examine_alone(&self.data.borrow(), index, node, values);
+        }
     }
 
     pub(crate) fn client(&self) -> Box<dyn PreloadClient + 'a> {

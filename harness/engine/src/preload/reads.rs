@@ -30,11 +30,12 @@ impl Preloader<'_> {
     /// Performs the final check.
     pub(crate) async fn check(&self) {
         self.environment.phase("checking the preloaded keys", None);
-        let check = if self.plan.subject.is_some() {
+        let mut check = if self.plan.subject.is_some() {
             self.read_until_right(&self.servers(), self.checked_keys()).await.finish()
         } else {
             self.in_rounds(async || self.scan_all().await).await.finish()
         };
+        self.wrong_reads.borrow().add_to(&mut check);
         self.facts.borrow_mut().check = Some(check);
     }
 
@@ -51,7 +52,9 @@ impl Preloader<'_> {
         keys.sort_unstable();
         keys.dedup();
         let survey = self.read_until_right(&self.servers(), keys).await;
-        if survey.answers.iter().any(|answers| answers.has_right) {
+        let has_right = |survey: &Survey| survey.answers.iter().any(|answers| answers.has_right);
+        // One right answer shows that the client works. The final check then reports the other keys as lost.
+        if has_right(&survey) || has_right(&self.read_round(&self.servers(), &self.checked_keys()).await) {
             return Ok(());
         }
         let examples = survey.check.findings.into_values().flat_map(|findings| findings.examples);
@@ -190,7 +193,12 @@ impl Preloader<'_> {
         while let [index, rest @ ..] = keys {
             match client.send(node, Preload::key(*index), Access::Inspect).await {
                 Ok(held) => {
-                    held.inspect(|values| survey.borrow_mut().examine(&self.data.borrow(), *index, node, values));
+                    if let Some(values) = held {
+                        survey.borrow_mut().examine(&self.data.borrow(), *index, node, &values);
+                        if !client.reads_locally() {
+                            self.note_read(*index, node, &values);
+                        }
+                    }
                     count_read();
                     failures = 0;
                     keys = rest;

@@ -7,7 +7,7 @@ use hearsay_plan::internal::Preload;
 
 use super::data::Data;
 use crate::client::FOREIGN_VALUE;
-use crate::facts::{Defect, PreloadCheck};
+use crate::facts::{Defect, Findings, PreloadCheck};
 
 /// The number of copies with one defect that are described.
 const EXAMPLES_MAX: usize = 5;
@@ -38,39 +38,45 @@ impl Survey {
         }
     }
 
-    /// Examines the values that a replica has for a key.
+    /// Examines the values that a replica has for a key, and compares them with those of the earlier replicas.
     pub(super) fn examine(&mut self, data: &Data, index: u32, node: NodeId, values: &[u64]) {
-        let first = data.first_value(index);
-        let change = data.changes.get(&index);
-        let second = change.and_then(|change| data.changed_value(index, change.is_delete));
-        if let Some(&value) = values.iter().find(|value| **value != first && Some(**value) != second) {
-            return self.report(Defect::Unwritten, index, node, || match value {
-                FOREIGN_VALUE => "has a corrupt value".to_owned(),
-                _ => format!("has {value}, which no successful write gave it; its preloaded value is {first}"),
-            });
-        }
-        if values.is_empty() && !change.is_some_and(|change| change.is_delete) {
-            return self.report(Defect::Lost, index, node, || format!("is missing; its preloaded value is {first}"));
-        }
-
-        if let Some(change) = change {
-            let is_changed =
-                !values.contains(&first) || (data.allows_siblings && second.is_some_and(|it| values.contains(&it)));
-            let name = if change.is_delete { "delete" } else { "overwrite" };
-            let seconds = change.time as f64 / 1e9;
-            if change.is_required && !is_changed {
-                let defect = if change.is_delete { Defect::Resurrected } else { Defect::Stale };
-                let describe = || format!("has its preloaded value despite an acknowledged {name} at {seconds:.1} s");
-                return self.report(defect, index, node, describe);
-            }
+        let Some(is_changed) = self.examine_alone(data, index, node, values) else { return };
+        if let Some(change) = data.changes.get(&index) {
             let (other, is_other_changed) = *self.first_copies.entry(index).or_insert((node, is_changed));
             if is_changed != is_other_changed {
                 let verb = if is_changed { "has" } else { "lacks" };
-                let describe = || format!("{verb} the {name} at {seconds:.1} s, unlike {other}");
+                let describe = || format!("{verb} the {change}, unlike {other}");
                 return self.report(Defect::ReplicasDiffer, index, node, describe);
             }
         }
         self.answers[index as usize].has_right = true;
+    }
+
+    /// Examines one copy of a key. Returns whether it has the key's change, or `None` if it is wrong.
+    pub(super) fn examine_alone(&mut self, data: &Data, index: u32, node: NodeId, values: &[u64]) -> Option<bool> {
+        let first = data.first_value(index);
+        let change = data.changes.get(&index);
+        let second = change.and_then(|change| data.changed_value(index, change.is_delete));
+        if let Some(&value) = values.iter().find(|value| **value != first && Some(**value) != second) {
+            self.report(Defect::Unwritten, index, node, || match value {
+                FOREIGN_VALUE => "has a corrupt value".to_owned(),
+                _ => format!("has {value}, which no successful write gave it; its preloaded value is {first}"),
+            });
+            return None;
+        }
+        if values.is_empty() && !change.is_some_and(|change| change.is_delete) {
+            self.report(Defect::Lost, index, node, || format!("is missing; its preloaded value is {first}"));
+            return None;
+        }
+
+        let is_changed =
+            !values.contains(&first) || (data.allows_siblings && second.is_some_and(|it| values.contains(&it)));
+        if let Some(change) = change.filter(|change| change.is_required && !is_changed) {
+            let defect = if change.is_delete { Defect::Resurrected } else { Defect::Stale };
+            self.report(defect, index, node, || format!("has its preloaded value despite an acknowledged {change}"));
+            return None;
+        }
+        Some(is_changed)
     }
 
     /// Records a wrong copy. `describe` returns a predicate for it.
@@ -100,5 +106,17 @@ impl Survey {
     pub(super) fn finish(self) -> PreloadCheck {
         let is_permanent = self.answers.iter().any(|answers| answers.has_wrong && !answers.has_right);
         PreloadCheck { is_permanent, ..self.check }
+    }
+
+    /// Adds the wrong results of earlier reads to a final check that has found no such copies itself.
+    pub(super) fn add_to(&self, check: &mut PreloadCheck) {
+        for (defect, findings) in &self.check.findings {
+            check.findings.entry(*defect).or_insert_with(|| {
+                let note = "Ordinary reads returned these results, although the last round of the check did not.";
+                let examples = findings.examples.iter().cloned().chain([note.to_owned()]).collect();
+                Findings { counts: findings.counts.clone(), examples }
+            });
+            check.is_permanent = true;
+        }
     }
 }

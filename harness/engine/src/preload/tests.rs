@@ -67,7 +67,7 @@ fn a_lost_disk_excuses_only_the_changes_that_have_not_settled() {
         PreloadFacts { deletes: 1, optional_deletes: 1, check: Some(PreloadCheck::default()), ..Default::default() };
     let verdict = judge_preload(Some(&facts));
     assert_eq!(verdict.evidence["keys_deleted"], 0.0);
-    assert!(verdict.explanation[0].contains("allowed the loss of 1 acknowledged change"));
+    assert!(verdict.explanation[0].contains("did not require 1 acknowledged change"));
 }
 
 #[test]

@@ -52,7 +52,7 @@ pub(crate) fn judge_preload(facts: Option<&PreloadFacts>) -> Verdict {
     let scope = scope(facts, check);
     let optional = facts.optional_overwrites + facts.optional_deletes;
     let exemption = format!(
-        " A lost disk or a clock fault allowed the loss of {} of these keys.",
+        " It did not require {}, which a correct system could have lost with a disk or through a wrong clock.",
         counted(optional, "acknowledged change")
     );
     let exemption = if optional > 0 { &exemption } else { "" };

@@ -20,6 +20,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const STANDARD_RETRY_TIME: Duration = Duration::from_secs(5);
 /// The number of changes in flight. A change that meets a fault must not hold up all others.
 const CHANGES_IN_FLIGHT: usize = 3;
+/// The coarsest resolution that the timestamps of a subject are assumed to have.
+const TIMESTAMP_STEP_MAX: u64 = 1_000 * NS_PER_MS;
 
 /// The reason why the cluster could not be filled.
 #[derive(Debug, thiserror::Error)]
@@ -139,8 +141,9 @@ impl Preloader<'_> {
     async fn change_key(&self, client: &mut dyn PreloadClient, node: NodeId, index: u32, is_delete: bool) {
         // The read makes the change causally later than the first value.
         let first = self.data.borrow().first_value(index);
-        if client.send(node, Preload::key(index), Access::Read).await != Ok(Some(vec![first])) {
-            return;
+        let Ok(Some(values)) = client.send(node, Preload::key(index), Access::Read).await else { return };
+        if values != [first] {
+            return self.note_read(index, node, &values);
         }
         let change = Change { is_delete, is_required: false, time: self.now() };
         self.data.borrow_mut().changes.insert(index, change);
@@ -154,8 +157,8 @@ impl Preloader<'_> {
         match result {
             Ok(_) => {
                 // A slow clock can give the change an older timestamp than the first value.
-                let has_skew = self.plan.faults.iter().any(|planned| matches!(planned.fault, Fault::Clock { .. }));
-                let may_be_lost = overlaps_loss || (has_skew && self.is_eventual());
+                let may_be_older = clock_error(self.plan, self.now()).is_some_and(|error| change.time <= error);
+                let may_be_lost = overlaps_loss || (may_be_older && self.is_eventual());
                 changes.insert(index, Change { is_required: !may_be_lost, ..change });
                 facts.deletes += u64::from(is_delete);
                 facts.overwrites += u64::from(!is_delete);
@@ -164,4 +167,15 @@ impl Preloader<'_> {
             Err(CallError::Unknown(_)) => {}
         }
     }
+}
+
+/// Returns an upper bound on the error of any clock until `time`, or `None` if the plan has no clock fault. The
+/// first values were written before the time 0, while all clocks were right.
+fn clock_error(plan: &Plan, time: u64) -> Option<u64> {
+    let errors = plan.faults.iter().filter_map(|planned| {
+        let Fault::Clock { clocks } = &planned.fault else { return None };
+        let drift = |ppb: i128| ppb.unsigned_abs() * u128::from(time) / 1_000_000_000;
+        clocks.iter().map(|it| i128::from(it.offset_ns).unsigned_abs() + drift(it.drift_ppb.into())).max()
+    });
+    errors.max().map(|error| u64::try_from(error).unwrap_or(u64::MAX).saturating_add(TIMESTAMP_STEP_MAX))
 }
