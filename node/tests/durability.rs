@@ -181,7 +181,8 @@ async fn local_key_count(connection: &ClientConnection) -> usize {
 /// it has free space.
 #[tokio::test]
 async fn a_disk_that_fills_up_while_hints_are_handed_over_loses_none_of_them() {
-    const WRITES: u64 = 200;
+    // The values exceed the table and all four journals together, which can grow during a slow checkpoint.
+    const WRITES: u64 = 800;
     cores::reserve(cores::Load::Heavy);
     let mut cluster =
         Cluster::new(2, "{ replication: 2, hints: coordinator, read_repair: none, merkle_interval_ms: 0 }");

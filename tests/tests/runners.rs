@@ -216,7 +216,7 @@ fn cargo_reports_its_tests() {
         &[
             ("Cargo.toml", "[package]\nname = 'shop'\nedition = '2021'\n[workspace]"),
             ("src/main.rs", suite),
-            ("Makefile", "test:\n\tcargo test --target-dir target $(NAME) 2>&1 | tail -20\n"),
+            ("Makefile", "test:\n\tcargo test --target-dir target $(NAME) 2>&1 | tee log\n"),
         ],
         Some(("cargo test --target-dir target -- --test-threads 1", "bad failed")),
         &[
