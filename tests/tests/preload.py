@@ -9,6 +9,9 @@ import time
 from pathlib import Path
 from typing import Any
 
+# With these flaws, the store acknowledges and drops the preloaded keys from the given one.
+FIRST_DROPPED = {"forgets": "hearsay-0000000", "fills-up": "hearsay-0000001"}
+
 entries: dict[str, list[Any]] = {}
 lock = threading.Lock()
 cached: set[str] = set()
@@ -27,9 +30,7 @@ class Handler(socketserver.StreamRequestHandler):
         with lock:
             if request["op"] == "all":
                 reply = dict(entries)
-            elif flaw == "forgets" and request["key"].startswith("hearsay-0"):
-                pass
-            elif flaw == "fills-up" and request["key"].startswith("hearsay-0") and request["key"] > "hearsay-0000000":
+            elif flaw in FIRST_DROPPED and FIRST_DROPPED[flaw] <= request["key"] < "hearsay-1":
                 pass
             elif flaw == "cold" and request["op"] == "read" and request["key"] == "hearsay-0000123" and not cached:
                 cached.add(request["key"])
