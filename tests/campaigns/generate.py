@@ -10,7 +10,7 @@ The profile `zones` spreads those campaigns over zones, with local levels, fault
 The profile `waits` combines zones, churn, slow links and short wipes, so that faults must wait for the cluster.
 The profile `timings` draws every timeout, limit, latency and fault length on a logarithmic scale.
 The profile `anomalies` is the exception: its campaigns expect more than the node guarantees, so that
-tests/tests/oracle can count the violations that the checkers find.
+tests/tests/fast/simulation/oracle can count the violations that the checkers find.
 """
 
 import argparse

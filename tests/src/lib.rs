@@ -4,6 +4,15 @@
 //! A test that creates a [`TestDirectory`] or asks for the [`program`] first waits for its share of the
 //! [cores](hearsay_soak::cores).
 
+pub mod background;
+pub mod examples;
+pub mod logs;
+pub mod markdown;
+pub mod reports;
+pub mod repository;
+pub mod runners;
+pub mod scenarios;
+
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
@@ -59,6 +68,11 @@ impl TestDirectory {
         path
     }
 
+    /// Reads a text file in the directory.
+    pub fn read(&self, name: &str) -> String {
+        repository::read(&self.path().join(name))
+    }
+
     /// Returns a command that runs `hearsay` with these arguments in this directory, with empty
     /// standard input.
     pub fn hearsay(&self, arguments: &[&str]) -> Command {
@@ -74,6 +88,11 @@ impl TestDirectory {
     pub fn run(&self, arguments: &[&str]) -> ProcessOutput {
         let output = self.hearsay(arguments).output().expect("the program starts");
         ProcessOutput::from(output)
+    }
+
+    /// Runs `hearsay` with the arguments in `line`, which whitespace separates.
+    pub fn run_line(&self, line: &str) -> ProcessOutput {
+        self.run(&Vec::from_iter(line.split_whitespace()))
     }
 
     /// Returns the directory of the most recent stored run.
@@ -113,6 +132,11 @@ impl From<Output> for ProcessOutput {
 }
 
 impl ProcessOutput {
+    /// Parses the standard output as JSON.
+    pub fn json(&self) -> serde_json::Value {
+        serde_json::from_str(&self.stdout).unwrap_or_else(|error| panic!("{error}: {self:?}"))
+    }
+
     /// Asserts that the process exited with `code`. On failure, shows all of its output.
     #[track_caller]
     pub fn expect_code(&self, code: i32) -> &ProcessOutput {

@@ -4,7 +4,7 @@
 //! This binary does not use libtest, because it must enter a sandbox before it starts any thread.
 //! It also serves as the nodes' executable.
 //!
-//! `cargo test -p hearsay --test conformance [-- FILTER]`
+//! `cargo test -p hearsay --test real-conformance [-- FILTER]`
 
 mod bodies;
 #[path = "../sandboxed/mod.rs"]

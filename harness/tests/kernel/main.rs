@@ -4,7 +4,7 @@
 //! Each case runs in its own process. Root also runs the cases that need no device as `nobody`, in a
 //! user namespace.
 //!
-//! `cargo test -p hearsay --test kernel [-- FILTER]` runs the tests. With `-- mode:measure 200`, it
+//! `cargo test -p hearsay --test real-kernel [-- FILTER]` runs the tests. With `-- mode:measure 200`, it
 //! prints timings for 200 nodes instead.
 
 mod disk_client;

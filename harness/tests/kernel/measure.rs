@@ -1,6 +1,6 @@
 //! Benchmarks for manual use.
 //!
-//! `cargo test --release -p hearsay --test kernel -- mode:measure 200` times the network and the
+//! `cargo test --release -p hearsay --test real-kernel -- mode:measure 200` times the network and the
 //! firewalls for 200 nodes. `mode:measure disks` times a 4 KiB write and its fdatasync on an
 //! emulated disk, in memory and in the working directory.
 

@@ -29,7 +29,7 @@ fn as_expected(campaign: &str, seeds: impl IntoIterator<Item = u64>) {
     }
 }
 
-/// `.ci/run` also runs 100 seeds of this campaign with the release build.
+/// `.ci/run` also runs 100 seeds of this campaign.
 #[test]
 fn quickstart_is_as_expected() {
     as_expected("quickstart", 1..=soak::seeds(5));

@@ -1,0 +1,4 @@
+//! Batches and matrices of simulated runs.
+
+mod matrix;
+mod reports;

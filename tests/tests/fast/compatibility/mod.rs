@@ -1,0 +1,4 @@
+//! The files and the Rust API of earlier releases.
+
+mod legacy;
+mod released;

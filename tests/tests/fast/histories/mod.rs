@@ -1,0 +1,5 @@
+//! Checks of the histories that other tools write.
+
+mod imported_logs;
+mod model_program;
+mod styles;

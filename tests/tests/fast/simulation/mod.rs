@@ -1,0 +1,10 @@
+//! Campaigns and scenarios in the simulator.
+
+mod determinism;
+mod oracle;
+mod preload;
+mod promises;
+mod restores;
+mod scenarios;
+mod shrinking;
+mod staleness;

@@ -1,0 +1,101 @@
+//! Tests scenarios in the simulator.
+
+use hearsay_tests::TestDirectory;
+use hearsay_tests::scenarios::run;
+
+const OWN: &str = "cluster: {nodes: 3}\nexpect: {linearizable: holds}";
+
+#[test]
+fn each_textbook_anomaly_occurs_unless_its_setting_prevents_it() {
+    let place = TestDirectory::new();
+    for (name, model, settings) in [
+        ("read-goes-back", "monotonic-reads", "read_repair=blocking"),
+        ("sloppy-stale-read", "linearizable", "sloppy=false"),
+        ("sloppy-stale-read", "linearizable", "read_primaries=quorum --set write_primaries=quorum"),
+        ("unreadable-hint", "linearizable", "write_level=one"),
+        ("zombie-value", "linearizable", "tombstone_grace=10d"),
+    ] {
+        let command = format!("run {name} --sim --seed 1 --seeds 10");
+        place.run_line(&command).expect_code(0);
+        place.run_line(&format!("{command} --set {settings} --set expect.{model}=holds")).expect_code(0);
+    }
+}
+
+#[test]
+fn a_step_without_its_effect_is_never_a_pass() {
+    let place = TestDirectory::new();
+    let without_repair = "cluster: {nodes: 3, merkle_interval: 0s}\nexpect: {linearizable: any, steps: any}";
+    for (steps, rest, message) in [
+        ("write: x ; partition: n1 ; write: x ; read: x", OWN, "Step 3 (line 5)"),
+        ("write: x ; write: {key: x, outcome: error} ; read: x", OWN, "it had to fail"),
+        ("write: x ; read: x ; wait: {log: never, within: 1s}", OWN, "no such line"),
+        ("crash: n3 ; write: x ; heal ; wait: {until: converged, within: 3s}", without_repair, "n3 had nothing for x"),
+        ("write: x ; read: x ; crash: n1 ; read: x ; join", OWN, "it failed at n1"),
+        ("write: x ; read: x ; crash: all ; wait: converged", OWN, "fewer than two nodes"),
+        ("write: x ; read: x ; partition: n1 ; repair: n1", OWN, "could reach no peer"),
+        // The expected violation is missing only because the scenario did not take place.
+        ("write: x ; read: x ; crash: n1 ; read: x", "cluster: {nodes: 3}\nexpect: {linearizable: violated}", "Step 4"),
+        // A wrong result says nothing if the situation is not the intended one.
+        ("write: {key: x, outcome: error, wait: false} ; read: {key: x, returns: 9}", OWN, "it had to fail"),
+    ] {
+        run(&place, steps, rest, "--sim").expect_code(2).expect_output(message);
+        place.run_line("check store/latest").expect_code(2);
+    }
+}
+
+#[test]
+fn a_model_passes_only_if_a_read_could_have_violated_it() {
+    let place = TestDirectory::new();
+    let steps = "write: x ; power-cut: {target: all, for: 1s} ; read: {key: x, client: other}";
+    run(&place, steps, OWN, "--sim").expect_code(0);
+    run(&place, steps, &OWN.replace("linearizable", "read-your-writes"), "--sim").expect_code(2);
+    run(&place, "read: x", OWN, "--sim").expect_code(2);
+}
+
+#[test]
+fn consecutive_steps_of_two_clients_are_not_concurrent() {
+    let steps = "write: {key: x, level: all} ; partition: n1 ; write: {key: x, via: n2, client: a} ; \
+                 read: {key: x, via: n1, level: one, client: b}";
+    run(&TestDirectory::new(), steps, OWN, "--sim").expect_code(1).expect_output("via n2, op 4 via n1");
+}
+
+#[test]
+fn a_wrong_result_violates_the_steps() {
+    let place = TestDirectory::new();
+    let steps = "write: {key: x, value: 1, level: all} ; partition: n1 ; write: {key: x, value: 2, via: n2}";
+    let read = |keys: &str| run(&place, &format!("{steps} ; {keys}"), "cluster: {nodes: 3}", "--sim");
+    read("read: {key: x, level: one, returns: 2}").expect_code(1).expect_output("n1 returned 1");
+    read("read: {key: x, via: n3, returns: 2}").expect_code(0);
+    read("heal: {wait: false} ; read: {key: x, level: one, returns: 2, within: 30s}").expect_code(0);
+}
+
+#[test]
+fn a_workload_runs_only_between_its_steps() {
+    let place = TestDirectory::new();
+    let steps = "wait: 2s ; workload: start ; wait: {operations: 300} ; join ; retire: n1 ; crash: {target: n2, for: 1s} ; \
+                 workload: stop ; wait: 5s ; write: {key: x, via: n4} ; wait: converged";
+    let report = run(&place, steps, OWN, "--sim --json").expect_code(0).json();
+    let time = |step: usize, end: &str| report["steps"][step][end].as_u64().unwrap();
+
+    let case = hearsay::store::load_case(&place.latest()).unwrap();
+    let count = |from, to| case.history.operations.iter().filter(|it| (from..to).contains(&it.invoked)).count();
+    assert_eq!((count(0, time(1, "from")), count(time(8, "to"), time(9, "to"))), (0, 0));
+    assert!(count(time(2, "from"), time(2, "to")) >= 290, "{report}");
+}
+
+#[test]
+fn a_failed_campaign_lists_its_keys_and_shrinks_to_a_scenario() {
+    hearsay_tests::run_as_computation();
+    let place = TestDirectory::new();
+    place.run_line("run stale-reads --sim --seed 4").expect_code(0).expect_output("The clients sent op");
+    let listed = place.run_line("check store/latest --model monotonic-reads --list-keys");
+    listed.expect_output("Keys that violate monotonic-reads (10)");
+
+    let shrunk =
+        place.run_line("shrink store/latest --model monotonic-reads --budget 10m --json").expect_code(0).json();
+    let scenario = &shrunk["scenario"];
+    assert!(scenario["steps"].as_u64() <= Some(12) && scenario["reproduced"].as_u64() >= Some(10), "{shrunk}");
+    let file = scenario["file"].as_str().unwrap();
+    let batch = place.run_line(&format!("run {file} --sim --seed 1 --seeds 20 --json")).json();
+    assert_eq!(batch["by_outcome"]["as-expected"], scenario["reproduced"], "{batch}");
+}

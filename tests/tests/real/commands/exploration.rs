@@ -1,0 +1,81 @@
+//! Triggers and `hearsay explore`, on real processes.
+
+use std::fs;
+
+use hearsay_soak::cores::{Load, reserve};
+use hearsay_tests::examples::examples;
+use hearsay_tests::{TestDirectory, require};
+use serde_json::Value;
+
+/// Rewrites a file in place at every start, and cannot start if that file is empty.
+const START: &str = r#"
+if [ -e $2/epoch ] && [ ! -s $2/epoch ]; then echo "fatal: epoch is empty"; kill -ABRT $$; fi
+echo 1 > $2/epoch
+echo "saved the <epoch>"
+for number in 1 2 3; do echo $number >> $2/starts || echo "lost $number"; done
+exec python3 node.py $1 $2
+"#;
+
+fn workspace(kinds: &str) -> TestDirectory {
+    let place = examples();
+    place.file("start.sh", START);
+    place.file(
+        "subject.yaml",
+        "subject: db\nnodes: 1\nstart: [sh, start.sh, '{address}', '{data}']\nready: {tcp: '{address}:7000'}\n\
+         client: {program: [python3, client.py]}\npromises: {register: linearizable}\n",
+    );
+    let campaign = "campaign: aimed\nsubject: subject.yaml\nworkload: {register: {keys: 2, clients: 2, rate: 40}}\n\
+                    phases: {warmup: 1s, faults: 12s, healed: 1s}\n";
+    place.file("campaign.yaml", &format!("{campaign}faults: {{between: 500ms, kinds: [{kinds}]}}\n"));
+    place
+}
+
+#[test]
+fn faults_take_effect_at_their_events_and_an_unfired_trigger_is_untested() {
+    require!(python, fuse);
+
+    let kinds = [
+        ("crash", "after: write, path: epoch, provoke: restart"),
+        ("full-disk", "before: write, path: starts, occurrence: 2, provoke: restart"),
+        ("pause", "log: saved the, provoke: restart"),
+        ("crash", "before: rename, within: 50ms"),
+    ];
+    let kinds = kinds.map(|(kind, when)| format!("{kind}: {{nodes: one, for: 500ms, weight: 0, when: {{{when}}}}}"));
+    let place = workspace(&kinds.join(", "));
+
+    place
+        .run(&["run", "campaign.yaml", "--seed", "1"])
+        .expect_code(2)
+        .expect_output("triggered on n1 right after the write of `epoch`; killed")
+        .expect_output("the write of `starts`; the operation failed with ENOSPC")
+        .expect_output("triggered on n1 at the log line `saved the <epoch>`; paused")
+        .expect_output("was untested: its trigger (before the rename of any file) did not fire");
+
+    let facts = std::fs::read(place.latest().join("facts.json")).unwrap();
+    assert!(!serde_json::from_slice::<hearsay::engine::facts::Facts>(&facts).unwrap().unfired_triggers.is_empty());
+
+    let log = fs::read_to_string(place.latest().join("logs/n1.log")).unwrap();
+    assert_eq!(Vec::from_iter(log.lines().filter(|line| line.starts_with("lost"))), ["lost 2"], "{log}");
+}
+
+#[test]
+fn the_search_finds_a_crash_between_two_operations() {
+    require!(python, fuse);
+    reserve(Load::Medium);
+
+    let place = workspace("crash: {nodes: one, for: 100ms}");
+    let read = |name: &str| fs::read_to_string(place.path().join(name)).unwrap();
+
+    let command = "explore campaign.yaml --for 3m --stop-after 1 --seed 1 --json --junit junit.xml --known known.json";
+    let output = place.run(&Vec::from_iter(command.split(' ')));
+    let summary: Value = serde_json::from_str(&output.expect_code(1).stdout).unwrap();
+
+    let sentence = "n1 does not start after a crash between the truncation and the write of `epoch` during a restart";
+    let [finding] = &summary["findings"].as_array().unwrap()[..] else { panic!("{summary:#}") };
+    assert_eq!(finding["sentence"], sentence);
+    assert!(read("junit.xml").contains(sentence) && read("known.json").contains("fatal epoch is empty"));
+    assert!(read("store/explore-aimed.html").contains("<b>failed</b>"));
+
+    let replay = Vec::from_iter(finding["replay"].as_str().unwrap().split(' ').skip(1));
+    place.run(&replay).expect_code(1).expect_output("fatal: epoch is empty");
+}

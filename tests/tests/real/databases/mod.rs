@@ -1,0 +1,4 @@
+//! The built-in clients and the shipped subjects, with their real servers.
+
+mod clients;
+mod clusters;

@@ -1,0 +1,10 @@
+//! How Hearsay starts, configures and calls a subject.
+
+mod cluster_description;
+mod example_server;
+mod inherited_variables;
+mod launching;
+mod node_hosts;
+mod register_clients;
+mod services;
+mod workloads;

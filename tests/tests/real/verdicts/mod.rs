@@ -1,0 +1,9 @@
+//! The verdicts on correct and broken subjects.
+
+mod blame;
+mod evidence;
+mod gossip;
+mod preload;
+mod scenarios;
+mod staleness;
+mod subject_verdicts;
