@@ -115,18 +115,23 @@ fn claims(keys: &[KeySpec], parent: &str) -> Vec<String> {
     let mut all = Vec::new();
     for key in keys {
         let path = format!("{parent}.{}", key.name);
-        assert!(key.description.ends_with('.'), "{path} needs a description in complete sentences");
-        all.push(format!("{path}: if omitted"));
-        let is_container = !tables(&key.shape).is_empty() || matches!(key.shape, Shape::Dictionary(..));
-        all.extend(
-            (!is_container && !SINGLE_VALUED.iter().any(|end| path.ends_with(end)))
-                .then(|| format!("{path}: has an effect")),
-        );
-        all.extend(bounds(&key.shape).map(|_| format!("{path}: bounds")));
-        all.extend(key.alias.map(|_| format!("{path}: alias")));
-        all.extend(words(&key.shape).iter().map(|word| format!("{path}: accepts {word}")));
+        all.extend(own_claims(key, &path));
         all.extend(tables(&key.shape).iter().flat_map(|(suffix, keys)| claims(keys, &format!("{path}{suffix}"))));
     }
+    all
+}
+
+/// The claims about one key, without those about the keys below it.
+fn own_claims(key: &KeySpec, path: &str) -> Vec<String> {
+    assert!(key.description.ends_with('.'), "{path} needs a description in complete sentences");
+    let is_container = !tables(&key.shape).is_empty() || matches!(key.shape, Shape::Dictionary(..));
+    let has_effect = !is_container && !SINGLE_VALUED.iter().any(|end| path.ends_with(end));
+
+    let mut all = vec![format!("{path}: if omitted")];
+    all.extend(has_effect.then(|| format!("{path}: has an effect")));
+    all.extend(bounds(&key.shape).map(|_| format!("{path}: bounds")));
+    all.extend(key.alias.map(|_| format!("{path}: alias")));
+    all.extend(words(&key.shape).iter().map(|word| format!("{path}: accepts {word}")));
     all
 }
 
@@ -139,8 +144,10 @@ fn check_map(keys: &[KeySpec], path: &str, site: &Site<'_>, confirmed: &mut BTre
     for key in keys {
         let path = format!("{path}.{}", key.name);
         // Most documents repeat most sections. One complete confirmation of a key is enough.
-        if !claims(&[*key], path.rsplit_once('.').unwrap().0).iter().all(|claim| confirmed.contains(claim)) {
+        if !own_claims(key, &path).iter().all(|claim| confirmed.contains(claim)) {
             confirmed.extend(check_key(key, &path, site).iter().map(|claim| format!("{path}: {claim}")));
+        }
+        if !claims(&[*key], path.rsplit_once('.').unwrap().0).iter().all(|claim| confirmed.contains(claim)) {
             descend(&key.shape, &path, &site.at(key.name), confirmed);
         }
     }
