@@ -66,20 +66,29 @@ pub(crate) struct NodeState {
     pub(crate) returns: Vec<u64>,
 }
 
+/// Returns the items that `items` adds to `known`, and the items that it removes.
+fn difference(known: &mut dyn Iterator<Item = (&Item, &u32)>, items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
+    let mut unmatched: SortedMap<&Item, u32> = known.map(|(item, count)| (item, *count)).collect();
+    let mut added = items;
+    added.retain(|item| match unmatched.get_mut(item) {
+        Some(count @ 1..) => {
+            *count -= 1;
+            false
+        }
+        _ => true,
+    });
+    let removed = unmatched.into_iter().flat_map(|(item, count)| (0..count).map(move |_| item.clone()));
+    (added, removed.collect())
+}
+
 impl NodeState {
-    /// Returns the items that `items` adds to the latest answer, and the items that it removes.
-    fn difference(&self, items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
-        let mut unmatched: SortedMap<&Item, u32> = self.contents.iter().map(|(item, count)| (item, *count)).collect();
-        let mut added = items;
-        added.retain(|item| match unmatched.get_mut(item) {
-            Some(count @ 1..) => {
-                *count -= 1;
-                false
-            }
-            _ => true,
-        });
-        let removed = unmatched.into_iter().flat_map(|(item, count)| (0..count).map(move |_| item.clone()));
-        (added, removed.collect())
+    /// Returns the items of some keys in the latest answer, with their counts.
+    fn contents_of<'a>(&'a self, keys: &[&str]) -> impl Iterator<Item = (&'a Item, &'a u32)> {
+        let values = |key: &&str| {
+            self.contents.range(Item::Value((*key).to_owned(), 0)..=Item::Value((*key).to_owned(), u64::MAX))
+        };
+        let not_stored = |key: &&str| self.contents.get_key_value(&Item::NotStored((*key).to_owned()));
+        keys.iter().flat_map(values).chain(keys.iter().filter_map(not_stored))
     }
 
     /// Returns whether the latest answer contains a number.
@@ -168,7 +177,13 @@ impl State {
 
     /// Returns the items that a node's new answer adds to its latest answer, and the items that it removes.
     pub fn difference(&self, node: Node, items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
-        self.polled.get(&node).unwrap_or(&NodeState::default()).difference(items)
+        difference(&mut self.polled.get(&node).into_iter().flat_map(|state| &state.contents), items)
+    }
+
+    /// Works like [`State::difference`] for an answer that covers only some keys. The other keys cost no time.
+    #[doc(hidden)]
+    pub fn difference_in(&self, node: Node, keys: &[&str], items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
+        difference(&mut self.polled.get(&node).into_iter().flat_map(|state| state.contents_of(keys)), items)
     }
 
     /// Applies the next update.

@@ -144,7 +144,7 @@ impl<'a> Observer<'a> {
             let is_up = self.state.borrow().faults().is_up(Node(node.0));
             // A restart can change any key.
             let is_serving = is_up && self.state.borrow().is_serving(Node(node.0));
-            let size = |scope: &Option<Vec<_>>| scope.as_ref().map_or_else(|| self.keys().all(began).len(), Vec::len);
+            let size = |scope: &Option<Vec<_>>| scope.as_ref().map_or_else(|| self.keys().count(began), Vec::len);
             let mut scope = is_serving.then(|| self.keys().some(previous, began, &mut cursor)).flatten();
             let time_per_key = latest_times.into_iter().min().unwrap_or(0);
             if time_per_key * size(&scope) as u64 > POLL_MAX {
@@ -192,16 +192,16 @@ impl<'a> Observer<'a> {
                 return Ok(false);
             }
             Reply::Items(items) => {
-                let (added, mut removed) = self.state.borrow().difference(Node(node.0), items);
+                let (added, removed) = match &scope {
+                    Some(keys) => {
+                        let names = Vec::from_iter(keys.iter().map(|key| &**key));
+                        self.state.borrow().difference_in(Node(node.0), &names, items)
+                    }
+                    None => self.state.borrow().difference(Node(node.0), items),
+                };
                 if let Some(keys) = scope {
-                    removed.retain(|item| {
-                        item.key().is_some_and(|key| keys.binary_search_by(|it| (**it).cmp(key)).is_ok())
-                    });
-                    self.record(&Observation::Scope {
-                        time,
-                        node,
-                        keys: keys.iter().map(ToString::to_string).collect(),
-                    })?;
+                    let keys = keys.iter().map(ToString::to_string).collect();
+                    self.record(&Observation::Scope { time, node, keys })?;
                 }
                 Observation::Answer { time, asked, node, added, removed }
             }

@@ -36,6 +36,7 @@ use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::recording::summary::OperationSummary;
+use crate::util::hash::PairMap;
 use crate::util::text::{self, capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -207,6 +208,17 @@ fn check_key(operations: &[RecordedOperation<'_>], case: &Case, mut verdict: Ver
     }
 }
 
+/// Returns the elements of some reads. Most reads repeat most elements, so an integer is returned only once.
+fn returned_elements<'o, 'r: 'o>(
+    reads: impl Iterator<Item = &'o RecordedOperation<'r>>,
+) -> impl Iterator<Item = &'r Datum> {
+    let mut is_known = PairMap::default();
+    reads.flat_map(|read| read.value().items().unwrap_or_default()).filter(move |element| match element {
+        Datum::Int(number) => !std::mem::replace(is_known.get_or_insert(number.cast_unsigned(), 0, false), true),
+        _ => true,
+    })
+}
+
 /// Checks the final reads of a set for lost, missing, resurrected, duplicated and unexpected elements.
 fn check_set<'o, 'r: 'o>(
     adds: &[&'o RecordedOperation<'r>],
@@ -233,9 +245,7 @@ fn check_set<'o, 'r: 'o>(
     // An element must exist if it was acknowledged, or seen before the first final read began.
     let first = last.iter().map(|(_, read)| read.began).min().unwrap_or(0);
     let seen = reads.clone().filter(|read| read.ended.is_some_and(|ended| ended < first));
-    let seen = seen
-        .flat_map(|read| read.value().items().unwrap_or_default())
-        .filter(|element| by_element.contains_key(element));
+    let seen = returned_elements(seen).filter(|element| by_element.contains_key(element));
     let acknowledged = adds.iter().filter(|add| add.is_ok()).map(|add| add.argument());
     let required: SortedSet<&Datum> = acknowledged.chain(seen).filter(|element| !may_be_removed(element)).collect();
 
@@ -246,10 +256,8 @@ fn check_set<'o, 'r: 'o>(
         .copied()
         .filter(|element| count_nodes_without(element) > 0)
         .partition(|element| count_nodes_without(element) == contents.len());
-    let unexpected: SortedSet<&Datum> = reads
-        .flat_map(|read| read.value().items().unwrap_or_default())
-        .filter(|element| !by_element.contains_key(element))
-        .collect();
+    let unexpected: SortedSet<&Datum> =
+        returned_elements(reads).filter(|element| !by_element.contains_key(element)).collect();
     let repeated_elements = |read: &RecordedOperation<'r>| {
         let mut seen = SortedSet::new();
         read.value().items().unwrap_or_default().iter().filter(move |element| !seen.insert(*element))

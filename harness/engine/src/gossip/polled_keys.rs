@@ -61,6 +61,11 @@ impl PolledKeys {
         self.add(&Vec::from_iter(steps.iter().filter_map(|step| Some(planned(&step.operation()?.action)))));
     }
 
+    /// Returns the number of keys that may have changed by `now`.
+    pub(crate) fn count(&self, now: u64) -> usize {
+        until(&self.first_changes, now).len()
+    }
+
     /// Returns every key that may have changed by `now`. A slow poll gives its last keys more time, so the
     /// keys that were used last, which are the most likely to differ, come first.
     pub(crate) fn all(&self, now: u64) -> Vec<Rc<str>> {
