@@ -32,6 +32,7 @@ mod drive;
 pub mod enter;
 mod environment;
 mod event_watch;
+mod execution;
 mod final_reads;
 pub mod firewall;
 mod host;
@@ -57,6 +58,7 @@ mod operator;
 pub mod overload;
 pub mod process;
 pub mod process_clock;
+mod processes;
 mod procfs;
 pub mod progress;
 pub mod recorder;
@@ -66,6 +68,7 @@ mod stability;
 mod step_clients;
 pub mod stop;
 mod system;
+mod testbed;
 
 pub use connections::Connections;
 pub use enter::{Role, SandboxError, enter, resume, supervise};
@@ -83,8 +86,11 @@ pub use system::{Client, System};
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::environment::{execute, execute_on};
+    pub use crate::environment::LiveEnvironment;
+    pub use crate::execution::{execute, execute_on};
     pub use crate::final_reads::read_final_state;
     pub use crate::network::traffic::{HarnessRequest, SeenPackets};
+    pub use crate::process::restarts::Stage;
     pub use crate::shell::server::serve;
+    pub use crate::testbed::Testbed;
 }

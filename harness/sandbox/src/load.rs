@@ -1,4 +1,4 @@
-//! Runs the clients of a real run concurrently, one task per client.
+//! Runs the clients of a run concurrently, one task per client.
 
 use anyhow::Context;
 use tokio::sync::watch;
@@ -6,7 +6,8 @@ use tokio::task::JoinSet;
 
 use super::drive::drive;
 use super::stop::Stop;
-use super::system::{Client, System};
+use super::system::Client;
+use super::testbed::Testbed;
 use crate::recorder::{Recorder, RecorderError};
 use hearsay_engine::UnstartedOperations;
 use hearsay_engine::client::Failover;
@@ -18,18 +19,18 @@ use hearsay_plan::internal::Plan;
 ///
 /// # Errors
 /// Returns an error if a client's task panics or is canceled.
-pub(super) async fn run<S: System>(
+pub(super) async fn run<T: Testbed>(
     plan: &Plan,
     pace: &Pace,
     failover: Option<&Failover>,
-    system: &S,
+    testbed: &T,
     recorder: &Recorder,
     stop: &watch::Receiver<Option<Stop>>,
 ) -> anyhow::Result<UnstartedOperations> {
     let load = Load::from_plan(plan);
     let mut clients = JoinSet::new();
     for (client, mut operations) in operations_by_client(plan) {
-        let session = |slot| system.client((slot, load.slots()), load.settings(), std::mem::take(&mut operations));
+        let session = |slot| testbed.client((slot, load.slots()), load.settings(), std::mem::take(&mut operations));
         let mut sessions: Vec<_> = load.session_slots(client).map(session).collect();
         for schedule in sessions.iter_mut().filter_map(Client::schedule) {
             schedule.set_failover(failover);

@@ -37,10 +37,10 @@ const EXTENSION_MAX: Duration = Duration::from_secs(30);
 /// Measures the delays of the processes in the current sandbox.
 #[derive(Debug)]
 pub struct Monitor {
-    began: Instant,
+    began: tokio::time::Instant,
     measurements: Arc<Mutex<Measurements>>,
     /// Dropping a sender stops its thread.
-    threads: [(Sender<()>, JoinHandle<()>); 2],
+    threads: Vec<(Sender<()>, JoinHandle<()>)>,
 }
 
 impl Monitor {
@@ -51,7 +51,23 @@ impl Monitor {
             let ((running, stop), measurements) = (mpsc::channel(), Arc::clone(&measurements));
             (running, thread::spawn(move || measure(began, &measurements, &stop)))
         });
-        Monitor { began, measurements, threads }
+        Monitor { began: began.into(), measurements, threads: threads.into() }
+    }
+
+    /// Starts to measure only the stalls, in a task that ends with the current runtime. Unlike a thread, the
+    /// task follows a paused clock.
+    #[doc(hidden)]
+    pub fn start_in_task() -> Monitor {
+        let began = tokio::time::Instant::now();
+        let measurements = Arc::<Mutex<Measurements>>::default();
+        let shared = Arc::clone(&measurements);
+        tokio::spawn(async move {
+            loop {
+                tokio::time::sleep(WAKE_UP_INTERVAL).await;
+                lock(&shared).note_awake(began.elapsed());
+            }
+        });
+        Monitor { began, measurements, threads: Vec::new() }
     }
 
     /// Stops the measurements, and returns the evidence if the machine was overloaded.
@@ -87,8 +103,8 @@ impl Monitor {
         let (mut measurements, now) = (lock(&self.measurements), self.began.elapsed());
         let mut delays = measurements.delays_until(now);
         delays.overload = measurements.overload(now);
-        delays.ended = nanoseconds(ended - self.began);
-        delays.restart_at(load_began.map_or(0, |began| nanoseconds(began - self.began)));
+        delays.ended = nanoseconds(ended - self.began.into_std());
+        delays.restart_at(load_began.map_or(0, |began| nanoseconds(began - self.began.into_std())));
         delays
     }
 }

@@ -11,31 +11,33 @@ use hearsay_plan::internal::Plan;
 use hearsay_support::internal::SortedMap;
 
 use crate::recorder::{Line, Recorder};
-use crate::system::{Client, System};
+use crate::system::Client;
+use crate::testbed::Testbed;
 
 /// The clients of the steps.
-pub(crate) struct StepClients<S: System> {
+pub(crate) struct StepClients<T: Testbed> {
     load: Load,
     /// The clients that have no open operation, by slot.
-    idle: RefCell<SortedMap<u64, S::Client>>,
+    idle: RefCell<SortedMap<u64, T::Client>>,
 }
 
-impl<S: System> StepClients<S> {
-    pub(crate) fn new(plan: &Plan) -> StepClients<S> {
+impl<T: Testbed> StepClients<T> {
+    pub(crate) fn new(plan: &Plan) -> StepClients<T> {
         StepClients { load: Load::from_plan(plan), idle: RefCell::new(SortedMap::new()) }
     }
 
     /// Sends one operation, and records its invocation and its completion.
     pub(crate) async fn perform(
         &self,
-        system: &S,
+        testbed: &T,
         recorder: &Recorder,
         request: StepRequest,
     ) -> anyhow::Result<StepResponse> {
         let slot = request.slot;
         let load = &self.load;
         let known = self.idle.borrow_mut().remove(&slot);
-        let mut client = known.unwrap_or_else(|| system.client((slot, load.slots()), load.settings(), VecDeque::new()));
+        let mut client =
+            known.unwrap_or_else(|| testbed.client((slot, load.slots()), load.settings(), VecDeque::new()));
         client.schedule().context("the clients of this system cannot run steps")?.give(request);
         let Next::Start((invocation, call)) = client.next(recorder.now()) else {
             anyhow::bail!("the client did not start the operation of a step");

@@ -145,7 +145,7 @@ async fn wait_until_ready(cluster: &Cluster, died: &mut Receiver<NodeDied>, with
 }
 
 async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
-    let mut session = (cluster.operator.clients)();
+    let mut session = cluster.operator.prober.session();
     let nodes: Vec<NodeId> = cluster.operator.places.servers().collect();
     let request = |number| Request::probe(&cluster.operator.workload, "hearsay-check", number);
 

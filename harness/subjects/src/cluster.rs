@@ -1,24 +1,22 @@
 //! Sets up and runs the nodes of a subject in the sandbox, including their files, disks and
 //! processes.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::io;
 use std::path::Path;
 use std::process::{Child, Command};
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use futures::future::LocalBoxFuture;
-use futures::future::join_all;
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::client::ClientSettings;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::gossip::{Reply, Topic};
-use hearsay_engine::internal::load::keys_of;
 use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::PlannedOperation;
@@ -41,25 +39,18 @@ use hearsay_engine::internal::{CommandEnd, Copies};
 use hearsay_plan::internal::steps;
 
 use crate::Endpoints;
+use crate::client::SubjectClient;
 use crate::client::deletes::Support;
-use crate::client::preload::SubjectPreloadClient;
-use crate::client::{ClientFactory, Probes, SubjectClient};
+use crate::client_side::{ClientSide, READY_TIMEOUT};
 use crate::clients;
-use crate::inspect::Inspector;
 use crate::maelstrom;
 use crate::member_lists::MemberLists;
 use crate::node_command::{Start, start_command};
 use crate::operator::{READY_INTERVAL, SubjectOperator};
 use crate::places::Places;
+use crate::prober::Prober;
 use crate::programs::{self, AssertionFiles, Programs};
-use crate::settle;
 use crate::versions::has_upgrade;
-
-/// The startup timeout. A system that is not tuned for tests can take more than a minute to start
-/// on a busy machine.
-const READY_TIMEOUT: Duration = Duration::from_secs(180);
-/// Replicas count as converged when they have been equal and unchanged for this long.
-const SETTLED_FOR: Duration = Duration::from_secs(1);
 
 /// Executes a subject's plan on real processes. Failures are reported as problems in the outcome.
 pub async fn execute(
@@ -131,20 +122,11 @@ pub struct Cluster {
     network: Arc<Network>,
     nodes: Nodes,
     pub(crate) operator: Arc<SubjectOperator>,
-    inspector: Inspector,
+    clients: ClientSide,
     programs: Option<Programs>,
     assertions: Arc<AssertionFiles>,
-    factory: ClientFactory,
     plain_disks: Option<String>,
     volume_notes: SortedSet<String>,
-    /// Polls the nodes for the steps, concurrently with the other polls.
-    step_inspector: Inspector,
-    /// Whether the client has `read-local`.
-    has_local_reads: bool,
-    /// The keys on which all nodes must converge at the end, and the timeout for convergence.
-    convergence: Option<(BTreeSet<String>, Duration)>,
-    /// The keys that replace those of `convergence` if the plan was fitted.
-    fitted_keys: OnceLock<BTreeSet<String>>,
 }
 
 impl Cluster {
@@ -219,12 +201,12 @@ impl Cluster {
         crate::services::start_independent(&places, &nodes, &network)?;
 
         let workload = Arc::new(plan.workload.clone());
+        let prober = Arc::new(Prober::new(plan, Arc::clone(&places), clients));
         let operator = Arc::new(SubjectOperator {
             places,
             workload,
             endpoints,
-            clients,
-            probes: Probes::new(plan),
+            prober: Arc::clone(&prober),
             log,
             nodes: nodes.clone(),
             known_versions: Default::default(),
@@ -232,27 +214,10 @@ impl Cluster {
             health: all_nodes(plan).into_iter().map(|node| (node, Default::default())).collect(),
         });
 
-        let within = Duration::from_millis(plan.phases.converge_within_ms);
-        let convergence = plan.expect.contains_key("eventual").then(|| (keys_of(plan), within));
-        let (inspector, factory) = (Inspector::default(), ClientFactory::new(plan));
+        let clients = ClientSide::new(plan, prober);
         let programs = Programs::new((plan, directory), &operator, &assertions)?;
-        let fitted_keys = OnceLock::new();
         let volume_notes = crate::services::notes_on_shared_volumes(plan, &operator.places);
-        let cluster = Cluster {
-            network,
-            nodes,
-            operator,
-            inspector,
-            programs,
-            assertions,
-            factory,
-            plain_disks,
-            volume_notes,
-            step_inspector: Inspector::default(),
-            has_local_reads: plan.has_local_reads(),
-            convergence,
-            fitted_keys,
-        };
+        let cluster = Cluster { network, nodes, operator, clients, programs, assertions, plain_disks, volume_notes };
         Ok((cluster, died))
     }
 }
@@ -285,13 +250,13 @@ impl Cluster {
         let running = self.nodes.running();
         let allow_exits = |may| running.iter().for_each(|&node| drop(self.nodes.may_end(node, may)));
         allow_exits(true);
-        let support = self.factory.probe_deletes(open(), servers).await;
+        let support = self.clients.factory.probe_deletes(open(), servers).await;
         allow_exits(false);
 
         let exited: Vec<_> = running.iter().filter(|node| self.nodes.pid(**node).is_none()).collect();
         for &&node in &exited {
             if support != Some(Support::Acknowledged) {
-                self.factory.disable_deletes(&format!("{node} exited after a test delete"));
+                self.clients.factory.disable_deletes(&format!("{node} exited after a test delete"));
             }
             // The run reports a node that does not come back.
             let _ = self.nodes.start(node);
@@ -371,24 +336,15 @@ impl System for Cluster {
     }
 
     async fn prepare_clients(&self) {
-        let nodes: Vec<NodeId> = self.operator.places.servers().collect();
-        self.factory.probe_shapes(|| self.operator.probe_session(), &nodes).await;
-        if self.factory.needs_delete_probe {
-            self.probe_deletes(&nodes).await;
-        }
-        self.factory.start_programs(|| (self.operator.clients)(), &nodes).await;
+        self.clients.prepare(async |nodes| self.probe_deletes(nodes).await).await;
     }
 
     async fn calibrate(&self, plan: &Plan, startup: Duration) -> Option<Plan> {
-        let fitted = plan.fitted(crate::latency::measure(&self.operator, plan, startup).await?)?;
-        self.factory.set_sessions(fitted.workload.sessions());
-        self.fitted_keys.get_or_init(|| keys_of(&fitted));
-        Some(fitted)
+        self.clients.calibrate(plan, startup).await
     }
 
     fn preload_client(&self, plan: &Plan) -> Option<Box<dyn hearsay_engine::internal::PreloadClient + '_>> {
-        let sends_deletes = self.factory.untested_deletes().is_none();
-        Some(Box::new(SubjectPreloadClient::new(plan, (self.operator.clients)(), &self.network, sends_deletes)?))
+        self.clients.preload_client(plan, Some(&self.network))
     }
 
     fn start_programs(&self, load_began: Instant) {
@@ -413,15 +369,12 @@ impl System for Cluster {
     }
 
     async fn settle(&self) {
-        let Some((keys, within)) = &self.convergence else { return };
-        let keys = self.fitted_keys.get().unwrap_or(keys);
-        let read_all_replicas = || join_all(self.operator.places.servers().map(|node| self.operator.held(node, keys)));
-        settle::until_equal(*within, SETTLED_FOR, read_all_replicas).await;
+        self.clients.settle().await;
     }
 
     async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {
         let _request = self.network.harness_request();
-        self.inspector.inspect(&self.operator, node, (topic, keys), timeout).await
+        self.clients.inspect(node, topic, keys, timeout).await
     }
 
     async fn run_command(&self, command: &steps::Command, node: NodeId) -> CommandEnd {
@@ -430,19 +383,16 @@ impl System for Cluster {
 
     async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, String> {
         let _request = self.network.harness_request();
-        match self.has_local_reads {
-            true => self.step_inspector.read_replica(&self.operator, node, keys).await,
-            false => self.step_inspector.read_through(&self.operator, node, keys).await,
-        }
+        self.clients.read_copies(node, keys).await
     }
 
     fn probe_events(&self) -> Vec<Line> {
-        self.operator.probes.events()
+        self.clients.probe_events()
     }
 
     async fn notes(&self) -> Vec<String> {
         let of_images = self.operator.image_notes().await.into_iter().chain(self.volume_notes.iter().cloned());
-        of_images.chain(self.factory.untested_deletes()).collect()
+        of_images.chain(self.clients.untested_deletes()).collect()
     }
 
     fn plain_disks(&self) -> Option<&str> {
@@ -455,7 +405,6 @@ impl System for Cluster {
         settings: ClientSettings,
         operations: VecDeque<PlannedOperation>,
     ) -> SubjectClient {
-        let session = self.factory.take_started_program().unwrap_or_else(|| (self.operator.clients)());
-        self.factory.client(slot, settings, operations, session)
+        self.clients.client(slot, settings, operations)
     }
 }

@@ -17,7 +17,7 @@ use crate::client::padding::padded;
 use crate::clients::Session;
 use crate::leader::named_member;
 use crate::member_lists::MemberLists;
-use crate::operator::SubjectOperator;
+use crate::prober::Prober;
 use crate::replies::{corruption, excerpt, is_quoted_integer};
 use crate::request::{NOT_A_REPLICA, Request};
 
@@ -33,9 +33,9 @@ impl Inspector {
     }
 
     /// Returns a session for a node. A session with a request in flight is not idle, so canceling a poll discards it.
-    pub(crate) fn take_session(&self, operator: &SubjectOperator, node: NodeId) -> Box<dyn Session> {
+    pub(crate) fn take_session(&self, prober: &Prober, node: NodeId) -> Box<dyn Session> {
         let idle = self.idle().remove(&node);
-        idle.unwrap_or_else(|| padded((operator.clients)(), operator.workload.load().value_bytes))
+        idle.unwrap_or_else(|| padded(prober.session(), prober.workload.load().value_bytes))
     }
 
     pub(crate) fn return_session(&self, node: NodeId, session: Box<dyn Session>) {
@@ -45,7 +45,7 @@ impl Inspector {
     /// Polls a node. `keys` are the registers to read, and `timeout` applies to each request.
     pub(crate) async fn inspect(
         &self,
-        operator: &SubjectOperator,
+        prober: &Prober,
         node: NodeId,
         (topic, keys): (Topic, &[&str]),
         timeout: Duration,
@@ -56,7 +56,7 @@ impl Inspector {
             _ => ("register", "read-local", keys),
         };
 
-        let mut session = self.take_session(operator, node);
+        let mut session = self.take_session(prober, node);
         let (mut items, mut failure) = (Vec::new(), None);
         for key in keys {
             let request = Request::new(f, data, (*key).to_owned(), Value::Null, Level::One);
@@ -68,8 +68,8 @@ impl Inspector {
                 Answer::Unknown(ref reason) if let Some(description) = ReplyError::MalformedResult.decode(reason) => {
                     Err(Reply::Invalid(description.to_owned()))
                 }
-                Answer::Ok(view) if topic == Topic::Views => parse_view(view, node, &operator.places.members),
-                Answer::Ok(result) => parse(topic, key, &result, &operator.places.members.all).map_err(Reply::Invalid),
+                Answer::Ok(view) if topic == Topic::Views => parse_view(view, node, &prober.places.members),
+                Answer::Ok(result) => parse(topic, key, &result, &prober.places.members.all).map_err(Reply::Invalid),
                 Answer::Fail(reason) | Answer::Unknown(reason) => Err(Reply::Silent(reason)),
             };
             match parsed {

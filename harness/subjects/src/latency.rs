@@ -1,6 +1,6 @@
 //! Measures how quickly a subject answers reads and writes, before its workload begins.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
 use hearsay_core::NodeId;
@@ -8,10 +8,11 @@ use hearsay_plan::internal::{Plan, Speed};
 use hearsay_support::internal::OrderBy;
 use hearsay_workloads::DataType;
 use hearsay_workloads::internal::WorkloadSpec;
+use tokio::time::Instant;
 
 use crate::Answer;
 use crate::clients::Session;
-use crate::operator::{PROBED_KEY, SubjectOperator};
+use crate::prober::{PROBED_KEY, Prober};
 use crate::request::Request;
 
 /// A subject that answers a single client this quickly needs no further measurement.
@@ -32,13 +33,13 @@ enum Kind {
 
 /// Returns the median latencies while all clients are busy. Returns `None` if the subject is fast, or if no
 /// read succeeds.
-pub(crate) async fn measure(operator: &SubjectOperator, plan: &Plan, startup: Duration) -> Option<Speed> {
-    let workload: &WorkloadSpec = &operator.workload;
+pub(crate) async fn measure(prober: &Prober, plan: &Plan, startup: Duration) -> Option<Speed> {
+    let workload: &WorkloadSpec = &prober.workload;
     let count = workload.load().clients as usize;
-    let nodes = Vec::from_iter(operator.places.servers());
+    let nodes = Vec::from_iter(prober.places.servers());
     let open = |index: usize| {
         let node = nodes[index % nodes.len()];
-        TimedClient { session: operator.probe_session(), workload, node, index, writes: 0, has_succeeded: false }
+        TimedClient { session: prober.probe_session(), workload, node, index, writes: 0, has_succeeded: false }
     };
 
     let mut first = nodes.first().map(|_| open(0))?;

@@ -16,8 +16,10 @@
 mod catalogue;
 mod check;
 mod client;
+mod client_side;
 mod clients;
 mod cluster;
+mod copies;
 mod custom_faults;
 mod endpoints;
 mod group;
@@ -37,6 +39,7 @@ mod operator;
 mod output;
 mod places;
 mod prepare;
+mod prober;
 mod programs;
 mod redaction;
 mod replies;
@@ -61,6 +64,8 @@ pub use request::Answer;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::check::check;
+    pub use crate::client::SubjectClient;
+    pub use crate::client_side::{ClientSide, READY_TIMEOUT};
     pub use crate::clients::{CLIENTS, Session};
     pub use crate::cluster::execute;
     pub use crate::prepare::prepare;

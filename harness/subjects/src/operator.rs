@@ -1,7 +1,7 @@
 //! Administers a running third-party system over the clients' network path: checks readiness, finds
 //! the leader and removes members.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -20,14 +20,12 @@ use serde_json::Value;
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
-use crate::client::Probes;
-use crate::clients::{Clients, Session};
 use crate::group::Group;
 use crate::http::Http;
 use crate::leader;
 use crate::node_command::helper_command;
 use crate::places::Places;
-use crate::replies::corruption;
+use crate::prober::{ANSWER_WITHIN, Prober, START_WITHIN, within};
 use crate::request::Request;
 use crate::shared_check::SharedCheck;
 use crate::versions::KnownVersions;
@@ -35,10 +33,6 @@ use crate::{Answer, Endpoints};
 
 /// The pause after a failed readiness check.
 pub(crate) const READY_INTERVAL: Duration = Duration::from_millis(100);
-/// The timeout of a readiness check.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// The extra time allowed if a program must start first, possibly with its own runtime.
-const START_WITHIN: Duration = Duration::from_secs(5);
 /// The timeout for asking a node whether it is the leader. It is short because a fault is waiting.
 const LEADER_WITHIN: Duration = Duration::from_millis(200);
 /// The timeout of a subject's `leader` query, which may have to start a process.
@@ -47,16 +41,13 @@ const LEADER_QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 const LEADER_OUTPUT_MAX: usize = 4_096;
 /// The timeout of each command that removes a node from its cluster.
 const LEAVE_WITHIN: Duration = Duration::from_secs(60);
-/// The key that readiness checks read. No workload writes it.
-pub(crate) const PROBED_KEY: &str = "hearsay-probe";
 
 /// Checks readiness, finds the leader and removes members for a third-party system.
 pub(crate) struct SubjectOperator {
     pub(crate) places: Arc<Places>,
     pub(crate) workload: Arc<WorkloadSpec>,
     pub(crate) endpoints: Endpoints,
-    pub(crate) clients: Clients,
-    pub(crate) probes: Probes,
+    pub(crate) prober: Arc<Prober>,
     /// The file that receives the standard error of commands run in the clients' namespace.
     pub(crate) log: PathBuf,
     pub(crate) nodes: Nodes,
@@ -79,7 +70,7 @@ impl Operator for SubjectOperator {
             return leader::elect(self.places.members.current(), move |node| self.leader_seen_by(node)).boxed();
         }
         let asked = self.places.servers().map(move |node| async move {
-            let term = (self.clients)().leads(node).await?;
+            let term = self.prober.session().leads(node).await?;
             Some((term, node))
         });
 
@@ -131,11 +122,6 @@ impl Operator for SubjectOperator {
 }
 
 impl SubjectOperator {
-    /// Opens a session for requests that are not part of the workload.
-    pub(crate) fn probe_session(&self) -> Box<dyn Session> {
-        self.probes.watch((self.clients)())
-    }
-
     /// Runs the checks in `health_check` and `ready`. The error describes the first one that failed.
     pub(crate) async fn is_ready(&self, node: NodeId) -> Result<(), String> {
         self.is_healthy(node).await?;
@@ -161,31 +147,11 @@ impl SubjectOperator {
     /// Checks that a node responds to a client's read, if its role serves clients and the workload
     /// has reads. The error describes the failure.
     pub(crate) async fn reads(&self, node: NodeId) -> Result<(), String> {
-        if !self.places.subject.serves_clients(node) || !self.workload.has_reads() {
+        if !self.prober.can_read(node) {
             return Ok(());
         }
         let _request = self.endpoints.network.harness_request();
-        let startup_time = self.places.subject.client.program().map_or(Duration::ZERO, |_| START_WITHIN);
-        let (mut session, read) = (self.probe_session(), Request::probe(&self.workload, PROBED_KEY, None));
-        match within(startup_time + ANSWER_WITHIN, session.ask(node, &read)).await.unwrap_or_else(Answer::Unknown) {
-            Answer::Ok(_) => Ok(()),
-            // The node serves reads, and the session has kept the reply as evidence.
-            answer if corruption(&answer).is_some() => Ok(()),
-            Answer::Fail(reason) | Answer::Unknown(reason) => Err(format!("a test read did not succeed: {reason}")),
-        }
-    }
-
-    /// Reads `keys` through a node. Returns `None` if any read fails.
-    pub(crate) async fn held(&self, node: NodeId, keys: &BTreeSet<String>) -> Option<Vec<Value>> {
-        let (mut session, mut values) = (self.probe_session(), Vec::new());
-        for key in keys {
-            let read = Request { level: self.workload.load().read_level, ..Request::probe(&self.workload, key, None) };
-            let Ok(Answer::Ok(value)) = within(START_WITHIN + ANSWER_WITHIN, session.ask(node, &read)).await else {
-                return None;
-            };
-            values.push(value);
-        }
-        Some(values)
+        self.prober.reads(node).await
     }
 
     /// Asks one node which node is the leader, and returns the text of its answer.
@@ -203,7 +169,7 @@ impl SubjectOperator {
         }
         let request = Request::new("leader", "cluster", String::new(), Value::Null, Level::One);
         let _request = self.endpoints.network.harness_request();
-        match within(LEADER_QUERY_TIMEOUT, (self.clients)().ask(node, &request)).await {
+        match within(LEADER_QUERY_TIMEOUT, self.prober.session().ask(node, &request)).await {
             Ok(Answer::Ok(leader)) => Some(leader.to_string()),
             _ => None,
         }
@@ -268,8 +234,4 @@ impl SubjectOperator {
             None => Err(format!("`{program}` did not finish within {} s; see logs/clients.log", within.as_secs())),
         }
     }
-}
-
-async fn within<T>(time: Duration, answer: impl Future<Output = T>) -> Result<T, String> {
-    tokio::time::timeout(time, answer).await.map_err(|_| format!("no response within {} s", time.as_secs()))
 }

@@ -1,4 +1,4 @@
-//! Performs the final reads of a run on real processes.
+//! Performs the final reads of a run on a testbed.
 //!
 //! Hearsay's own nodes report when they have converged, so one round of reads is enough. Another
 //! system can only be observed through its reads. They are repeated, and recorded like any other
@@ -28,7 +28,8 @@ use tokio::time::Instant;
 
 use crate::overload::Monitor;
 use crate::recorder::{Line, Recorder};
-use crate::system::{Client, System};
+use crate::system::Client;
+use crate::testbed::Testbed;
 
 /// The pause after the first round. It doubles with each round, up to an eighth of the deadline.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
@@ -76,7 +77,7 @@ impl LiveHistory for StoredHistory<'_> {
     }
 
     async fn case(&self) -> anyhow::Result<Case> {
-        self.recorder.flush().await?;
+        self.recorder.flush()?;
         Ok(load_case(self.directory.path())?)
     }
 }
@@ -122,20 +123,20 @@ enum Round {
     Silent,
 }
 
-/// Performs the final reads of a system in the sandbox.
-pub(crate) async fn run<S: System>(
+/// Performs the final reads of a testbed.
+pub(crate) async fn run<T: Testbed>(
     plan: &Plan,
     directory: &RunDirectory,
-    system: &S,
+    testbed: &T,
     recorder: &Recorder,
     monitor: &Monitor,
 ) -> anyhow::Result<()> {
     let deadline = Deadline::start(plan, Some(monitor));
-    let client = |slot, settings, operations| system.client(slot, settings, operations);
-    read_in_rounds(plan, &deadline, &StoredHistory { recorder, directory }, client, system.settle()).await
+    let client = |slot, settings, operations| testbed.client(slot, settings, operations);
+    read_in_rounds(plan, &deadline, &StoredHistory { recorder, directory }, client, testbed.settle()).await
 }
 
-/// Runs the final readers of a plan. `client` creates a reader, as [`System::client`] does.
+/// Runs the final readers of a plan. `client` creates a reader, as [`System::client`](crate::System::client) does.
 ///
 /// # Errors
 /// Returns an error if the history cannot be written or read back.

@@ -38,11 +38,14 @@ const PAUSE_ATTEMPTS: u32 = 3;
 
 /// The part of a run that decides whether something can explain an exit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub enum Stage {
     /// The cluster is not ready yet. A shell stays in this stage.
     Startup,
+    /// The workload runs, and no fault has begun.
     BeforeFaults,
+    /// A fault has begun, and the cluster has not recovered from the last one.
     Faults,
+    /// The cluster has recovered from the last fault.
     Recovered,
 }
 

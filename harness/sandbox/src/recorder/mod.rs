@@ -6,6 +6,7 @@
 //! real-time order that did not exist.
 //!
 //! Invariants:
+//! - Times increase strictly, even if the clock is coarse or paused.
 //! - Clients never wait for the disk. They append to a bounded buffer, which a writer thread
 //!   empties at least every [`FLUSH_INTERVAL`].
 //! - A full buffer or a failed write stops the recorder permanently, and later events are rejected.
@@ -99,13 +100,15 @@ struct Shared {
     buffer: Mutex<Buffer>,
     /// Wakes the writer thread before its flush interval has passed.
     wake: Condvar,
+    /// Announces that a batch was written, or that the recorder has stopped.
+    progressed: Condvar,
+    /// The earliest time that the next event may have.
+    next_time_min: AtomicU64,
     /// Announces the error that stopped the recorder.
     failed: tokio::sync::watch::Sender<Option<RecorderError>>,
     /// The number of events of each type, indexed by `count_index`.
     counts: [AtomicU64; 4],
     acknowledged_writes: AtomicU64,
-    /// The number of events that the writer has handed to the kernel.
-    written: AtomicU64,
 }
 
 /// The events that have not been written yet, and the recorder's status.
@@ -113,6 +116,8 @@ struct Shared {
 struct Buffer {
     events: Vec<Line>,
     next_index: u64,
+    /// The number of events that the writer has handed to the kernel.
+    written: u64,
     /// Whether the recording has ended, so that no more events arrive.
     finished: bool,
     failure: Option<RecorderError>,
@@ -128,6 +133,7 @@ impl Shared {
         if buffer.failure.is_none() {
             buffer.failure = Some(error.clone());
             self.failed.send_replace(Some(error));
+            self.progressed.notify_all();
         }
     }
 }
@@ -150,10 +156,11 @@ impl Recorder {
             start,
             buffer: Mutex::default(),
             wake: Condvar::new(),
+            progressed: Condvar::new(),
+            next_time_min: AtomicU64::new(0),
             failed: tokio::sync::watch::Sender::new(None),
             counts: Default::default(),
             acknowledged_writes: AtomicU64::new(0),
-            written: AtomicU64::new(0),
         });
         let for_thread = Arc::clone(&shared);
         let thread = std::thread::spawn(move || writer::write_events(&for_thread, file));
@@ -167,7 +174,9 @@ impl Recorder {
 
     /// Returns the nanoseconds since the start of the run.
     pub fn now(&self) -> u64 {
-        u64::try_from(self.shared.start.elapsed().as_nanos()).expect("a run lasts less than 584 years")
+        let elapsed = tokio::time::Instant::from_std(self.shared.start).elapsed();
+        let elapsed_ns = u64::try_from(elapsed.as_nanos()).expect("a run lasts less than 584 years");
+        elapsed_ns.max(self.shared.next_time_min.load(Ordering::Relaxed))
     }
 
     /// Records an event without waiting for the disk. Overwrites its index and time, and returns
@@ -191,6 +200,7 @@ impl Recorder {
         }
         assert!(!buffer.finished, "an event was recorded after the recording had been finished");
         let time = self.now();
+        shared.next_time_min.store(time + 1, Ordering::Relaxed);
         event.stamp(buffer.next_index, time);
         buffer.next_index += 1;
         buffer.events.push(event);
@@ -202,14 +212,17 @@ impl Recorder {
         Ok(time)
     }
 
-    /// Waits until the file contains every event that was recorded before this call.
-    pub(crate) async fn flush(&self) -> Result<(), RecorderError> {
-        let recorded = self.shared.lock().next_index;
-        while self.shared.written.load(Ordering::Acquire) < recorded {
-            if let Some(error) = self.shared.lock().failure.clone() {
-                return Err(error);
+    /// Blocks until the file contains every event that was recorded before this call. An asynchronous wait would
+    /// let a paused clock advance by a time that depends on the disk.
+    pub(crate) fn flush(&self) -> Result<(), RecorderError> {
+        let mut buffer = self.shared.lock();
+        let recorded = buffer.next_index;
+        while buffer.written < recorded {
+            if let Some(error) = &buffer.failure {
+                return Err(error.clone());
             }
-            tokio::time::sleep(FLUSH_INTERVAL).await;
+            self.shared.wake.notify_one();
+            buffer = self.shared.progressed.wait(buffer).expect("the buffer lock is not poisoned");
         }
         Ok(())
     }

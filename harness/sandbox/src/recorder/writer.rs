@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::io::Write;
-use std::sync::atomic::Ordering;
 
 use super::{FLUSH_INTERVAL, RecorderError, Shared, Summary};
 
@@ -41,7 +40,8 @@ pub(super) fn write_events(shared: &Shared, mut file: File) -> Result<Summary, R
 
         summary.events += batch.len() as u64;
         summary.bytes += lines.len() as u64;
-        shared.written.store(summary.events, Ordering::Release);
+        shared.lock().written = summary.events;
+        shared.progressed.notify_all();
         let idle = batch.is_empty();
         batch.clear();
         if finished && idle {

@@ -20,7 +20,8 @@ use tokio::time::timeout;
 
 use super::faults::Faults;
 use super::protocol::{Failure, PROGRAMS, Reply, SESSION, SOCKET, Session};
-use crate::environment::{machine_for, poll_interval};
+use crate::environment::poll_interval;
+use crate::execution::machine_for;
 use crate::firewall::{FirewallKind, pairs_max};
 use crate::links::BadLinks;
 use crate::process::{NodeDied, Nodes, log_tail};
@@ -51,7 +52,7 @@ pub async fn serve(
     let (nodes, network) = (system.nodes(), system.network());
     let firewall = firewall.open(pairs_max(nodes.all().len())).context("cannot use the firewall")?;
     let machine = machine_for(plan, &system, firewall).with_links(BadLinks::for_plan(Arc::clone(network), plan)?);
-    let probe = ClusterProbe::from_plan(plan, &machine, poll_interval(nodes));
+    let probe = ClusterProbe::from_plan(plan, &machine, poll_interval(nodes.all().len()));
 
     tokio::select! {
         ready = await_ready(&system, &probe, wait) => {

@@ -11,5 +11,6 @@ mod probes;
 mod results;
 mod shapes;
 
-pub(crate) use factory::{ClientFactory, SubjectClient};
+pub(crate) use factory::ClientFactory;
+pub use factory::SubjectClient;
 pub(crate) use probes::Probes;

@@ -32,7 +32,8 @@ enum LocalRead {
 
 pub(crate) struct SubjectPreloadClient<'a> {
     session: Box<dyn Session>,
-    network: &'a Network,
+    /// The network whose count of the workload's traffic must exclude these requests.
+    network: Option<&'a Network>,
     workload: WorkloadSpec,
     local_read: LocalRead,
     can_delete: bool,
@@ -45,7 +46,7 @@ impl<'a> SubjectPreloadClient<'a> {
     pub(crate) fn new(
         plan: &Plan,
         session: Box<dyn Session>,
-        network: &'a Network,
+        network: Option<&'a Network>,
         sends_deletes: bool,
     ) -> Option<Self> {
         let subject = plan.subject.as_ref()?;
@@ -98,7 +99,7 @@ impl Drop for SubjectPreloadClient<'_> {
 #[async_trait(?Send)]
 impl PreloadClient for SubjectPreloadClient<'_> {
     async fn send(&mut self, node: NodeId, key: String, access: Access) -> Result<Held, CallError> {
-        let _request = self.network.harness_request();
+        let _request = self.network.map(Network::harness_request);
         let request = self.request(key, access);
         let timeout = Duration::from_millis(self.workload.client_timeout_ms()) + TIMEOUT_MARGIN;
         self.pending = Some(node);

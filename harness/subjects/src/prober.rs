@@ -1,0 +1,83 @@
+//! Opens the sessions of a subject, and sends the reads with which Hearsay tests whether its nodes serve and agree.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hearsay_core::NodeId;
+use hearsay_plan::internal::Plan;
+use hearsay_workloads::internal::WorkloadSpec;
+use serde_json::Value;
+
+use crate::client::Probes;
+use crate::clients::{Clients, Session};
+use crate::places::Places;
+use crate::replies::corruption;
+use crate::request::{Answer, Request};
+
+/// The timeout of a readiness check.
+pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+/// The extra time allowed if a program must start first, possibly with its own runtime.
+pub(crate) const START_WITHIN: Duration = Duration::from_secs(5);
+/// The key that readiness checks read. No workload writes it.
+pub(crate) const PROBED_KEY: &str = "hearsay-probe";
+
+/// The source of the sessions of a run.
+pub(crate) struct Prober {
+    pub(crate) places: Arc<Places>,
+    pub(crate) workload: WorkloadSpec,
+    pub(crate) probes: Probes,
+    clients: Clients,
+}
+
+impl Prober {
+    pub(crate) fn new(plan: &Plan, places: Arc<Places>, clients: Clients) -> Prober {
+        Prober { places, workload: plan.workload.clone(), probes: Probes::new(plan), clients }
+    }
+
+    /// Opens a session.
+    pub(crate) fn session(&self) -> Box<dyn Session> {
+        (self.clients)()
+    }
+
+    /// Opens a session for requests that are not part of the workload.
+    pub(crate) fn probe_session(&self) -> Box<dyn Session> {
+        self.probes.watch(self.session())
+    }
+
+    /// Returns whether a node's role serves clients, and the workload has reads.
+    pub(crate) fn can_read(&self, node: NodeId) -> bool {
+        self.places.subject.serves_clients(node) && self.workload.has_reads()
+    }
+
+    /// Checks that a node responds to a client's read. The error describes the failure.
+    pub(crate) async fn reads(&self, node: NodeId) -> Result<(), String> {
+        let startup_time = self.places.subject.client.program().map_or(Duration::ZERO, |_| START_WITHIN);
+        let mut session = self.probe_session();
+        let read = Request::probe(&self.workload, PROBED_KEY, None);
+        match within(startup_time + ANSWER_WITHIN, session.ask(node, &read)).await.unwrap_or_else(Answer::Unknown) {
+            Answer::Ok(_) => Ok(()),
+            // The node serves reads, and the session has kept the reply as evidence.
+            answer if corruption(&answer).is_some() => Ok(()),
+            Answer::Fail(reason) | Answer::Unknown(reason) => Err(format!("a test read did not succeed: {reason}")),
+        }
+    }
+
+    /// Reads `keys` through a node. Returns `None` if any read fails.
+    pub(crate) async fn held(&self, node: NodeId, keys: &BTreeSet<String>) -> Option<Vec<Value>> {
+        let mut session = self.probe_session();
+        let mut values = Vec::new();
+        for key in keys {
+            let read = Request { level: self.workload.load().read_level, ..Request::probe(&self.workload, key, None) };
+            let Ok(Answer::Ok(value)) = within(START_WITHIN + ANSWER_WITHIN, session.ask(node, &read)).await else {
+                return None;
+            };
+            values.push(value);
+        }
+        Some(values)
+    }
+}
+
+pub(crate) async fn within<T>(time: Duration, answer: impl Future<Output = T>) -> Result<T, String> {
+    tokio::time::timeout(time, answer).await.map_err(|_| format!("no response within {} s", time.as_secs()))
+}
