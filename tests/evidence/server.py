@@ -2,8 +2,7 @@
 
 Options: boot=SECONDS (the time to start), repair=SECONDS (the interval; 0 repairs only when a node starts),
 disk=memory (keeps the data only in memory), latency=SECONDS (the time for each request of a client),
-commit=SECONDS (the additional time for each write), reads=repair (pushes a key to the peers after each read),
-frozen=SECONDS (the time after a start in which the node refuses writes).
+reads=repair (pushes a key to the peers after each read).
 """
 
 import contextlib
@@ -19,7 +18,7 @@ Message = dict[str, Any]
 Peer = tuple[str, int]
 
 address, data, others = sys.argv[1:4]
-options = {"boot": "0", "repair": "1", "disk": "yes", "latency": "0", "commit": "0", "reads": "plain", "frozen": "0"}
+options = {"boot": "0", "repair": "1", "disk": "yes", "latency": "0", "reads": "plain"}
 options |= dict(option.split("=") for option in sys.argv[4:])
 peers = [(peer, 7000) for peer in others.split(",")]
 store: Message = {}
@@ -53,10 +52,7 @@ def serve(request: Message, sender: Peer) -> None:
         send_all([sender])
     elif request["op"] == "merge":
         merge(request["entries"])
-    elif request["op"] in ("write", "delete", "add") and time.monotonic() < started + float(options["frozen"]):
-        send({"fail": "read-only"}, [sender])
     elif request["op"] in ("write", "delete", "add"):
-        time.sleep(float(options["commit"]))
         key = f"{request['key']}/{time.time_ns()}" if request["op"] == "add" else request["key"]
         entries = {key: [time.time_ns(), None if request["op"] == "delete" else request["value"]]}
         merge(entries)
@@ -89,8 +85,7 @@ udp.bind((address, 7000))
 udp.settimeout(0.1)
 send({"op": "hello"}, peers)
 send_all(peers)
-started = time.monotonic()
-repaired = started
+repaired = time.monotonic()
 while True:
     if 0 < float(options["repair"]) < time.monotonic() - repaired:
         repaired = time.monotonic()

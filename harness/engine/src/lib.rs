@@ -97,6 +97,3 @@ pub mod internal {
     pub use crate::verdicts::missing_evidence::needs_run_evidence;
     pub use crate::verdicts::unexercised::stalled_writes;
 }
-
-#[cfg(test)]
-mod tests;

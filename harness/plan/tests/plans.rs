@@ -124,8 +124,10 @@ fn matches_variant(fault: &PlannedFault, variant: Variant, nodes: u16) -> bool {
 
 #[test]
 fn plans_satisfy_the_invariants_for_many_seeds() {
-    for mut campaign in shipped() {
-        assert_invariants(&campaign, &make_plan(&campaign, SEEDS));
+    let threads = std::thread::available_parallelism().map_or(1, |count| count.get() as u64);
+    hearsay_support::parallel::map(&Vec::from_iter(shipped()), threads, |campaign| {
+        assert_invariants(campaign, &make_plan(campaign, SEEDS));
+        let mut campaign = campaign.clone();
         // The faults do not depend on the workload, and generating operations takes nearly all of
         // the time.
         campaign.workload.load_mut().rate_per_s = 1;
@@ -134,7 +136,7 @@ fn plans_satisfy_the_invariants_for_many_seeds() {
         for seed in 0..soak::seeds(seeds) {
             assert_invariants(&campaign, &make_plan(&campaign, seed));
         }
-    }
+    });
 }
 
 #[test]

@@ -11,6 +11,7 @@ mod evidence;
 mod large_loads;
 mod links;
 mod processes;
+mod relapses;
 mod ring;
 mod runs;
 mod scale;

@@ -2,14 +2,13 @@
 //!
 //! [`store`] is a small database with optional flaws. [`entries`] pairs the flaws with workloads and
 //! models, and [`run`] tests a store with the planner, clients and checkers of a real run. [`table`]
-//! renders the results for this directory's `README.md`. [`replicated`] has the bugs of
-//! eventually consistent stores, which need faults.
+//! renders the results for this directory's `README.md`. The bugs that need faults are in
+//! `tests/simulated-subject`.
 
 mod client_tests;
 mod corruption_tests;
 mod entries;
 mod history;
-mod replicated;
 mod run;
 mod store;
 mod table;

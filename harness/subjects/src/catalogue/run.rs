@@ -23,7 +23,7 @@ use super::store::{Connection, Flaw, NODES, Store};
 use crate::client::ClientFactory;
 use crate::clients::Session;
 
-/// The number of seeds that each store runs with.
+/// The number of seeds that each store runs with in a soak run.
 pub(super) const SEEDS: u64 = 10;
 /// The duration of a run.
 const SHORT_MS: u64 = 5_000;
@@ -56,10 +56,10 @@ pub(super) fn campaign(workload: &str, model: &str, subject_keys: &str) -> Campa
     campaign::internal::load(path.to_str().unwrap()).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Runs a campaign with every seed.
-pub(super) fn run_seeds(campaign: &Campaign, flaw: Option<Flaw>) -> Vec<RunReport> {
+/// Runs a campaign with the seeds from 1 to `count`.
+pub(super) fn run_seeds(campaign: &Campaign, flaw: Option<Flaw>, count: u64) -> Vec<RunReport> {
     std::thread::scope(|scope| {
-        let runs: Vec<_> = (1..=SEEDS).map(|seed| scope.spawn(move || run(campaign, flaw, seed))).collect();
+        let runs: Vec<_> = (1..=count).map(|seed| scope.spawn(move || run(campaign, flaw, seed))).collect();
         runs.into_iter().map(|run| run.join().unwrap()).collect()
     })
 }
@@ -112,7 +112,7 @@ async fn execute(plan: &Plan, flaw: Option<Flaw>, directory: &Path, proxy: Proxy
 }
 
 /// Runs one client until the workload ends.
-pub(super) async fn drive(mut client: impl Client, history: Arc<History>, timeout: Duration, load_ms: u64) {
+async fn drive(mut client: impl Client, history: Arc<History>, timeout: Duration, load_ms: u64) {
     while history.start.elapsed() < Duration::from_millis(load_ms) {
         match client.next(history.now()) {
             Next::Done => return,

@@ -5,7 +5,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
 
 use super::entries::SUITES;
-use super::run::{LONG_MS, campaign, run, run_seeds};
+use super::run::{LONG_MS, SEEDS, campaign, run, run_seeds};
 use super::store::Flaw;
 use super::table::{CAUGHT_MIN, Row, assert_published};
 
@@ -29,16 +29,42 @@ fn failures(reports: &[RunReport]) -> Vec<String> {
 }
 
 #[test]
-fn default_workloads_catch_the_bugs_as_published() {
+fn default_workloads_catch_the_bugs() {
+    if hearsay_soak::is_quick() && std::env::var_os("UPDATE_REFERENCE").is_none() {
+        catch_each_bug_once();
+    } else {
+        compare_with_published_table();
+    }
+}
+
+/// A bug that enough seeds catch is caught by one of the first few, in a short run or in a long one.
+fn catch_each_bug_once() {
+    let mut missed = Vec::new();
+    for (suite, bug) in SUITES.iter().flat_map(|suite| suite.bugs.iter().map(move |bug| (suite, bug))) {
+        let short = campaign(suite.workload, bug.model, "");
+        let mut long = short.clone();
+        long.phases.warmup_ms = LONG_MS;
+
+        let is_caught_in = |campaign| {
+            (1..=SEEDS + 1 - CAUGHT_MIN as u64).any(|seed| is_caught(bug.flaw, &run(campaign, Some(bug.flaw), seed)))
+        };
+        if !is_caught_in(&short) && !is_caught_in(&long) {
+            missed.push((suite.workload, bug.flaw));
+        }
+    }
+    assert_eq!(missed, []);
+}
+
+fn compare_with_published_table() {
     let mut rows = Vec::new();
     for suite in SUITES {
         for bug in suite.bugs {
             let count = |reports: Vec<RunReport>| reports.iter().filter(|report| is_caught(bug.flaw, report)).count();
             let mut campaign = campaign(suite.workload, bug.model, "");
-            let caught = count(run_seeds(&campaign, Some(bug.flaw)));
+            let caught = count(run_seeds(&campaign, Some(bug.flaw), SEEDS));
 
             campaign.phases.warmup_ms = LONG_MS;
-            let caught_in_long_runs = (caught < CAUGHT_MIN).then(|| count(run_seeds(&campaign, Some(bug.flaw))));
+            let caught_in_long_runs = (caught < CAUGHT_MIN).then(|| count(run_seeds(&campaign, Some(bug.flaw), SEEDS)));
             rows.push(Row { workload: suite.workload, bug, caught, caught_in_long_runs });
         }
     }
@@ -53,7 +79,7 @@ fn correct_stores_pass_on_every_seed() {
     let mut failed = Vec::new();
     for suite in SUITES {
         for &(flaw, model) in suite.controls {
-            let reports = run_seeds(&campaign(suite.workload, model, ""), flaw);
+            let reports = run_seeds(&campaign(suite.workload, model, ""), flaw, hearsay_soak::seeds(SEEDS));
             let describe = |failure| format!("{}, {model}, {flaw:?}, {failure}", suite.workload);
             failed.extend(failures(&reports).into_iter().map(describe));
         }
@@ -65,7 +91,7 @@ fn correct_stores_pass_on_every_seed() {
 #[test]
 fn a_correct_store_passes_with_single_append_transactions() {
     let campaign = campaign("list-append: {}", "strict-serializable", "transactions: single-append");
-    assert_eq!(failures(&run_seeds(&campaign, None)), [""; 0]);
+    assert_eq!(failures(&run_seeds(&campaign, None, SEEDS)), [""; 0]);
 }
 
 #[test]

@@ -96,22 +96,3 @@ fn a_subject_converges_after_restores_only_if_its_peers_repeat_changes() {
     place.run(&run).expect_code(0);
     place.run(&[&run[..], &["--set", "bug=cursor-never-rewinds"]].concat()).expect_code(3);
 }
-
-#[test]
-fn a_wipe_waits_while_a_late_repair_leaves_a_write_on_one_replica() {
-    require!(python);
-    let campaign = Path::new(env!("CARGO_MANIFEST_DIR")).join("eventual/missed-repair.yaml");
-    let place = TestDirectory::new();
-    place
-        .run(&["run", campaign.to_str().unwrap(), "--seed", "1"])
-        .expect_code(0)
-        .expect_output("waited for the cluster");
-}
-
-#[test]
-fn a_wipe_waits_for_a_late_repair_of_sets() {
-    require!(python);
-    let campaign = Path::new(env!("CARGO_MANIFEST_DIR")).join("evidence/missed-set-repair.yaml");
-    let place = TestDirectory::new();
-    place.run(&["run", campaign.to_str().unwrap(), "--seed", "1"]).expect_code(0);
-}

@@ -17,8 +17,6 @@ for line in sys.stdin:
     path, answer = "set-" + request["key"], {"ok": None}
     if request["op"] == "leader":
         answer = {"ok": None if mode == "leaderless" else "n2"}
-    elif request["op"] == "add" and mode == "refuses-adds":
-        answer = {"fail": "read-only"}
     elif request["op"] == "add" and not (mode == "loses" and request["value"] % 2):
         with open(path, "a") as file:
             file.write(f"{time.time() + (3 if mode == 'late' else 0)} {request['value']}\n")
@@ -64,14 +62,6 @@ fn writes_that_are_missing_at_the_deadline_are_lost() {
     run(&prepare_directory("loses", "", "warmup: 2s, converge_within: 1s", ""))
         .expect_code(1)
         .expect_output("Permanently lost");
-}
-
-#[test]
-fn an_operation_that_never_succeeds_is_reported() {
-    require!(python);
-
-    let ended = run(&prepare_directory("refuses-adds", "", "warmup: 2s", ""));
-    ended.expect_code(2).expect_output("no `add` operation succeeded").expect_output("read-only");
 }
 
 #[test]

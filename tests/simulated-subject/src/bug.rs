@@ -1,0 +1,90 @@
+//! The bugs of the model store. Each is a switch in the store or in its driver.
+
+use std::fmt;
+
+use clap::ValueEnum;
+
+use crate::design::{Coordination, DataLoss, DataType, Design, Storage};
+
+/// A defect of the store or of its driver. A bug that `tests/eventual` also has bears the same name there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub enum Bug {
+    /// A node copies data from its peers only to fill an empty disk.
+    NoAntiEntropy,
+    /// A node copies data from its peers only when it starts.
+    RepairsOnlyAtStartup,
+    /// Only a read repairs a key.
+    ReadRepairOnly,
+    /// Anti-entropy does not send tombstones.
+    SyncSkipsTombstones,
+    /// Tombstones are purged after a second, even if a replica has missed the delete.
+    TombstonesPurged,
+    /// A stale hint overwrites a replica every two seconds, and anti-entropy repairs it each time.
+    HintFlaps,
+    /// A node that lost its disk does not get the older writes again.
+    CursorSurvivesWipe,
+    /// A node that lost its disk does not get one of the older keys again.
+    RefillSkipsOneKey,
+    /// A node with an empty disk serves reads and ignores session tokens.
+    ServesWhileJoining,
+    /// A node acknowledges writes that it syncs only every five seconds.
+    NoFsync,
+    /// The driver does not carry its session tokens from one node to another.
+    TokenPerNode,
+    /// The driver drops its session tokens when a connection fails.
+    TokenLostOnReconnect,
+    /// A node that reaches no leader answers reads from its own replica.
+    ReadsWithoutLeader,
+    /// The leader acknowledges a write that only one replica has.
+    AcknowledgesWithoutMajority,
+    /// A restarted node never finishes its start.
+    HangsAtRestart,
+}
+
+impl Bug {
+    /// Returns whether the bug can break a guarantee of a design.
+    pub(crate) fn applies_to(self, design: &Design) -> bool {
+        let has_registers = design.data_type == DataType::Register;
+        let has_leader = design.coordination == Coordination::Leader;
+        let is_wiped = design.survives == Some(DataLoss::Wipe);
+        match self {
+            Bug::NoAntiEntropy | Bug::RepairsOnlyAtStartup | Bug::ReadRepairOnly => design.promises_convergence(),
+            Bug::SyncSkipsTombstones | Bug::TombstonesPurged | Bug::HintFlaps => design.has_local_reads,
+            Bug::CursorSurvivesWipe => design.promises_convergence() && is_wiped,
+            Bug::RefillSkipsOneKey => design.has_local_reads && is_wiped,
+            Bug::ServesWhileJoining => has_registers && !has_leader && is_wiped,
+            Bug::NoFsync => design.storage == Storage::Disk && (has_leader || design.promises_convergence()),
+            Bug::TokenPerNode | Bug::TokenLostOnReconnect => has_registers && !has_leader,
+            Bug::ReadsWithoutLeader | Bug::AcknowledgesWithoutMajority => has_registers && has_leader,
+            Bug::HangsAtRestart => true,
+        }
+    }
+}
+
+impl fmt::Display for Bug {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.to_possible_value().expect("every bug has a name").get_name())
+    }
+}
+
+/// The way in which a generated case gets its bug.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BugChoice {
+    /// An odd seed has the correct store, and the even seeds have each bug in turn.
+    BySeed,
+    /// The store is correct.
+    None,
+    /// The store has this bug.
+    Only(Bug),
+}
+
+impl BugChoice {
+    pub(crate) fn bug_of(self, seed: u64) -> Option<Bug> {
+        let bugs = Bug::value_variants();
+        match self {
+            BugChoice::BySeed => seed.is_multiple_of(2).then(|| bugs[(seed / 2 % bugs.len() as u64) as usize]),
+            BugChoice::None => None,
+            BugChoice::Only(bug) => Some(bug),
+        }
+    }
+}

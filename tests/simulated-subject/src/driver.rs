@@ -1,0 +1,126 @@
+//! The driver of the model store, which stands in the place of a client program.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use hearsay_core::NodeId;
+use hearsay_subjects::Answer;
+use hearsay_subjects::internal::{Request, Session};
+use tokio::time::Instant;
+
+use crate::bug::Bug;
+use crate::case::{Case, Timing};
+use crate::design::Coordination;
+use crate::store::{Key, Reception, SharedStore, Store, TICK, Write};
+
+/// The time after which the driver gives up on a node that does not respond.
+const TIMEOUT: Duration = Duration::from_millis(500);
+/// The resolution of Tokio's timers. Shorter latencies accumulate until they reach it.
+const WAIT_MIN: Duration = Duration::from_millis(1);
+/// The least wait between local reads. A poll sends many of them, and each wait wakes the entire engine.
+const POLL_WAIT_MIN: Duration = Duration::from_millis(20);
+
+/// The session of one client.
+pub(crate) struct Driver {
+    store: SharedStore,
+    timing: Timing,
+    has_tokens: bool,
+    /// The stamp of the newest version of each key that the session has read or written.
+    tokens: BTreeMap<(Key, Option<NodeId>), u64>,
+    /// The same versions, which no bug affects.
+    newest: BTreeMap<Key, Write>,
+    /// The latency for which the driver has not waited yet.
+    owed: Duration,
+}
+
+impl Driver {
+    pub(crate) fn new(case: &Case, store: SharedStore) -> Driver {
+        Driver {
+            store,
+            timing: case.timing,
+            has_tokens: case.design.coordination == Coordination::Leaderless,
+            tokens: BTreeMap::new(),
+            newest: BTreeMap::new(),
+            owed: Duration::ZERO,
+        }
+    }
+
+    async fn send(&mut self, node: NodeId, request: &Request) -> Answer {
+        let wait_min = if request.f == "read-local" { POLL_WAIT_MIN } else { WAIT_MIN };
+        self.wait(self.timing.latency / 2, wait_min).await;
+        if let Err(answer) = self.connect(node, request).await {
+            if self.store.lock().has(Bug::TokenLostOnReconnect) {
+                self.tokens.clear();
+            }
+            return answer;
+        }
+
+        let answer = self.execute(&mut self.store.clone().lock(), node, request);
+        let commit = if request.f.starts_with("read") { Duration::ZERO } else { self.timing.commit };
+        self.wait(self.timing.latency / 2 + commit, wait_min).await;
+        answer
+    }
+
+    async fn wait(&mut self, latency: Duration, wait_min: Duration) {
+        self.owed += latency;
+        if self.owed >= wait_min {
+            let whole = Duration::from_millis(self.owed.as_millis() as u64);
+            self.owed -= whole;
+            tokio::time::sleep(whole).await;
+        }
+    }
+
+    /// Waits until a node takes a request. The error is the answer for the client.
+    async fn connect(&mut self, node: NodeId, request: &Request) -> Result<(), Answer> {
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            let reception = self.store.lock().receive(node);
+            match reception {
+                Reception::Accepted => return Ok(()),
+                Reception::Refused => return Err(Answer::Fail("connection refused".to_owned())),
+                Reception::Silent if Instant::now() < deadline => tokio::time::sleep(2 * TICK).await,
+                Reception::Silent => {
+                    self.store.lock().leave_in_socket(node, request);
+                    return Err(Answer::Unknown("timed out".to_owned()));
+                }
+            }
+        }
+    }
+
+    fn execute(&mut self, store: &mut Store, node: NodeId, request: &Request) -> Answer {
+        if !self.has_tokens || request.f == "read-local" {
+            return store.execute(node, request, 0).map_or_else(Answer::from, |response| Answer::Ok(response.result));
+        }
+        let key = store.key(&request.key);
+        let token = self.tokens.entry((key, store.has(Bug::TokenPerNode).then_some(node))).or_default();
+        let response = match store.execute(node, request, *token) {
+            Ok(response) => response,
+            Err(failure) => return failure.into(),
+        };
+
+        let stamp = response.version.as_ref().map_or(0, |version| version.stamp);
+        *token = stamp.max(*token);
+        match self.newest.get(&key).filter(|newest| newest.stamp > stamp) {
+            Some(newest) if newest.value != response.result => {
+                store.note_effect(format!("a read of {} through {node} went back in time", request.key));
+            }
+            Some(_) => {}
+            None => self.newest.extend(response.version.map(|version| (key, version))),
+        }
+        Answer::Ok(response.result)
+    }
+}
+
+impl Session for Driver {
+    fn ask<'a>(&'a mut self, node: NodeId, request: &'a Request) -> BoxFuture<'a, Answer> {
+        self.send(node, request).boxed()
+    }
+
+    /// Hearsay kills a client program that it abandons, which ends the session.
+    fn forget(&mut self, _node: NodeId) {
+        self.tokens.clear();
+        self.newest.clear();
+    }
+}

@@ -1,0 +1,102 @@
+//! Prints the scorecard of the simulated subject, or replays one of its cases.
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use anyhow::Context;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::{Parser, ValueEnum, value_parser};
+use hearsay_engine::store::{RunDirectory, write_json};
+use hearsay_simulated_subject::{Bug, BugChoice, Case, Score, Scorecard};
+use hearsay_support::parallel;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// The number of seeds after which the progress is printed.
+const BATCH: usize = 100;
+const SEEDS_MAX: u64 = 1_000_000;
+/// The exit code if a run has no report. Hearsay uses the same code for its own failures.
+const EXIT_ERROR: u8 = 70;
+
+/// Runs standard campaigns on a model store in virtual time, and scores Hearsay's verdicts
+#[derive(Parser)]
+#[command(name = "scorecard")]
+struct Arguments {
+    /// The first seed
+    #[arg(long, default_value_t = 1, value_parser = value_parser!(u64).range(..=u64::MAX - SEEDS_MAX), conflicts_with = "replay")]
+    first: u64,
+    /// The number of seeds
+    #[arg(long, default_value_t = 1_000, value_parser = value_parser!(u64).range(1..=SEEDS_MAX), conflicts_with = "replay")]
+    seeds: u64,
+    /// Give every store this bug. By default, odd seeds are correct and even seeds have each bug in turn
+    #[arg(long, value_parser = bug_parser())]
+    bug: Option<BugChoice>,
+    /// Run one seed, print its case and its report, and keep its files
+    #[arg(long, value_name = "SEED")]
+    replay: Option<u64>,
+    /// With --replay: the directory for the run's files
+    #[arg(long, value_name = "DIRECTORY", default_value = "store", requires = "replay")]
+    store: PathBuf,
+}
+
+fn bug_parser() -> impl TypedValueParser<Value = BugChoice> {
+    let bugs = Bug::value_variants().iter().filter_map(Bug::to_possible_value);
+    let names = [PossibleValue::new("none").help("The store is correct")].into_iter().chain(bugs);
+    PossibleValuesParser::new(names).map(|name| Bug::from_str(&name, false).map_or(BugChoice::None, BugChoice::Only))
+}
+
+fn main() -> ExitCode {
+    let arguments = Arguments::parse();
+    let choice = arguments.bug.unwrap_or(BugChoice::BySeed);
+    let result = match arguments.replay {
+        Some(seed) => replay(Case::generate(seed, choice), &arguments.store),
+        None => print_scorecard(&Vec::from_iter(arguments.first..arguments.first + arguments.seeds), choice),
+    };
+    result.unwrap_or_else(|error| {
+        eprintln!("error: {error:#}");
+        ExitCode::from(EXIT_ERROR)
+    })
+}
+
+fn print_scorecard(seeds: &[u64], choice: BugChoice) -> anyhow::Result<ExitCode> {
+    let threads = std::thread::available_parallelism().map_or(1, |count| count.get() as u64);
+    let score = |seed: &u64| Score::of(Case::generate(*seed, choice)).with_context(|| format!("seed {seed}"));
+    let mut scorecard = Scorecard::default();
+    for batch in seeds.chunks(BATCH) {
+        for result in parallel::map(batch, threads, score) {
+            scorecard.scores.push(result?);
+        }
+        eprintln!("{} of {} standard campaigns", scorecard.scores.len(), seeds.len());
+    }
+
+    print!("{scorecard}");
+    let failures = scorecard.failures();
+    failures.iter().for_each(|failure| println!("error: {failure}"));
+    let option = match choice {
+        BugChoice::BySeed => String::new(),
+        BugChoice::None => " --bug none".to_owned(),
+        BugChoice::Only(bug) => format!(" --bug {bug}"),
+    };
+    println!("help: `--replay SEED{option}` shows a run");
+    Ok(if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Runs one case, and returns the exit code that `hearsay run` would have.
+fn replay(case: Case, store: &Path) -> anyhow::Result<ExitCode> {
+    let plan = case.standard_plan(&[])?;
+    let time = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs().to_string();
+    let directory = RunDirectory::create(store, &plan.campaign, &time, case.seed)?;
+    plan.save(&directory.plan())?;
+
+    let mut run = case.run_in(&plan, &directory)?;
+    let bug = case.bug.map_or("none".to_owned(), |bug| bug.to_string());
+    run.report.replay =
+        format!("cargo run --release -p hearsay-simulated-subject -- --replay {} --bug {bug}", case.seed);
+    write_json(&directory.verdict(), &run.report)?;
+
+    println!("{case}effect:  {}\n", run.effect.as_deref().unwrap_or("none"));
+    print!("{}", hearsay_report::internal::render(&run.report));
+    Ok(run.report.exit_code.into())
+}

@@ -1,0 +1,148 @@
+//! Compares Hearsay's verdicts with the store's own record of its bugs.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use comfy_table::{CellAlignment, Table, presets};
+use hearsay_engine::exit::Outcome;
+
+use crate::bug::Bug;
+use crate::case::Case;
+use crate::run::RunError;
+
+/// The highest percentage of `unknown` among the runs of the correct store without stalls.
+const UNKNOWN_PERCENT_MAX: usize = 1;
+/// The number of seeds that one line lists.
+const SEEDS_SHOWN_MAX: usize = 10;
+
+/// The result of one standard campaign.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Score {
+    /// The store and its machine.
+    pub case: Case,
+    /// Hearsay's verdict.
+    pub outcome: Outcome,
+    /// Whether the store did something that a correct store never does.
+    pub had_effect: bool,
+}
+
+impl Score {
+    /// Runs the standard campaign on a case.
+    ///
+    /// # Errors
+    /// Returns an error if the run has no report.
+    pub fn of(case: Case) -> Result<Score, RunError> {
+        let run = case.run(&case.standard_plan(&[])?)?;
+        Ok(Score { case, outcome: run.report.outcome, had_effect: run.effect.is_some() })
+    }
+
+    /// Returns whether Hearsay blamed the store.
+    pub fn is_violation(&self) -> bool {
+        matches!(self.outcome, Outcome::Violation | Outcome::NotConverged)
+    }
+
+    fn is_pass(&self) -> bool {
+        self.outcome == Outcome::AsExpected
+    }
+
+    fn is_unknown(&self) -> bool {
+        matches!(self.outcome, Outcome::Unknown | Outcome::NothingRan)
+    }
+
+    fn has_stalls(&self) -> bool {
+        self.case.machine.stalls.is_some()
+    }
+}
+
+/// The results of many standard campaigns.
+#[derive(Debug, Default)]
+pub struct Scorecard {
+    /// The result of each run.
+    pub scores: Vec<Score>,
+}
+
+impl Scorecard {
+    /// Returns a sentence for each requirement that the runs do not meet. A bug that passes is not among them,
+    /// because later operations can remove its effect before anything could observe it.
+    pub fn failures(&self) -> Vec<String> {
+        let mut failures = Vec::new();
+        failures.extend(self.seeds("false violations", |it| it.is_violation() && !it.had_effect));
+        failures.extend(self.seeds("the harness failed", |it| it.outcome == Outcome::HarnessFailed));
+        failures.extend(self.seeds("the correct store misbehaved", |it| it.case.bug.is_none() && it.had_effect));
+
+        let calm = Vec::from_iter(self.scores.iter().filter(|it| it.case.bug.is_none() && !it.has_stalls()));
+        let unknown = count(&calm, Score::is_unknown);
+        if 100 * unknown > UNKNOWN_PERCENT_MAX * calm.len() {
+            failures.push(format!(
+                "{unknown} of {} runs of the correct store without stalls were unknown, but the limit is \
+                 {UNKNOWN_PERCENT_MAX}%",
+                calm.len()
+            ));
+        }
+        failures
+    }
+
+    /// Returns a line with the seeds of the selected runs, if there are any.
+    fn seeds(&self, title: &str, is_selected: impl Fn(&Score) -> bool) -> Option<String> {
+        let seeds = Vec::from_iter(self.scores.iter().filter(|it| is_selected(it)).map(|it| it.case.seed.to_string()));
+        let shown = seeds[..seeds.len().min(SEEDS_SHOWN_MAX)].join(", ");
+        match seeds.len() {
+            0 => None,
+            1 => Some(format!("{title}: seed {shown}")),
+            2..=SEEDS_SHOWN_MAX => Some(format!("{title}: seeds {shown}")),
+            all => Some(format!("{title}: seeds {shown} and {} more", all - SEEDS_SHOWN_MAX)),
+        }
+    }
+}
+
+fn count(scores: &[&Score], is_counted: impl Fn(&Score) -> bool) -> usize {
+    scores.iter().filter(|score| is_counted(score)).count()
+}
+
+/// Writes a table whose rows have a name and some counts, unless it has no rows.
+fn write_table(f: &mut fmt::Formatter<'_>, header: &[&str], rows: Vec<(String, Vec<usize>)>) -> fmt::Result {
+    if rows.is_empty() {
+        return Ok(());
+    }
+    let mut table = Table::new();
+    table.load_style(presets::NOTHING).set_header(header);
+    for (name, counts) in rows {
+        table.add_row([name].into_iter().chain(counts.iter().map(ToString::to_string)));
+    }
+    table.column_iter_mut().skip(1).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+    writeln!(f, "{}\n", table.trim_fmt())
+}
+
+impl fmt::Display for Scorecard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut correct: BTreeMap<bool, Vec<&Score>> = BTreeMap::new();
+        let mut broken: BTreeMap<Bug, Vec<&Score>> = BTreeMap::new();
+        for score in &self.scores {
+            match score.case.bug {
+                None => correct.entry(score.has_stalls()).or_default().push(score),
+                Some(bug) => broken.entry(bug).or_default().push(score),
+            }
+        }
+
+        let results = |scores: &[&Score]| {
+            [Score::is_violation, Score::is_unknown, Score::is_pass].map(|result| count(scores, result))
+        };
+        let rows = correct.iter().map(|(has_stalls, scores)| {
+            let name = if *has_stalls { "with stalls" } else { "without stalls" };
+            (name.to_owned(), [&[scores.len()], &results(scores)[..]].concat())
+        });
+        write_table(f, &["correct store", "runs", "false violations", "unknown", "passed"], rows.collect())?;
+        let rows = broken.iter().map(|(bug, scores)| {
+            let affected = Vec::from_iter(scores.iter().copied().filter(|score| score.had_effect));
+            (bug.to_string(), [&[scores.len(), affected.len()], &results(&affected)[..]].concat())
+        });
+        write_table(f, &["bug", "runs", "had an effect", "caught", "unknown", "passed"], rows.collect())?;
+
+        let unknown = self.seeds("the correct store was unknown", |it| it.case.bug.is_none() && it.is_unknown());
+        let missed = broken.keys().filter_map(|bug| {
+            let title = format!("{bug} had an effect and passed");
+            self.seeds(&title, |it| it.case.bug == Some(*bug) && it.had_effect && it.is_pass())
+        });
+        unknown.into_iter().chain(missed).try_for_each(|line| writeln!(f, "{line}"))
+    }
+}

@@ -1,0 +1,252 @@
+//! The model store: replicas that merge timestamped writes, with anti-entropy and an optional leader.
+//!
+//! An operation takes effect at one instant on the replicas that it reaches. [`Store::tick`] does the background
+//! work. The store notes the first effect of its bug from its own state, and shares no code with the checkers.
+
+mod election;
+mod network;
+mod node;
+mod repair;
+mod requests;
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use hearsay_core::NodeId;
+use hearsay_faults::Endpoint;
+use tokio::time::Instant;
+
+use self::election::Election;
+use self::network::Network;
+use self::node::{Cell, Node, Process};
+pub(crate) use self::node::{Disk, Key, Write};
+pub(crate) use self::requests::Reception;
+use crate::bug::Bug;
+use crate::case::Case;
+use crate::design::Storage;
+
+/// The interval of the background work.
+pub(crate) const TICK: Duration = Duration::from_millis(25);
+/// The interval at which a node with [`Bug::NoFsync`] syncs its disk.
+const FLUSH_INTERVAL: Duration = Duration::from_secs(5);
+/// The longest time for which a node with an empty disk waits before it asks for data.
+const JOIN_DELAY_MAX: Duration = Duration::from_secs(1);
+/// A time that no run reaches.
+const NEVER: Duration = Duration::from_secs(1 << 30);
+
+/// The store, shared by the clients and the machine.
+#[derive(Clone)]
+pub(crate) struct SharedStore(Arc<Mutex<Store>>);
+
+impl SharedStore {
+    /// Starts all nodes with empty disks.
+    pub(crate) fn start(case: &Case) -> SharedStore {
+        let mut store = Store {
+            case: *case,
+            began: Instant::now(),
+            now: Duration::ZERO,
+            ticked_at: Duration::ZERO,
+            nodes: (0..case.design.nodes).map(|_| Node::default()).collect(),
+            network: Network::new(case.seed),
+            election: Election::default(),
+            keys: HashMap::new(),
+            last_stamp: 0,
+            promised: BTreeMap::new(),
+            hint: None,
+            effect: None,
+        };
+        for node in store.ids() {
+            store.start(node);
+        }
+        SharedStore(Arc::new(Mutex::new(store)))
+    }
+
+    /// Returns the store at the current time. A run has one thread, so waiting for the lock would be a deadlock.
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Store> {
+        let mut store = self.0.try_lock().expect("the store is not in use");
+        store.now = store.began.elapsed();
+        store
+    }
+}
+
+/// The state of all nodes.
+pub(crate) struct Store {
+    case: Case,
+    began: Instant,
+    /// The time since `began`.
+    now: Duration,
+    ticked_at: Duration,
+    nodes: Vec<Node>,
+    pub(crate) network: Network,
+    election: Election,
+    /// The number of each key. The map is never iterated, so its order does not matter.
+    keys: HashMap<String, Key>,
+    last_stamp: u64,
+    /// The newest write of each cell that a client has seen acknowledged or has read.
+    promised: BTreeMap<Cell, Write>,
+    /// The stale write that [`Bug::HintFlaps`] delivers again and again.
+    hint: Option<(NodeId, Write)>,
+    effect: Option<String>,
+}
+
+impl Store {
+    /// Does the background work that is due.
+    pub(crate) fn tick(&mut self) {
+        self.deliver_pushes();
+        self.elect();
+        for node in self.ids() {
+            if self.is_active(node) {
+                self.execute_late_writes(node);
+                self.repair(node);
+            }
+        }
+        self.damage_replicas();
+        if self.is_due(FLUSH_INTERVAL) {
+            self.nodes.iter_mut().filter(|node| !node.holds_syncs).for_each(|node| node.disk.sync());
+        }
+        self.ticked_at = self.now;
+    }
+
+    /// Starts a node. Returns `false` if it was already running.
+    pub(crate) fn start(&mut self, node: NodeId) -> bool {
+        if self.runs(node) {
+            return false;
+        }
+        let timing = self.case.timing;
+        let hangs = self.has(Bug::HangsAtRestart) && self.node(node).starts > 0;
+        if hangs {
+            self.note_effect(format!("{node} never finished its start"));
+        }
+
+        let ready_at = if hangs { NEVER } else { self.now + timing.start };
+        let join_delay = timing.repair_interval.min(JOIN_DELAY_MAX);
+        let first_round = if self.node(node).disk.has_joined { ready_at } else { ready_at + join_delay };
+        let process = Process::new(ready_at, first_round, self.peers(node));
+        self.node_mut(node).process = Some(process);
+        self.node_mut(node).starts += 1;
+        self.node_mut(node).disk.is_formatted = true;
+        // The log may have become shorter, so the peers read it again.
+        for peer in self.nodes.iter_mut().filter_map(|peer| peer.process.as_mut()) {
+            peer.cursors.remove(&node);
+        }
+        true
+    }
+
+    /// Ends a node's process. Returns `false` if it was not running.
+    pub(crate) fn kill(&mut self, node: NodeId) -> bool {
+        if self.case.design.storage == Storage::Memory {
+            self.wipe(node);
+        }
+        self.node_mut(node).process.take().is_some()
+    }
+
+    /// Erases a node's data.
+    pub(crate) fn wipe(&mut self, node: NodeId) {
+        self.node_mut(node).disk = Disk::default();
+        self.node_mut(node).wiped_after = self.last_stamp;
+    }
+
+    /// Discards the unsynced writes of some stopped nodes, and returns their number.
+    pub(crate) fn discard_unsynced(&mut self, nodes: &[NodeId]) -> usize {
+        let mut discarded = Vec::new();
+        for &node in nodes {
+            self.node_mut(node).holds_syncs = false;
+            discarded.extend(self.node_mut(node).disk.discard_unsynced());
+        }
+
+        let is_lost = |write: &Write| {
+            self.promised.get(&write.cell) == Some(write) && self.nodes.iter().all(|node| node.disk.lacks(write))
+        };
+        if discarded.iter().any(is_lost) {
+            self.note_effect("a power cut destroyed the last copy of an acknowledged write".to_owned());
+        }
+        discarded.len()
+    }
+
+    pub(crate) fn runs(&self, node: NodeId) -> bool {
+        self.node(node).process.is_some()
+    }
+
+    /// Returns whether a node has written anything to its disk.
+    pub(crate) fn has_files(&self, node: NodeId) -> bool {
+        self.case.design.storage == Storage::Disk && self.node(node).disk.is_formatted
+    }
+
+    pub(crate) fn has(&self, bug: Bug) -> bool {
+        self.case.bug == Some(bug)
+    }
+
+    /// Records that the store has done something that a correct store never does. Only the first effect is kept.
+    pub(crate) fn note_effect(&mut self, description: String) {
+        let now = self.now;
+        self.effect.get_or_insert_with(|| format!("{description}, {now:.1?} after the nodes started"));
+    }
+
+    pub(crate) fn effect(&self) -> Option<String> {
+        self.effect.clone()
+    }
+
+    pub(crate) fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (1..=self.case.design.nodes).map(NodeId)
+    }
+
+    pub(crate) fn node(&self, node: NodeId) -> &Node {
+        &self.nodes[usize::from(node.0) - 1]
+    }
+
+    pub(crate) fn node_mut(&mut self, node: NodeId) -> &mut Node {
+        &mut self.nodes[usize::from(node.0) - 1]
+    }
+
+    fn peers(&self, node: NodeId) -> Vec<NodeId> {
+        self.ids().filter(|peer| *peer != node).collect()
+    }
+
+    /// Returns whether work with this interval is due in the current tick.
+    fn is_due(&self, interval: Duration) -> bool {
+        self.now.as_millis() / interval.as_millis() > self.ticked_at.as_millis() / interval.as_millis()
+    }
+
+    /// Returns whether a node has started, and is neither paused nor waiting for its disk.
+    fn is_active(&self, node: NodeId) -> bool {
+        let state = self.node(node);
+        let is_running = state.process.as_ref().is_some_and(|it| !it.is_paused && it.ready_at <= self.now);
+        is_running && (self.has(Bug::NoFsync) || !state.disk.has_unsynced())
+    }
+
+    /// Returns whether a node is active and has its data.
+    fn is_serving(&self, node: NodeId) -> bool {
+        self.is_active(node) && (self.node(node).disk.has_joined || self.has(Bug::ServesWhileJoining))
+    }
+
+    /// Returns whether a node can expect answers from a serving node, as a perfect failure detector would report.
+    fn is_available_to(&self, from: NodeId, to: NodeId) -> bool {
+        self.is_serving(to) && self.network.connects(from, to)
+    }
+
+    /// Sends a request and its response, and returns whether both arrived.
+    fn call(&mut self, from: NodeId, to: NodeId) -> bool {
+        let request = (Endpoint::Node(from), Endpoint::Node(to));
+        let response = (Endpoint::Node(to), Endpoint::Node(from));
+        self.network.transmit(request).is_some() && self.is_active(to) && self.network.transmit(response).is_some()
+    }
+
+    /// Returns whether a node stores a key. The replicas of a key are consecutive nodes.
+    fn is_replica(&self, node: NodeId, key: Key) -> bool {
+        let design = &self.case.design;
+        (key.0 + u32::from(node.0)) % u32::from(design.nodes) < u32::from(design.replicas)
+    }
+
+    /// Stores a write at a node, unless the node has a newer one.
+    fn merge(&mut self, node: NodeId, write: &Write) {
+        let syncs_at_once = !self.has(Bug::NoFsync) && !self.node(node).holds_syncs;
+        let disk = &mut self.node_mut(node).disk;
+        if disk.lacks(write) {
+            disk.put(write.clone());
+            if syncs_at_once {
+                disk.sync();
+            }
+        }
+    }
+}

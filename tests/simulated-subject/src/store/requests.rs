@@ -1,0 +1,212 @@
+//! Executes the requests of clients.
+
+use hearsay_core::NodeId;
+use hearsay_faults::Endpoint;
+use hearsay_subjects::Answer;
+use hearsay_subjects::internal::Request;
+use serde_json::Value;
+
+use super::Store;
+use super::node::{Cell, Key, Write};
+use crate::bug::Bug;
+use crate::design::{Coordination, DataType};
+
+/// The reaction of a node to a client that connects.
+pub(crate) enum Reception {
+    Accepted,
+    Refused,
+    Silent,
+}
+
+/// The result of a successful operation.
+pub(crate) struct Response {
+    pub(crate) result: Value,
+    /// The version of the register that the operation has read or written.
+    pub(crate) version: Option<Write>,
+}
+
+/// The reason why an operation did not succeed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Failure {
+    #[error("the store does not support this operation")]
+    Unsupported,
+    #[error("the node is still copying its data")]
+    Joining,
+    #[error("the node is read-only")]
+    ReadOnly,
+    #[error("the node reaches no leader")]
+    NoLeader,
+    #[error("too few replicas are available")]
+    Unavailable,
+    #[error("the replica is older than the session")]
+    Stale,
+    #[error("too few replicas acknowledged the write")]
+    Unacknowledged,
+}
+
+impl From<Failure> for Answer {
+    fn from(failure: Failure) -> Answer {
+        match failure {
+            Failure::Unacknowledged => Answer::Unknown(failure.to_string()),
+            _ => Answer::Fail(failure.to_string()),
+        }
+    }
+}
+
+impl Store {
+    pub(crate) fn receive(&mut self, node: NodeId) -> Reception {
+        let is_listening = self.node(node).process.as_ref().is_some_and(|process| process.ready_at <= self.now);
+        match self.network.transmit((Endpoint::Clients, Endpoint::Node(node))) {
+            None => Reception::Silent,
+            Some(_) if !is_listening => Reception::Refused,
+            Some(_) if self.is_active(node) => Reception::Accepted,
+            Some(_) => Reception::Silent,
+        }
+    }
+
+    /// Returns the number of a key.
+    pub(crate) fn key(&mut self, name: &str) -> Key {
+        let next = Key(self.keys.len() as u32);
+        self.keys.get(name).copied().unwrap_or_else(|| *self.keys.entry(name.to_owned()).or_insert(next))
+    }
+
+    /// Executes a request at an active node. `token` is the stamp of the oldest version that the session accepts.
+    pub(crate) fn execute(&mut self, node: NodeId, request: &Request, token: u64) -> Result<Response, Failure> {
+        let key = self.key(&request.key);
+        match request.f {
+            "read-local" if !self.case.design.has_local_reads => Err(Failure::Unsupported),
+            "read-local" if self.is_replica(node, key) => Ok(self.contents(node, key)),
+            "read-local" => Ok(Response { result: "not-a-replica".into(), version: None }),
+            _ if !self.is_serving(node) => Err(Failure::Joining),
+            "read" if self.case.design.coordination == Coordination::Leader => self.read_through_leader(node, key),
+            "read" => self.read_one_replica(node, key, token),
+            "write" | "delete" | "add" => self.write(node, key, request),
+            _ => Err(Failure::Unsupported),
+        }
+    }
+
+    /// Keeps a write whose client has given up on a paused node. The node executes it when it resumes.
+    pub(crate) fn leave_in_socket(&mut self, node: NodeId, request: &Request) {
+        let paused = self.node_mut(node).process.as_mut().filter(|process| process.is_paused);
+        if let Some(process) = paused.filter(|_| !request.f.starts_with("read")) {
+            process.late_writes.push(request.clone());
+        }
+    }
+
+    pub(super) fn execute_late_writes(&mut self, node: NodeId) {
+        let process = self.node_mut(node).process.as_mut().expect("the node is active");
+        for request in std::mem::take(&mut process.late_writes) {
+            // No client waits for the result.
+            let _ = self.execute(node, &request, 0);
+        }
+    }
+
+    fn write(&mut self, node: NodeId, key: Key, request: &Request) -> Result<Response, Failure> {
+        let process = self.node(node).process.as_ref().expect("the node is active");
+        if self.now < process.ready_at + self.case.timing.read_only {
+            return Err(Failure::ReadOnly);
+        }
+        let coordinator = self.coordinator(node)?;
+        let needed = if self.has(Bug::AcknowledgesWithoutMajority) { 1 } else { self.case.design.write_copies.into() };
+        let available = self.available_replicas(coordinator, key);
+        if available.len() < needed {
+            return Err(Failure::Unavailable);
+        }
+
+        self.last_stamp = (self.now.as_micros() as u64).max(self.last_stamp + 1);
+        let cell = Cell { key, element: if request.f == "add" { self.last_stamp } else { 0 } };
+        let write = Write { cell, stamp: self.last_stamp, value: request.value.clone() };
+        self.keep_hint(available[0], cell);
+        let mut copies = 0;
+        for replica in available {
+            if copies < needed && self.call(coordinator, replica) {
+                self.merge(replica, &write);
+                copies += usize::from(self.is_active(replica));
+            }
+        }
+        self.push(coordinator, &write);
+
+        if copies < needed {
+            return Err(Failure::Unacknowledged);
+        }
+        self.promised.insert(cell, write.clone());
+        Ok(Response { result: Value::Null, version: Some(write).filter(|_| cell.element == 0) })
+    }
+
+    fn read_one_replica(&mut self, node: NodeId, key: Key, token: u64) -> Result<Response, Failure> {
+        let replica = self.available_replicas(node, key).into_iter().find(|replica| self.call(node, *replica));
+        let replica = replica.ok_or(Failure::Unavailable)?;
+        let response = self.contents(replica, key);
+        self.repair_after_read(replica, key);
+
+        let ignores_token = self.has(Bug::ServesWhileJoining) && !self.node(replica).disk.has_joined;
+        let is_stale = response.version.as_ref().map_or(0, |version| version.stamp) < token;
+        if is_stale && !ignores_token { Err(Failure::Stale) } else { Ok(response) }
+    }
+
+    fn read_through_leader(&mut self, node: NodeId, key: Key) -> Result<Response, Failure> {
+        let replica = match self.coordinator(node) {
+            Ok(leader) => self.synchronize_majority(leader, key)?,
+            Err(_) if self.has(Bug::ReadsWithoutLeader) && self.is_replica(node, key) => node,
+            Err(failure) => return Err(failure),
+        };
+        let response = self.contents(replica, key);
+        self.repair_after_read(replica, key);
+
+        let cell = Cell { key, element: 0 };
+        let disk = &self.node(replica).disk;
+        match self.promised.get(&cell).filter(|promised| disk.lacks(promised)) {
+            Some(promised) if promised.value != response.result => {
+                self.note_effect(format!("a read through {node} missed an earlier write"));
+            }
+            Some(_) => {}
+            None => self.promised.extend(response.version.clone().map(|version| (cell, version))),
+        }
+        Ok(response)
+    }
+
+    /// Gives a majority of the replicas the newest writes that any of them has, and returns one of them.
+    fn synchronize_majority(&mut self, leader: NodeId, key: Key) -> Result<NodeId, Failure> {
+        let needed = usize::from(self.case.design.replicas / 2 + 1);
+        let responding = self.available_replicas(leader, key).into_iter().filter(|it| self.call(leader, *it));
+        let majority = Vec::from_iter(responding.take(needed));
+        if majority.len() < needed {
+            return Err(Failure::Unavailable);
+        }
+
+        self.synchronize(&majority, key);
+        let is_durable = majority.iter().all(|replica| self.is_active(*replica));
+        if is_durable { Ok(majority[0]) } else { Err(Failure::Unavailable) }
+    }
+
+    /// Returns the node that executes the requests which `node` receives.
+    fn coordinator(&mut self, node: NodeId) -> Result<NodeId, Failure> {
+        match self.case.design.coordination {
+            Coordination::Leaderless => Ok(node),
+            Coordination::Leader => self.leader().filter(|leader| self.call(node, *leader)).ok_or(Failure::NoLeader),
+        }
+    }
+
+    /// Returns the replicas that a node can use, beginning with the node itself.
+    fn available_replicas(&self, node: NodeId, key: Key) -> Vec<NodeId> {
+        let mut replicas = Vec::from_iter(self.ids());
+        replicas.rotate_left(usize::from(node.0) - 1);
+        replicas.retain(|replica| self.is_replica(*replica, key) && self.is_available_to(node, *replica));
+        replicas
+    }
+
+    fn contents(&self, replica: NodeId, key: Key) -> Response {
+        let disk = &self.node(replica).disk;
+        let values = || disk.cells_of(key).map(|write| &write.value);
+        match self.case.design.data_type {
+            DataType::Register => {
+                let version = disk.cells.get(&Cell { key, element: 0 }).cloned();
+                Response { result: version.as_ref().map_or(Value::Null, |it| it.value.clone()), version }
+            }
+            DataType::Set => Response { result: values().cloned().collect(), version: None },
+            DataType::Counter => {
+                Response { result: values().filter_map(Value::as_i64).sum::<i64>().into(), version: None }
+            }
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Presents the model store to the environment of real runs.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use hearsay_core::NodeId;
+use hearsay_engine::client::ClientSettings;
+use hearsay_engine::gossip::{Reply, Topic};
+use hearsay_engine::internal::{CommandEnd, Copies, PreloadClient};
+use hearsay_faults::{HarnessResult, Primitives};
+use hearsay_plan::PlannedOperation;
+use hearsay_plan::internal::Plan;
+use hearsay_plan::internal::steps::Command;
+use hearsay_sandbox::internal::{Stage, Testbed};
+use hearsay_sandbox::recorder::{Line, Recorder};
+use hearsay_subjects::internal::{READY_TIMEOUT, SubjectClient};
+
+use crate::machine::Machine;
+
+const NO_PROGRAMS: &str = "the simulated subject cannot run programs";
+
+#[async_trait(?Send)]
+impl Testbed for Machine {
+    type Client = SubjectClient;
+
+    fn primitives(&self) -> &dyn Primitives {
+        self
+    }
+
+    fn node_count(&self) -> usize {
+        self.store.lock().ids().count()
+    }
+
+    async fn set_up(&self) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn ready_within(&self) -> Duration {
+        READY_TIMEOUT
+    }
+
+    async fn prepare_clients(&self) {
+        self.clients.prepare_in_process().await;
+    }
+
+    async fn calibrate(&self, plan: &Plan, startup: Duration) -> Option<Plan> {
+        self.clients.calibrate(plan, startup).await
+    }
+
+    fn preload_client(&self, plan: &Plan) -> Option<Box<dyn PreloadClient + '_>> {
+        self.clients.preload_client(plan, None)
+    }
+
+    fn sync_disks(&self) -> HarnessResult<()> {
+        let mut store = self.store.lock();
+        store.ids().for_each(|node| store.node_mut(node).disk.sync());
+        Ok(())
+    }
+
+    fn begin_load(&self, recorder: &Recorder) {
+        self.recorder.get_or_init(|| recorder.clone());
+    }
+
+    /// The nodes never exit by themselves, so they need no restart policy.
+    fn begin_stage(&self, _stage: Stage) {}
+
+    fn client(
+        &self,
+        slot: (u64, u64),
+        settings: ClientSettings,
+        operations: VecDeque<PlannedOperation>,
+    ) -> SubjectClient {
+        self.clients.client(slot, settings, operations)
+    }
+
+    async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {
+        self.clients.inspect(node, topic, keys, timeout).await
+    }
+
+    async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, String> {
+        self.clients.read_copies(node, keys).await
+    }
+
+    async fn run_command(&self, _command: &Command, _node: NodeId) -> CommandEnd {
+        CommandEnd { code: None, description: NO_PROGRAMS.to_owned() }
+    }
+
+    /// The nodes write no logs.
+    fn latest_log_line(&self, _node: NodeId, _pattern: &str) -> Option<(Instant, String)> {
+        None
+    }
+
+    async fn settle(&self) {
+        self.clients.settle().await;
+    }
+
+    async fn finish_programs(&self, _load_began: Instant) -> anyhow::Result<()> {
+        anyhow::bail!(NO_PROGRAMS)
+    }
+
+    fn probe_events(&self) -> Vec<Line> {
+        self.clients.probe_events()
+    }
+}

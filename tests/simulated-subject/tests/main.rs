@@ -1,0 +1,14 @@
+//! Tests the engine's rules on the simulated subject.
+
+mod calibration;
+mod cases;
+mod final_reads;
+mod nemesis;
+mod repairs;
+mod standard;
+mod steps;
+mod triggers;
+mod waits;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
