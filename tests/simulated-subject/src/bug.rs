@@ -70,7 +70,7 @@ impl fmt::Display for Bug {
 /// The way in which a generated case gets its bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BugChoice {
-    /// An odd seed has the correct store, and the even seeds have each bug in turn.
+    /// The multiples of 3 have each bug in turn, and the other seeds have the correct store.
     BySeed,
     /// The store is correct.
     None,
@@ -82,7 +82,7 @@ impl BugChoice {
     pub(crate) fn bug_of(self, seed: u64) -> Option<Bug> {
         let bugs = Bug::value_variants();
         match self {
-            BugChoice::BySeed => seed.is_multiple_of(2).then(|| bugs[(seed / 2 % bugs.len() as u64) as usize]),
+            BugChoice::BySeed => seed.is_multiple_of(3).then(|| bugs[(seed / 3 % bugs.len() as u64) as usize]),
             BugChoice::None => None,
             BugChoice::Only(bug) => Some(bug),
         }

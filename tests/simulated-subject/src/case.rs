@@ -110,11 +110,11 @@ impl Case {
 
         let random = &mut stream(seed, "store-timing", 0);
         let timing = Timing {
-            start: milliseconds(random, 1..30_000),
+            start: mostly_brief(random, 1..1_000),
             read_only: if random.random_ratio(1, 4) { milliseconds(random, 100..10_000) } else { Duration::ZERO },
-            latency: Duration::from_micros(spread(random, 100..300_000)),
+            latency: Duration::from_micros(spread(random, 300..300_000)),
             commit: if random.random_ratio(1, 4) { milliseconds(random, 1..300) } else { Duration::ZERO },
-            repair_interval: milliseconds(random, 25..30_000),
+            repair_interval: mostly_brief(random, 25..2_000),
             hint_life: None,
         };
         let keys = spread(random, 10..10_000) as u32;
@@ -136,6 +136,13 @@ fn spread(random: &mut impl Rng, range: Range<u64>) -> u64 {
     let doublings = (range.end - 1).ilog2() - range.start.ilog2();
     let low = 1 << (range.start.ilog2() + random.random_range(0..=doublings));
     random.random_range(range.start.max(low)..range.end.min(2 * low))
+}
+
+/// Samples a range of milliseconds, or in one of eight cases a longer time of up to 30 s. A long start or repair
+/// interval multiplies the length of the run.
+fn mostly_brief(random: &mut impl Rng, brief: Range<u64>) -> Duration {
+    let range = if random.random_ratio(1, 8) { brief.end..30_000 } else { brief };
+    milliseconds(random, range)
 }
 
 fn milliseconds(random: &mut impl Rng, range: Range<u64>) -> Duration {

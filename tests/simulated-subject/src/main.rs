@@ -30,7 +30,7 @@ struct Arguments {
     /// The number of seeds
     #[arg(long, default_value_t = 1_000, value_parser = value_parser!(u64).range(1..=SEEDS_MAX), conflicts_with = "replay")]
     seeds: u64,
-    /// Give every store this bug. By default, odd seeds are correct and even seeds have each bug in turn
+    /// Give every store this bug. By default, the multiples of 3 have each bug in turn
     #[arg(long, value_parser = bug_parser())]
     bug: Option<BugChoice>,
     /// Run one seed, print its case and its report, and keep its files
