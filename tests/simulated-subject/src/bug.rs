@@ -70,7 +70,7 @@ impl fmt::Display for Bug {
 /// The way in which a generated case gets its bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BugChoice {
-    /// The multiples of 3 have each bug in turn, and the other seeds have the correct store.
+    /// The seeds that are multiples of 3 have each bug in turn, and the others have the correct store.
     BySeed,
     /// The store is correct.
     None,

@@ -66,6 +66,17 @@ pub struct Design {
     pub declares_deletes: bool,
 }
 
+/// The reason why a design cannot work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DesignError {
+    /// The counts contradict each other.
+    #[error("the design needs 1 <= `write_copies` <= `replicas` <= `nodes`")]
+    Counts,
+    /// A read could miss an acknowledged write.
+    #[error("a leader must write to a majority of the replicas\nhelp: start from `Design::with_leader()`")]
+    Minority,
+}
+
 impl Default for Design {
     fn default() -> Design {
         Design {
@@ -86,6 +97,16 @@ impl Design {
     /// Returns the default design with a leader.
     pub fn with_leader() -> Design {
         Design { coordination: Coordination::Leader, write_copies: 2, ..Design::default() }
+    }
+
+    pub(crate) fn validate(&self) -> Result<(), DesignError> {
+        if ![1, self.write_copies, self.replicas, self.nodes].is_sorted() {
+            return Err(DesignError::Counts);
+        }
+        if self.coordination == Coordination::Leader && 2 * self.write_copies <= self.replicas {
+            return Err(DesignError::Minority);
+        }
+        Ok(())
     }
 
     pub(crate) fn generate(random: &mut impl Rng) -> Design {

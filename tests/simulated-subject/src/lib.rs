@@ -18,6 +18,6 @@ mod testbed;
 
 pub use bug::{Bug, BugChoice};
 pub use case::{Case, MachineBehavior, Stalls, Timing};
-pub use design::{Coordination, DataLoss, DataType, Design, Storage};
+pub use design::{Coordination, DataLoss, DataType, Design, DesignError, Storage};
 pub use run::{Run, RunError, load_plan};
 pub use scorecard::{Score, Scorecard};

@@ -224,7 +224,7 @@ impl Primitives for Machine {
         let mut backup = self.backups.borrow_mut().take(fault, node)?;
         backup.sync();
         let kept = backup.writes();
-        let replaced = std::mem::replace(&mut self.store.lock().node_mut(node).disk, backup);
+        let replaced = self.store.lock().replace_disk(node, backup);
         Ok(replaced.writes().abs_diff(kept) as u64)
     }
 

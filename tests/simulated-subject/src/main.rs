@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use anyhow::Context;
+use anyhow::anyhow;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Parser, ValueEnum, value_parser};
 use hearsay_engine::store::{RunDirectory, write_json};
@@ -30,14 +30,14 @@ struct Arguments {
     /// The number of seeds
     #[arg(long, default_value_t = 1_000, value_parser = value_parser!(u64).range(1..=SEEDS_MAX), conflicts_with = "replay")]
     seeds: u64,
-    /// Give every store this bug. By default, the multiples of 3 have each bug in turn
+    /// Give every store this bug. By default, only the seeds that are multiples of 3 have a bug
     #[arg(long, value_parser = bug_parser())]
     bug: Option<BugChoice>,
     /// Run one seed, print its case and its report, and keep its files
     #[arg(long, value_name = "SEED")]
     replay: Option<u64>,
     /// With --replay: the directory for the run's files
-    #[arg(long, value_name = "DIRECTORY", default_value = "store", requires = "replay")]
+    #[arg(long, value_name = "DIRECTORY", default_value = "store", requires = "replay", conflicts_with_all = ["first", "seeds"])]
     store: PathBuf,
 }
 
@@ -55,14 +55,14 @@ fn main() -> ExitCode {
         None => print_scorecard(&Vec::from_iter(arguments.first..arguments.first + arguments.seeds), choice),
     };
     result.unwrap_or_else(|error| {
-        eprintln!("error: {error:#}");
+        eprintln!("error: {error}");
         ExitCode::from(EXIT_ERROR)
     })
 }
 
 fn print_scorecard(seeds: &[u64], choice: BugChoice) -> anyhow::Result<ExitCode> {
     let threads = std::thread::available_parallelism().map_or(1, |count| count.get() as u64);
-    let score = |seed: &u64| Score::of(Case::generate(*seed, choice)).with_context(|| format!("seed {seed}"));
+    let score = |seed: &u64| Score::of(Case::generate(*seed, choice)).map_err(|error| anyhow!("seed {seed}: {error}"));
     let mut scorecard = Scorecard::default();
     for batch in seeds.chunks(BATCH) {
         for result in parallel::map(batch, threads, score) {

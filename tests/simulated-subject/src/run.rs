@@ -28,6 +28,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, advance, sleep, timeout};
 
 use crate::case::{Case, Stalls};
+use crate::design::DesignError;
 use crate::driver::Driver;
 use crate::machine::Machine;
 use crate::store::{SharedStore, TICK};
@@ -47,6 +48,9 @@ pub enum RunError {
     /// The plan does not fit the store.
     #[error("the plan needs a subject with exactly {0} nodes\nhelp: change `Design::nodes` or the campaign")]
     Nodes(u16),
+    /// The design cannot work.
+    #[error(transparent)]
+    Design(#[from] DesignError),
     /// The engine is stuck.
     #[error("the run had not ended after {} hours of virtual time", DURATION_MAX.as_secs() / 3_600)]
     Endless,
@@ -166,7 +170,7 @@ impl Case {
         let facts = environment.take_facts();
         environment.finish(facts)?;
 
-        let effect = machine.store.lock().effect();
+        let effect = machine.store.lock().effect(machine.recorder.get().map(|recorder| recorder.start().into()));
         Ok(Run {
             report: report_of(&plan, directory, "", outcome),
             effect,
@@ -179,6 +183,7 @@ impl Case {
 
     /// Starts the nodes, and the tasks that end with the runtime.
     fn start_machine(&self, plan: &Plan) -> Result<Machine, RunError> {
+        self.design.validate()?;
         let store = SharedStore::start(self);
         let case = *self;
         let shared = store.clone();

@@ -139,9 +139,11 @@ impl fmt::Display for Scorecard {
         write_table(f, &["bug", "runs", "had an effect", "caught", "unknown", "passed"], rows.collect())?;
 
         let unknown = self.seeds("the correct store was unknown", |it| it.case.bug.is_none() && it.is_unknown());
-        let missed = broken.keys().filter_map(|bug| {
-            let title = format!("{bug} had an effect and passed");
-            self.seeds(&title, |it| it.case.bug == Some(*bug) && it.had_effect && it.is_pass())
+        let missed = broken.keys().flat_map(|bug| {
+            let is_affected = |score: &Score| score.case.bug == Some(*bug) && score.had_effect;
+            let unknown = self.seeds(&format!("{bug} was unknown"), |it| is_affected(it) && it.is_unknown());
+            let passed = self.seeds(&format!("{bug} had an effect and passed"), |it| is_affected(it) && it.is_pass());
+            unknown.into_iter().chain(passed)
         });
         unknown.into_iter().chain(missed).try_for_each(|line| writeln!(f, "{line}"))
     }

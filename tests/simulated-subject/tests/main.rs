@@ -7,6 +7,7 @@ mod nemesis;
 mod repairs;
 mod standard;
 mod steps;
+mod store;
 mod triggers;
 mod waits;
 

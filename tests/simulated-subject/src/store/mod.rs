@@ -10,7 +10,8 @@ mod repair;
 mod requests;
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::panic::resume_unwind;
+use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
@@ -64,7 +65,12 @@ impl SharedStore {
 
     /// Returns the store at the current time. A run has one thread, so waiting for the lock would be a deadlock.
     pub(crate) fn lock(&self) -> MutexGuard<'_, Store> {
-        let mut store = self.0.try_lock().expect("the store is not in use");
+        let mut store = match self.0.try_lock() {
+            Ok(store) => store,
+            Err(TryLockError::WouldBlock) => panic!("the store is already in use"),
+            // The first panic has printed its message, and this ends the other tasks silently.
+            Err(TryLockError::Poisoned(_)) => resume_unwind(Box::new("the store has panicked")),
+        };
         store.now = store.began.elapsed();
         store
     }
@@ -87,7 +93,7 @@ pub(crate) struct Store {
     promised: BTreeMap<Cell, Write>,
     /// The stale write that [`Bug::HintFlaps`] delivers again and again.
     hint: Option<(NodeId, Write)>,
-    effect: Option<String>,
+    effect: Option<(Instant, String)>,
 }
 
 impl Store {
@@ -143,8 +149,15 @@ impl Store {
 
     /// Erases a node's data.
     pub(crate) fn wipe(&mut self, node: NodeId) {
-        self.node_mut(node).disk = Disk::default();
         self.node_mut(node).wiped_after = self.last_stamp;
+        self.replace_disk(node, Disk::default());
+    }
+
+    /// Gives a node another disk, and returns its former disk.
+    pub(crate) fn replace_disk(&mut self, node: NodeId, disk: Disk) -> Disk {
+        let former = std::mem::replace(&mut self.node_mut(node).disk, disk);
+        self.note_lost_writes(&former.log);
+        former
     }
 
     /// Discards the unsynced writes of some stopped nodes, and returns their number.
@@ -154,14 +167,21 @@ impl Store {
             self.node_mut(node).holds_syncs = false;
             discarded.extend(self.node_mut(node).disk.discard_unsynced());
         }
+        self.note_lost_writes(&discarded);
+        discarded.len()
+    }
 
+    /// Notes an effect if a fault has `discarded` the last copy of a write that a client relies on.
+    fn note_lost_writes(&mut self, discarded: &[Write]) {
         let is_lost = |write: &Write| {
-            self.promised.get(&write.cell) == Some(write) && self.nodes.iter().all(|node| node.disk.lacks(write))
+            self.promised.get(&write.cell) == Some(write)
+                && self.nodes.iter().all(|node| node.disk.lacks(write))
+                && self.nodes.iter().any(|node| *node.disk.value(write.cell) != write.value)
+                && !self.network.pushes.iter().any(|push| push.write == *write && self.runs(push.to))
         };
         if discarded.iter().any(is_lost) {
-            self.note_effect("a power cut destroyed the last copy of an acknowledged write".to_owned());
+            self.note_effect("a fault destroyed the last copy of an acknowledged write".to_owned());
         }
-        discarded.len()
     }
 
     pub(crate) fn runs(&self, node: NodeId) -> bool {
@@ -179,12 +199,16 @@ impl Store {
 
     /// Records that the store has done something that a correct store never does. Only the first effect is kept.
     pub(crate) fn note_effect(&mut self, description: String) {
-        let now = self.now;
-        self.effect.get_or_insert_with(|| format!("{description}, {now:.1?} after the nodes started"));
+        self.effect.get_or_insert((self.began + self.now, description));
     }
 
-    pub(crate) fn effect(&self) -> Option<String> {
-        self.effect.clone()
+    /// Describes the first effect. Its time counts from `load_began`, like the times in the history.
+    pub(crate) fn effect(&self, load_began: Option<Instant>) -> Option<String> {
+        let (time, description) = self.effect.as_ref()?;
+        Some(match load_began.and_then(|began| time.checked_duration_since(began)) {
+            Some(time) => format!("{description} at {:.3} s", time.as_secs_f64()),
+            None => format!("{description} before the workload"),
+        })
     }
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
