@@ -16,7 +16,8 @@ fn findings(report: &RunReport) -> Vec<(&str, Judgement)> {
 
 /// Runs a campaign on both stores, and requires the exit code `code` and the same findings.
 fn compare(campaign: &str, bug: Option<Bug>, code: u8) {
-    reserve(Load::Medium);
+    // Clients that stall skip the writes that need a repair.
+    reserve(Load::Heavy);
     let path = top().join("tests/eventual").join(campaign);
     let setting = format!("bug={}", bug.map_or("none".to_owned(), |bug| bug.to_string()));
     let place = TestDirectory::new();
