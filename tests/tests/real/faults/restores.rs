@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use hearsay::{campaign, plan};
+use hearsay_soak::cores::{Load, reserve};
 use hearsay_tests::reports::faults_of;
 use hearsay_tests::{TestDirectory, require, small_campaign};
 
@@ -89,6 +90,8 @@ fn a_backup_holds_the_unsynced_mapped_pages_of_its_moment() {
 
 #[test]
 fn a_subject_converges_after_restores_only_if_its_peers_repeat_changes() {
+    // Slow polls miss the repairs after the short partitions.
+    reserve(Load::Heavy);
     require!(python);
     let campaign = Path::new(env!("CARGO_MANIFEST_DIR")).join("eventual/restore.yaml");
     let run = ["run", campaign.to_str().unwrap(), "--seed", "1", "--set", "sync=feed"];

@@ -45,7 +45,11 @@ fn a_subject_knows_its_zone_and_keeps_its_latency_after_a_link_fault() {
          faults: {between: 200ms, kinds: [links: {target: east, from: west, latency: 5ms, for: 3s}]}\n",
     );
     workdir.run_line("run sites.yaml --seed 1").expect_code(0).expect_output("east (n1 n3)");
-    workdir.run_line("run sites.yaml --seed 1 --set zones.latency=0s").expect_code(2).expect_output("AssertionError");
+    // The driver must fail before the first fault, even if it is slow to start.
+    workdir
+        .run_line("run sites.yaml --seed 1 --set zones.latency=0s --set phases.warmup=10s")
+        .expect_code(2)
+        .expect_output("AssertionError");
 }
 
 #[test]
