@@ -29,7 +29,7 @@ pub(crate) struct Driver {
     has_tokens: bool,
     /// The stamp of the newest version of each key that the session has read or written.
     tokens: BTreeMap<(Key, Option<NodeId>), u64>,
-    /// The same versions, which no bug affects.
+    /// The newest version of each key that the session has seen. Unlike the tokens, no bug affects it.
     newest: BTreeMap<Key, Write>,
     /// The latency for which the driver has not waited yet.
     owed: Duration,
