@@ -144,7 +144,9 @@ pub use verdict::{Judgement, KindCount, Verdict};
 /// Items for Hearsay's own crates and tests. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::checker::properties::{Needs, OrderOfWrites, Properties, RefutedBy, Timing};
     pub use crate::cluster::availability::check as check_availability;
+    pub use crate::durability::LOSS_KINDS;
     pub use crate::history::siblings::{SIBLINGS_MARKER, encode_siblings};
     pub use crate::selection::vocabularies::{declares_its_functions, have_same_functions};
 }

@@ -54,7 +54,7 @@ pub const SUCCESS_IN_FAULTS: KeySpec = key!(
     "success_in_faults",
     Shape::Pattern { label: "percentage, 1% to 100%", regex: "^[0-9]+%$", example: "80%" },
     unset "no minimum",
-    "The percentage of operations that must succeed during faults for the `availability` model to hold."
+    "The percentage of operations that must succeed in the fault phase. `availability` is then expected to hold."
 );
 pub const MAX_STALENESS: KeySpec = key!("max_staleness", Shape::duration_from(0), unset "no bound",
     "The time for which a read may still return an overwritten value. The `staleness` model enforces it.");

@@ -51,7 +51,7 @@ pub use scripts::scripts;
 pub use settings::Settings;
 pub use stream::stream;
 pub use subjects::{subject, subjects};
-pub use workload::{DataKind, END_CHECKERS, GeneratedOperation, OPERATIONS_MAX};
+pub use workload::{DataKind, GeneratedOperation, OPERATIONS_MAX};
 
 /// The items that only Hearsay's own crates may use.
 #[doc(hidden)]
@@ -67,5 +67,5 @@ pub mod internal {
     pub use crate::register::RegisterSpec;
     pub use crate::scan::ScanSpec;
     pub use crate::settings::Setting;
-    pub use crate::workload::WorkloadSpec;
+    pub use crate::workload::{WorkloadSpec, end_checkers};
 }

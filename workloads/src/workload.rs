@@ -1,6 +1,7 @@
 //! The enum of all workloads. The workloads that only subjects run share the variant
 //! [`WorkloadSpec::Data`], and [`DEFINITIONS`] lists them.
 
+use hearsay_checkers::internal::Needs;
 use hearsay_checkers::{DataOptions, GossipBounds};
 use serde::{Deserialize, Serialize};
 
@@ -46,10 +47,12 @@ pub enum WorkloadSpec {
     Command(Box<CommandWorkload>),
 }
 
-/// The checkers of the nodes' end state, which apply to every workload. The state is collected only
-/// if a campaign has an expectation for one of them. They are part of
-/// [`crate::WorkloadSpec::checkers_on_demand`].
-pub const END_CHECKERS: &[&str] = &["hints-drained", "dot-log-bounded", "second-exchange-empty", "gossip-cost"];
+/// Returns the checkers of the nodes' end state, which apply to every workload. The state is collected only
+/// if a campaign has an expectation for one of them.
+pub fn end_checkers() -> impl Iterator<Item = &'static str> {
+    let checkers = hearsay_checkers::checkers().iter();
+    checkers.filter(|checker| checker.properties.needs == Needs::NodeStatus).map(|checker| checker.name)
+}
 
 /// The kind of data that a key holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -238,13 +241,8 @@ impl WorkloadSpec {
             return hearsay_checkers::checkers().iter().map(|checker| checker.name).collect();
         }
         let models = matches!(self, WorkloadSpec::Register(_)).then(RegisterSpec::models);
-        let is_collection = matches!(self, WorkloadSpec::Set(_) | WorkloadSpec::Counter(_));
-        models
-            .into_iter()
-            .flatten()
-            .chain(is_collection.then_some("eventual"))
-            .chain(END_CHECKERS.iter().copied())
-            .collect()
+        let declared = hearsay_checkers::checkers().iter().filter(|it| it.properties.workloads.contains(&self.name()));
+        models.into_iter().flatten().chain(declared.map(|checker| checker.name)).chain(end_checkers()).collect()
     }
 
     /// Returns whether clients can read without changing the state.

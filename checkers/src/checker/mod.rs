@@ -10,6 +10,7 @@ pub(crate) mod final_reads;
 pub(crate) mod guarantee;
 pub(crate) mod ignorable;
 pub(crate) mod per_key;
+pub(crate) mod properties;
 pub(crate) mod read_results;
 pub(crate) mod semantics;
 pub(crate) mod shape;
@@ -20,6 +21,8 @@ use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 use case::Case;
 use guarantee::{Evidence, Guarantee};
+use properties::Properties;
+use vocabulary::Vocabulary;
 use workload::Workload;
 
 /// A consistency model and the function that checks it.
@@ -35,6 +38,9 @@ pub struct Checker {
     pub(crate) domain: Domain,
     /// The model's requirement on the real-time order between clients.
     pub(crate) order: TimeOrder,
+    /// The properties that a run needs to know.
+    #[doc(hidden)]
+    pub properties: Properties,
     /// Checks a case against the model.
     pub check: fn(&Case, &CheckOptions) -> Verdict,
 }
@@ -48,11 +54,16 @@ pub(crate) enum Domain {
     Registers(RegisterProperties),
     /// Transactions.
     Transactions,
-    /// Another data type. The function returns whether a recording is of that type.
-    Data(fn(&Workload<'_>) -> bool),
+    /// Another data type. The function returns whether a recording is of that type, and the vocabulary
+    /// lists the operations that the model understands.
+    Data(fn(&Workload<'_>) -> bool, &'static Vocabulary),
     /// A data type whose function names other models also recognize. If `applies` accepts a
     /// recording, the only other models that can be selected are those in `compatible`.
-    Exclusive { applies: fn(&Workload<'_>) -> bool, compatible: &'static [&'static str] },
+    Exclusive {
+        vocabulary: &'static Vocabulary,
+        applies: fn(&Workload<'_>) -> bool,
+        compatible: &'static [&'static str],
+    },
 }
 
 /// The properties of a register model.

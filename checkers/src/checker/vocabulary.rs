@@ -263,3 +263,13 @@ impl fmt::Display for Misfit {
         }
     }
 }
+
+/// The function name in lower case without separators, so that `tryLock` and `try-lock` are equal.
+pub(crate) fn normalized_name(operation: &RecordedOperation<'_>) -> String {
+    operation.f().chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
+}
+
+pub(crate) fn is_one_of(operation: &RecordedOperation<'_>, names: &str) -> bool {
+    let name = normalized_name(operation);
+    names.split_ascii_whitespace().any(|known| known == name)
+}

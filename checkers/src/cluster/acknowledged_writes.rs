@@ -18,6 +18,7 @@ use super::final_state::{FinalKey, LostChange, final_keys, final_reads_start, fi
 use super::siblings;
 use super::write_order::WriteOrder;
 use crate::checker::case::{Case, FinalState};
+use crate::checker::properties::{OrderOfWrites, Properties};
 use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::by_key::by_key;
@@ -35,6 +36,7 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Kingsbury, Jepsen: lost updates",
     domain: Domain::Run,
     order: TimeOrder::Needed,
+    properties: Properties { write_order: OrderOfWrites::RealTime, ..Properties::DEFAULT },
     check: |case, options| check(case, options, &Facts::new(&Semantics::default())),
 };
 

@@ -9,6 +9,7 @@
 use hearsay_support::internal::SortedMap;
 
 use crate::checker::case::{Case, Phase};
+use crate::checker::properties::{Properties, Timing};
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::event::Outcome;
 use crate::util::text::{self, counted};
@@ -24,6 +25,7 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Kingsbury, Jepsen: checker/stats and checker/perf",
     domain: Domain::Run,
     order: TimeOrder::Any,
+    properties: Properties { timing: Timing::Rate, checks_values: false, ..Properties::DEFAULT },
     check: |case, options| check(case, options, &[]),
 };
 

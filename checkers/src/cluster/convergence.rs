@@ -19,6 +19,7 @@ use super::repairs::{Arrival, Repairs};
 use super::siblings::{self, siblings};
 use super::write_order::WriteOrder;
 use crate::checker::case::{Case, FinalEntry, FinalState};
+use crate::checker::properties::{Properties, Timing};
 use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::by_key::{Origin, by_key};
@@ -36,6 +37,17 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Shapiro et al., Conflict-free replicated data types, 2011 (strong eventual consistency)",
     domain: Domain::Run,
     order: TimeOrder::Needed,
+    properties: Properties {
+        timing: Timing::Deadline(&[
+            "final-read-differs",
+            "replicas-change",
+            "replicas-differ",
+            "lost-write",
+            "missing",
+        ]),
+        counts: &[("keys_compared", "divergence"), ("keys_judged", "divergence")],
+        ..Properties::DEFAULT
+    },
     check: |case, options| check(case, options, &Facts::new(&Semantics::of_history(options.real_time_writes))),
 };
 

@@ -10,6 +10,7 @@
 //! before the last restart are not counted. If there are no dots, the verdict is unknown.
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
@@ -24,6 +25,7 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Goncalves et al., DottedDB, 2017 (bitmap version vectors)",
     domain: Domain::Run,
     order: TimeOrder::Any,
+    properties: Properties { counts: &[("dots_seen", "retained-dot")], ..Properties::NODE_STATUS },
     check,
 };
 

@@ -26,7 +26,7 @@ use crate::verdict::{Judgement, Verdict};
 /// The substitute for `acknowledged-writes`.
 pub(crate) const DURABLE: Checker = Checker {
     name: "final-values",
-    domain: Domain::Data(|_| false),
+    domain: Domain::Data(|_| false, &OPERATIONS),
     check: |case, options| check(case, options, false),
     ..acknowledged_writes::CHECKER
 };

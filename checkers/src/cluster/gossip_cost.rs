@@ -9,6 +9,7 @@
 //! deliveries or no limits.
 
 use crate::checker::case::{Case, Gossip};
+use crate::checker::properties::Properties;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::util::text;
 use crate::verdict::options::{CheckOptions, GossipBounds};
@@ -24,6 +25,7 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Leitão et al., Epidemic broadcast trees, 2007; Demers et al., Epidemic algorithms, 1987",
     domain: Domain::Run,
     order: TimeOrder::Any,
+    properties: Properties { counts: &[("delivered", "redundant-message")], ..Properties::NODE_STATUS },
     check,
 };
 

@@ -4,6 +4,7 @@
 //! The input is each node's final status. If no hint was ever stored, the verdict is unknown.
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::util::text::{self, counted};
 use crate::verdict::options::CheckOptions;
@@ -18,6 +19,7 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "DeCandia et al., Dynamo, 2007, section 4.6 (hinted handoff)",
     domain: Domain::Run,
     order: TimeOrder::Any,
+    properties: Properties { counts: &[("hints_kept", "undelivered-hint")], ..Properties::NODE_STATUS },
     check,
 };
 

@@ -7,6 +7,7 @@
 //! unknown.
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::util::text::{counted, listed};
 use crate::verdict::options::CheckOptions;
@@ -21,6 +22,7 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Demers et al., Epidemic algorithms, 1987; DeCandia et al., Dynamo, 2007, section 4.7 (Merkle trees)",
     domain: Domain::Run,
     order: TimeOrder::Any,
+    properties: Properties { counts: &[("ranges_compared", "differing-range")], ..Properties::NODE_STATUS },
     check,
 };
 

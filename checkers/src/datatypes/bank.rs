@@ -14,6 +14,7 @@ use std::borrow::Cow;
 use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use crate::checker::case::Case;
+use crate::checker::properties::{Properties, RefutedBy};
 use crate::checker::read_results::{is_read, is_write, results};
 use crate::checker::shape::{Shape, is_acknowledgement};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary, has_invocation};
@@ -32,8 +33,9 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "bank",
     meaning: "Transfers never change the total of all balances, and no balance is negative unless the workload allows it.",
     source: "Kingsbury, Jepsen: tests.bank",
-    domain: Domain::Data(applies),
+    domain: Domain::Data(applies, &OPERATIONS),
     order: TimeOrder::Known { in_sessions: None },
+    properties: Properties { refuted_by: RefutedBy::Nothing, ..Properties::DEFAULT },
     check,
 };
 

@@ -6,6 +6,8 @@
 //! The verdict is unknown if no `echo` was acknowledged.
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
+use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
@@ -19,10 +21,13 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "echo",
     meaning: "Every echo response contains the same value as its request.",
     source: "Kingsbury, Maelstrom, 2020: workload echo",
-    domain: Domain::Data(|workload| workload.has("echo")),
+    domain: Domain::Data(|workload| workload.has("echo"), &OPERATIONS),
     order: TimeOrder::Any,
+    properties: Properties::DEFAULT,
     check,
 };
+
+static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| op.f() == "echo")]);
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, case.is_run(), verdict))

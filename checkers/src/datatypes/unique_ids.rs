@@ -6,6 +6,7 @@
 use hearsay_support::internal::SortedMap;
 
 use crate::checker::case::Case;
+use crate::checker::properties::{Properties, RefutedBy};
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
@@ -21,8 +22,9 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "unique-ids",
     meaning: "No ID is generated twice.",
     source: "Kingsbury, Jepsen: checker/unique-ids",
-    domain: Domain::Data(|workload| workload.has("generate")),
+    domain: Domain::Data(|workload| workload.has("generate"), &OPERATIONS),
     order: TimeOrder::Any,
+    properties: Properties { refuted_by: RefutedBy::Nothing, ..Properties::DEFAULT },
     check,
 };
 

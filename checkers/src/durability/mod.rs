@@ -31,6 +31,9 @@ struct Loss {
     operations: Vec<OpIndex>,
 }
 
+/// The kinds of violation that [`lost_writes`] reports.
+pub const LOSS_KINDS: [&str; 2] = ["lost", "wrong-balance"];
+
 /// Returns a violated verdict if the final reads of a run lack acknowledged transactions, log messages
 /// or watched writes (kind `lost`), or transfers (kind `wrong-balance`). The violation is one of
 /// liveness if some node still has the data.

@@ -8,6 +8,7 @@
 use super::registry::{self, checkers};
 use super::uncertain_order;
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::transactions::level::Level;
 use crate::verdict::options::CheckOptions;
@@ -99,6 +100,7 @@ const fn checker<const AT: usize>() -> Checker {
         domain: Domain::Transactions,
         // The two neighbors handle uncertain clocks and missing sessions themselves.
         order: TimeOrder::Any,
+        properties: Properties::DEFAULT,
         check: |case, options| check(&BOUNDED_LEVELS[AT], case, options),
     }
 }

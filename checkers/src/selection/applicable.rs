@@ -104,7 +104,7 @@ pub fn closest_model(recording: &Recording) -> Option<Misfit> {
     let representatives =
         [linearizable::CHECKER.name, Level::StrictSerializable.name(), "mutex"].into_iter().filter_map(find);
     let others =
-        checkers().iter().filter(|checker| matches!(checker.domain, Domain::Data(_) | Domain::Exclusive { .. }));
+        checkers().iter().filter(|checker| matches!(checker.domain, Domain::Data(..) | Domain::Exclusive { .. }));
     let ranked = representatives.chain(others).filter_map(|checker| {
         let mut unfit = vocabularies::of(checker)?.mismatches(&operations);
         unfit.retain(|unfit| !unrecognized::is_skipped(unfit, &[]));
@@ -148,7 +148,7 @@ impl<'r> Workload<'r> {
     /// Whether the model recognizes this workload.
     fn is_recognized_by(&self, checker: &Checker) -> bool {
         match checker.domain {
-            Domain::Data(is_about) | Domain::Exclusive { applies: is_about, .. } => is_about(self),
+            Domain::Data(is_about, _) | Domain::Exclusive { applies: is_about, .. } => is_about(self),
             Domain::Transactions => self.has_transactions(),
             Domain::Run | Domain::Registers(_) => false,
         }
@@ -158,7 +158,7 @@ impl<'r> Workload<'r> {
     /// it.
     fn exclusive_model(&self) -> Option<(&'static str, &'static [&'static str])> {
         checkers().iter().find_map(|checker| match checker.domain {
-            Domain::Exclusive { applies: is_about, compatible: compatible_models } if is_about(self) => {
+            Domain::Exclusive { applies: is_about, compatible: compatible_models, .. } if is_about(self) => {
                 let needs_mutex = checker.name == fenced_lock::CHECKER.name && is_lock_workload(self.recording);
                 Some((checker.name, if needs_mutex { &[mutex::CHECKER.name] } else { compatible_models }))
             }

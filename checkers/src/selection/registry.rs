@@ -1,9 +1,8 @@
 //! The list of all checkers, which `list`, campaigns and `check --model` use.
 //!
 //! To add a checker, declare a [`Checker`] constant in its own file, add its cases to
-//! `tests/golden`, and add one line here. A model of a data type also needs an entry in
-//! `selection::vocabularies`. If several models apply to a history, they are checked in the order
-//! of this list.
+//! `tests/golden`, and add one line here. If several models apply to a history, they are checked in
+//! the order of this list.
 
 use thiserror::Error;
 

@@ -12,6 +12,7 @@
 use super::registry::checkers;
 use super::vocabularies;
 use crate::checker::ignorable::is_ignorable;
+use crate::checker::properties::RefutedBy;
 use crate::checker::vocabulary::{Mismatch, Problem, Vocabulary};
 use crate::checker::{Checker, Domain};
 use crate::history::event::Outcome;
@@ -116,7 +117,7 @@ fn may_explain(
     if involved.is_empty() || vocabulary.depends_on_end || unchecked.iter().any(is_other_workload) {
         return true;
     }
-    let is_self_contained = is_self_contained(checker.name, &involved);
+    let is_self_contained = is_self_contained(checker, &involved);
     unchecked.iter().any(|Mismatch { operation, .. }| {
         let is_later = involved.iter().all(|other| other.ended.is_some_and(|ended| ended < operation.began));
         let is_earlier = operation.ended.is_some_and(|ended| involved.iter().all(|other| ended < other.began));
@@ -125,11 +126,11 @@ fn may_explain(
 }
 
 /// Whether these operations violate the model regardless of the state before the first of them.
-fn is_self_contained(model: &str, involved: &[&RecordedOperation<'_>]) -> bool {
-    match model {
-        "bank" | "unique-ids" => involved.len() > 1,
+fn is_self_contained(checker: &Checker, involved: &[&RecordedOperation<'_>]) -> bool {
+    match checker.properties.refuted_by {
+        RefutedBy::Nothing => involved.len() > 1,
         // Only models of real time guarantee that a completed write hides the earlier state.
-        "linearizable" | "regular" | "safe" => {
+        RefutedBy::EarlierUntilOverwritten => {
             let overwrites =
                 |operation: &RecordedOperation<'_>| matches!(operation.f(), "write" | "w" | "put" | "delete" | "d");
             involved.iter().all(|operation| {
@@ -141,6 +142,6 @@ fn is_self_contained(model: &str, involved: &[&RecordedOperation<'_>]) -> bool {
                 overwrites(operation) || involved.iter().any(precedes)
             })
         }
-        _ => false,
+        RefutedBy::Any | RefutedBy::Earlier => false,
     }
 }

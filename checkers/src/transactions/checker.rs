@@ -13,6 +13,7 @@ use super::isolation::check::LevelChecker;
 use super::isolation::exemptions::{ExemptedVerdict, check_with_exemptions};
 use super::level::Level;
 use crate::checker::case::Case;
+use crate::checker::properties::{OrderOfWrites, Properties};
 use crate::checker::{Checker, Domain};
 use crate::history::recording::Recording;
 use crate::history::transactions::TransactionHistory;
@@ -25,12 +26,19 @@ use crate::verdict::reason::{Inconclusive, Reason};
 /// const parameter because `check` is a function pointer, which cannot capture a variable.
 pub(crate) const fn checker<const LEVEL: usize>() -> Checker {
     let level = Level::ALL[LEVEL];
+    let has_real_time = matches!(level, Level::StrictSerializable | Level::StrongSnapshotIsolation);
     Checker {
         name: level.name(),
         meaning: level.meaning(),
         source: level.source(),
         domain: Domain::Transactions,
         order: level.order(),
+        properties: Properties {
+            write_order: if has_real_time { OrderOfWrites::RealTime } else { OrderOfWrites::Unused },
+            has_short_search: has_real_time
+                || matches!(level, Level::SessionSerializable | Level::SessionSnapshotIsolation),
+            ..Properties::SAFETY
+        },
         check: |case, options| check(Level::ALL[LEVEL], case, options),
     }
 }

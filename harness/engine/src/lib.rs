@@ -1,99 +1,75 @@
-//! Executes a plan in a real or simulated [`Environment`] and checks the results.
+//! Executes a plan in a real or simulated environment, and judges the run. A run has three stages:
 //!
-//! ```text
-//! start -> ready -> warm-up -> faults -> recovered -> healed phase -> converged -> final reads
-//! ```
+//! | Stage | Directory | Start with |
+//! |---|---|---|
+//! | Execution drives the cluster, and decides no verdict | `execution` | `execute` |
+//! | The record is the typed data that a run leaves | `record` | `RunRecord` |
+//! | Judgment is a pure function from the plan and the record to the [`report`] | `judgment` | `judge` |
 //!
-//! [`run()`] is sequential async code that takes all time and I/O from the environment and starts
-//! no threads. The decisions are made by modules that do no I/O:
-//!
-//! - [`load`] and [`client`] turn the plan's operations into requests and history events.
-//! - [`timeline`] orders the faults, and [`non_members`] tracks ring changes.
-//! - [`proof`] and [`settled`] decide whether the cluster has recovered.
-//! - [`convergence`] compares the replicas, [`pending`] explains differences, and [`end_state`] and
-//!   [`final_reads`] define the final observations.
-//!
-//! [`gossip`] polls each node for its view, its deliveries or its replica, and checks the answers.
-//!
-//! [`store`] and [`metrics`] read and write a run's files. [`judge`] runs the checkers
-//! and produces a [`report`], whose outcome maps to an [`exit`] code. [`blame`] decides which
-//! failures belong to the system under test, from the run's [`facts`].
+//! Execution and judgment do not import each other. `schedule` derives from a plan the data that both need, and
+//! [`store`] reads and writes the files of a run.
 
-pub mod blame;
-pub mod client;
-mod cluster_probe;
-mod collection_repairs;
-pub mod convergence;
-mod ending;
-mod environment;
-mod evidence;
+mod execution;
 pub mod exit;
-pub mod facts;
-mod fault_line;
-pub mod forbidden_logs;
-pub mod gossip;
-mod late_nodes;
+mod judgment;
 #[cfg(not(without_legacy))]
 mod legacy;
-pub mod metrics;
-mod observation;
-mod observer;
-mod outcome;
-pub mod overload;
-mod preload;
-mod prevented;
-pub mod programs;
-pub mod proof;
-mod records;
-mod reply_error;
+mod record;
 pub mod report;
-mod run;
 mod schedule;
-pub mod semantics;
-pub mod settled;
-pub mod sightings;
-mod spans;
-mod step_report;
 pub mod store;
-mod units;
-mod verdicts;
 mod version;
 
-pub use blame::withhold_violations;
-pub use cluster_probe::ClusterProbe;
-pub use environment::{Environment, unless_ended};
-pub use fault_line::FaultLine;
+pub use execution::client;
+pub use execution::probe::{ClusterProbe, convergence, proof, settled};
 #[cfg(not(without_legacy))]
 pub use legacy::*;
-pub use outcome::{RunOutcome, UnstartedOperations};
-pub use records::Records;
+pub use record::fault_line::FaultLine;
+pub use record::outcome::{RunOutcome, UnstartedOperations};
+pub use record::{Records, facts, metrics, overload, sightings};
 pub use version::{COMMIT, commit, set_commit};
 
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::blame::rules::Circumstances;
-    pub use crate::client::pace::Pace;
-    pub use crate::client::preload::{Access, Held, PreloadClient};
-    pub use crate::client::steps::{CommandEnd, Copies, NO_VALUE, StepRequest, StepResponse};
-    pub use crate::collection_repairs::{Witness, needs_witnesses, witnesses};
-    pub use crate::ending::{end_state, final_reads, pending};
-    pub use crate::evidence::require_evidence;
-    pub use crate::gossip::curves::curves;
-    pub use crate::outcome::tombstones_collected;
-    pub use crate::reply_error::ReplyError;
+    pub use crate::execution::client::pace::Pace;
+    pub use crate::execution::client::preload::{Access, Held, PreloadClient};
+    pub use crate::execution::client::steps::{CommandEnd, Copies, NO_VALUE, StepRequest, StepResponse};
+    pub use crate::execution::deadline::{Clock, Deadline, Pauses};
+    pub use crate::execution::environment::{Cluster, Environment, Inspection, Progress, Recorder, Workload};
+    pub use crate::execution::probe::{end_state, pending};
+    pub use crate::execution::run;
+    pub use crate::judgment::keys::{KeyViolation, violating_keys};
+    pub use crate::judgment::models::assertions::{GOAL_PREFIX, goals};
+    pub use crate::judgment::models::forbidden_logs::{LogChecker, first_match_line, first_match_time, visible_text};
+    pub use crate::judgment::models::repairs::{Witness, needs_witnesses, witnesses};
+    pub use crate::judgment::models::{needs_more_than_case, validate};
+    pub use crate::judgment::rules::final_reads::{checks_final_state, is_data_missing};
+    pub use crate::judgment::rules::missing_plan::needs_run_evidence;
+    pub use crate::judgment::rules::unexercised::{Stall, stalled_writes};
+    pub use crate::judgment::rules::{RULES, Rule};
+    pub use crate::judgment::run::{Expectations, options_of};
+    pub use crate::judgment::{Request, judge};
+    pub use crate::record::delays::Delays;
+    pub use crate::record::facts::incidents::Fact;
+    pub use crate::record::facts::runtimes::{is_bug, is_crash, is_fatal_signal};
+    pub use crate::record::histories::store_history;
+    pub use crate::record::observation::{Faults, Observation, Reply, load_observations};
+    pub use crate::record::reply_error::ReplyError;
+    pub use crate::record::semantics::sessions::likely_sessions;
+    pub use crate::record::unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
+    pub use crate::record::{RunRecord, escape_controls, shell_word};
+    pub use crate::report::about::about;
     pub use crate::report::coverage::{Coverage, Gap, ModelCoverage, describe_opportunities};
+    pub use crate::report::curves::{Curve, curves};
     pub use crate::report::expectations::outcome_of;
+    pub use crate::report::old_facts::reports_data_loss;
     pub use crate::report::results::Results;
-    pub use crate::report::roles::NodeRoles;
     pub use crate::report::staleness::StalenessMeasurement;
-    pub use crate::report::types::{PreventedOperations, RunReport};
-    pub use crate::report::unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
-    pub use crate::run::{recovery_limit, run};
-    pub use crate::schedule::{load, non_members, timeline};
-    pub use crate::semantics::sessions::likely_sessions;
-    pub use crate::verdicts::judge;
-    pub use crate::verdicts::keys::{KeyViolation, violating_keys};
-    pub use crate::verdicts::missing_evidence::needs_run_evidence;
-    pub use crate::verdicts::unexercised::stalled_writes;
+    pub use crate::report::types::{AppliedRule, PreventedOperations, RuleEffect, RunReport};
+    pub use crate::schedule::polls::Topic;
+    pub use crate::schedule::roles::NodeRoles;
+    pub use crate::schedule::timeline::recovery_limit;
+    pub use crate::schedule::{final_reads, load, non_members, timeline, tombstones_collected};
+    pub use hearsay_checkers::gossip::Item;
 }

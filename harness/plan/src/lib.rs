@@ -17,6 +17,7 @@ mod bounds;
 mod calibration;
 pub mod campaign;
 mod continuation;
+mod criteria;
 mod diagnostic;
 pub mod disk;
 mod file;
@@ -75,6 +76,7 @@ pub use zones::{Zone, Zones};
 pub mod internal {
     pub use crate::calibration::{Calibration, Speed};
     pub use crate::continuation::Continuation;
+    pub use crate::criteria::{Abilities, PassCriteria};
     pub use crate::make::{add_standard_preload, make_plan};
     pub use crate::manual_fault::ManualFault;
     pub use crate::preload::{PRELOAD, Preload};

@@ -7,9 +7,9 @@ mod table;
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::StepReport;
-use hearsay_engine::forbidden_logs::escape_controls;
+use hearsay_engine::internal::escape_controls;
+use hearsay_engine::internal::{AppliedRule, describe_opportunities, shell_word};
 use hearsay_engine::internal::{Coverage, KeyViolation, NodeRoles, Results, RunReport, StalenessMeasurement};
-use hearsay_engine::internal::{describe_opportunities, judge::shell_word};
 use hearsay_engine::report::marks::{marks_count, marks_line};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind, Simulation, VersionSpan};
 use hearsay_workloads::Expectation;
@@ -99,6 +99,7 @@ impl Layout {
         text.operations(report);
         text.results(&report.results(), verbose);
         text.problems(&report.problems, &report.roles);
+        text.rules(&report.rules);
         if !report.pending.is_empty() {
             text.add_section("Still pending at the convergence deadline");
             report.pending.iter().for_each(|sentence| text.item(sentence));
@@ -113,6 +114,7 @@ impl Layout {
         let is_verified = report.faults.iter().all(|fault| fault.bit && fault.healed);
         let needs_details = report.verdicts.iter().any(needs_explanation)
             || !report.problems.is_empty()
+            || !report.rules.is_empty()
             || !report.unavailable.kinds.is_empty();
         if report.outcome != Outcome::AsExpected || !is_verified || needs_details {
             return self.details(report, false);
@@ -169,6 +171,7 @@ impl Layout {
         text.results(results, true);
         keys.inspect(|keys| text.violating_keys(keys));
         text.problems(problems, &NodeRoles::default());
+        text.rules(&results.rules);
         let unavailable = unavailable_in_run(&results.unavailable);
         text.end(&format!("\nverdict: {} (exit code {}){unavailable}", outcome.words(), outcome.exit_code()))
     }
@@ -448,6 +451,13 @@ impl ReportWriter {
         if !problems.is_empty() {
             self.add_section("Problems");
             problems.iter().for_each(|problem| self.item(&roles.label(&problem.message)));
+        }
+    }
+
+    fn rules(&mut self, rules: &[AppliedRule]) {
+        if !rules.is_empty() {
+            self.add_section("Rules that applied (see docs/reference/rules.md)");
+            rules.iter().for_each(|rule| self.item(&rule.to_string()));
         }
     }
 

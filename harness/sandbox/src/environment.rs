@@ -1,9 +1,9 @@
-//! Implements the engine's [`Environment`] for a [`Testbed`]. It drives the clients, and writes the files of the
+//! Implements the engine's [`Environment`](internal::Environment) for a [`Testbed`]. It drives the clients, and writes the files of the
 //! run directory.
 //!
 //! This module and the clients take their time from Tokio. The tests pause that clock to run a simulated subject.
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::{OnceCell, RefCell, RefMut};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
@@ -21,12 +21,12 @@ use crate::step_clients::StepClients;
 use crate::stop::{Stop, stop_for, until_ended_early};
 use crate::testbed::Testbed;
 use hearsay_engine::client::Failover;
-use hearsay_engine::facts::{Facts, StepReport};
-use hearsay_engine::gossip::{Observation, Reply, Topic};
-use hearsay_engine::internal::{CommandEnd, Copies, Pace, StepRequest, StepResponse};
+use hearsay_engine::facts::Facts;
+use hearsay_engine::internal::{Cluster, CommandEnd, Copies, Pace, StepRequest, StepResponse};
+use hearsay_engine::internal::{Observation, Reply, Topic};
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::store::{JsonLines, Observed, RunDirectory, StoreError, load_case, write_json};
-use hearsay_engine::{Environment, FaultLine, UnstartedOperations};
+use hearsay_engine::{FaultLine, UnstartedOperations, internal};
 use hearsay_faults::{HarnessError, HarnessResult, Primitives};
 use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::Command;
@@ -161,7 +161,7 @@ impl<'a, T: Testbed> LiveEnvironment<'a, T> {
 }
 
 #[async_trait(?Send)]
-impl<T: Testbed> Environment for LiveEnvironment<'_, T> {
+impl<T: Testbed> Cluster for LiveEnvironment<'_, T> {
     fn primitives(&self) -> &dyn Primitives {
         self.testbed.primitives()
     }
@@ -178,11 +178,7 @@ impl<T: Testbed> Environment for LiveEnvironment<'_, T> {
         poll_interval(self.testbed.node_count())
     }
 
-    fn sample_interval(&self) -> Duration {
-        SAMPLE_INTERVAL.max(4 * self.look_interval())
-    }
-
-    fn extension(&self, began: u64, limit: u64) -> u64 {
+    fn lost_time(&self, began: u64, limit: u64) -> u64 {
         let elapsed = Duration::from_nanos(self.primitives().now().saturating_sub(began));
         nanoseconds(self.monitor.extension(elapsed, Duration::from_nanos(limit)))
     }
@@ -190,41 +186,10 @@ impl<T: Testbed> Environment for LiveEnvironment<'_, T> {
     async fn ended_early(&self) {
         until_ended_early(&mut self.stop.subscribe()).await;
     }
+}
 
-    fn failover(&self) -> Option<&Failover> {
-        self.failover.as_ref()
-    }
-
-    fn pace(&self) -> Option<&Pace> {
-        Some(&self.pace)
-    }
-
-    fn begin_load(&self) -> HarnessResult<()> {
-        self.testbed.begin_stage(Stage::BeforeFaults);
-        let start = tokio::time::Instant::now().into_std();
-        let (recorder, writer) = Recorder::create(&self.directory.history(), start).map_err(harness_error)?;
-        self.testbed.begin_load(&recorder);
-
-        // The task that refreshes the progress line ends with the runtime.
-        let progress = self.progress.clone();
-        let counted = recorder.clone();
-        tokio::spawn(async move { progress.refresh(&counted).await });
-        let first = self.recording.set((recorder, writer));
-        assert!(first.is_ok(), "the load begins once");
-        Ok(())
-    }
-
-    async fn clients(&self) -> HarnessResult<UnstartedOperations> {
-        let stop = self.stop.subscribe();
-        load::run(self.current_plan(), &self.pace, self.failover(), self.testbed, self.recorder(), &stop)
-            .await
-            .map_err(harness_error)
-    }
-
-    fn end_load(&self) {
-        stop_for(self.stop, Stop::LoadEnded);
-    }
-
+#[async_trait(?Send)]
+impl<T: Testbed> internal::Workload for LiveEnvironment<'_, T> {
     async fn prepare_clients(&self) {
         self.testbed.prepare_clients().await;
     }
@@ -250,12 +215,38 @@ impl<T: Testbed> Environment for LiveEnvironment<'_, T> {
         self.testbed.sync_disks()
     }
 
-    fn keep_preload(&self, facts: hearsay_engine::facts::PreloadFacts) {
-        self.facts.borrow_mut().preload = Some(facts);
+    fn begin_load(&self) -> HarnessResult<()> {
+        self.testbed.begin_stage(Stage::BeforeFaults);
+        let start = tokio::time::Instant::now().into_std();
+        let (recorder, writer) = Recorder::create(&self.directory.history(), start).map_err(harness_error)?;
+        self.testbed.begin_load(&recorder);
+
+        // The task that refreshes the progress line ends with the runtime.
+        let progress = self.progress.clone();
+        let counted = recorder.clone();
+        tokio::spawn(async move { progress.refresh(&counted).await });
+        let first = self.recording.set((recorder, writer));
+        assert!(first.is_ok(), "the load begins once");
+        Ok(())
     }
 
-    fn progress(&self, done: u64, total: u64) {
-        self.progress.advance(done, total);
+    async fn clients(&self) -> HarnessResult<UnstartedOperations> {
+        let stop = self.stop.subscribe();
+        load::run(self.current_plan(), &self.pace, self.failover.as_ref(), self.testbed, self.recorder(), &stop)
+            .await
+            .map_err(harness_error)
+    }
+
+    fn failover(&self) -> Option<&Failover> {
+        self.failover.as_ref()
+    }
+
+    fn pace(&self) -> Option<&Pace> {
+        Some(&self.pace)
+    }
+
+    fn end_load(&self) {
+        stop_for(self.stop, Stop::LoadEnded);
     }
 
     async fn final_reads(&self) -> HarnessResult<()> {
@@ -276,7 +267,10 @@ impl<T: Testbed> Environment for LiveEnvironment<'_, T> {
     async fn perform(&self, request: StepRequest) -> HarnessResult<StepResponse> {
         self.step_clients.perform(self.testbed, self.recorder(), request).await.map_err(harness_error)
     }
+}
 
+#[async_trait(?Send)]
+impl<T: Testbed> internal::Inspection for LiveEnvironment<'_, T> {
     async fn run_command(&self, command: &Command, node: NodeId) -> CommandEnd {
         self.testbed.run_command(command, node).await
     }
@@ -288,10 +282,6 @@ impl<T: Testbed> Environment for LiveEnvironment<'_, T> {
     fn latest_log_line(&self, node: NodeId, pattern: &str) -> Option<(u64, String)> {
         let (time, line) = self.testbed.latest_log_line(node, pattern)?;
         Some((nanoseconds(time.checked_duration_since(self.recorder().start())?), line))
-    }
-
-    fn keep_steps(&self, steps: Vec<StepReport>) {
-        self.facts.borrow_mut().steps = steps;
     }
 
     async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {
@@ -306,13 +296,11 @@ impl<T: Testbed> Environment for LiveEnvironment<'_, T> {
     fn versions(&self) -> HarnessResult<hearsay_checkers::ReportedVersions> {
         Ok(hearsay_engine::Records::load(self.directory).map_err(harness_error)?.versions)
     }
+}
 
-    fn keep_observation(&self, observation: &Observation) -> HarnessResult<()> {
-        self.observations.borrow_mut().iter_mut().try_for_each(|file| file.append(observation)).map_err(harness_error)
-    }
-
-    fn keep_unfired_trigger(&self, id: &str) {
-        self.facts.borrow_mut().unfired_triggers.insert(id.to_owned());
+impl<T: Testbed> internal::Recorder for LiveEnvironment<'_, T> {
+    fn sample_interval(&self) -> Duration {
+        SAMPLE_INTERVAL.max(4 * self.look_interval())
     }
 
     fn keep_fault_line(&self, line: &FaultLine<'_>) -> HarnessResult<()> {
@@ -323,6 +311,10 @@ impl<T: Testbed> Environment for LiveEnvironment<'_, T> {
         self.metrics.borrow_mut().append(sample).map_err(harness_error)
     }
 
+    fn keep_observation(&self, observation: &Observation) -> HarnessResult<()> {
+        self.observations.borrow_mut().iter_mut().try_for_each(|file| file.append(observation)).map_err(harness_error)
+    }
+
     fn keep_observed(&self, observed: &Observed) -> HarnessResult<()> {
         write_json(&self.directory.phases(), observed).map_err(harness_error::<StoreError>)
     }
@@ -331,12 +323,18 @@ impl<T: Testbed> Environment for LiveEnvironment<'_, T> {
         write_json(&self.directory.final_state(), state).map_err(harness_error::<StoreError>)
     }
 
+    fn facts(&self) -> RefMut<'_, Facts> {
+        self.facts.borrow_mut()
+    }
+}
+
+impl<T: Testbed> internal::Progress for LiveEnvironment<'_, T> {
     fn phase(&self, name: &str, lasts: Option<Duration>) {
         self.progress.phase(name, lasts);
     }
 
-    fn cluster_recovered(&self) {
-        self.testbed.begin_stage(Stage::Recovered);
+    fn progress(&self, done: u64, total: u64) {
+        self.progress.advance(done, total);
     }
 
     fn fault_begins(&self, id: &str, description: &str) {
@@ -348,6 +346,10 @@ impl<T: Testbed> Environment for LiveEnvironment<'_, T> {
         // Only the exits after the last heal can show a crash loop.
         self.testbed.begin_stage(Stage::Faults);
         self.progress.fault_ends(id);
+    }
+
+    fn cluster_recovered(&self) {
+        self.testbed.begin_stage(Stage::Recovered);
     }
 }
 

@@ -12,8 +12,8 @@ use std::time::Instant;
 use std::{io, mem};
 
 use hearsay_core::NodeId;
-use hearsay_engine::forbidden_logs::visible_text;
 use hearsay_engine::internal::non_members::all_nodes;
+use hearsay_engine::internal::visible_text;
 use hearsay_engine::sightings::Sightings;
 use hearsay_faults::{Event, EventMatcher, Trigger};
 use hearsay_plan::internal::Plan;

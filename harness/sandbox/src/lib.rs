@@ -9,7 +9,7 @@
 //! - [`logs`] carries the output of processes to their log files.
 //! - [`image`] fetches container images and mounts them for nodes. [`launcher`] starts programs in them.
 //! - [`execute`] runs a plan by implementing the engine's
-//!   [`Environment`](hearsay_engine::Environment). [`System`] abstracts the system under test, and
+//!   [`Environment`](hearsay_engine::internal::Environment). [`System`] abstracts the system under test, and
 //!   [`cluster`] sets up Hearsay's own nodes.
 //! - [`shell`] keeps a cluster running for a user's command instead of executing a plan.
 //! - [`recorder`] writes the history, [`observer`] queries nodes, [`progress`] displays the run,

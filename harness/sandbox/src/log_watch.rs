@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use anyhow::Context;
 use hearsay_checkers::Verdict;
-use hearsay_engine::forbidden_logs::LogChecker;
+use hearsay_engine::internal::LogChecker;
 use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_plan::internal::Plan;
 

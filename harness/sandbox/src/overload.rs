@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use hearsay_engine::blame::Delays;
+use hearsay_engine::internal::Delays;
 use hearsay_engine::overload::Overload;
 
 use self::threads::Snapshot;

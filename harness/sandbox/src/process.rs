@@ -31,8 +31,8 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
-use hearsay_engine::blame::{is_bug, is_crash, is_fatal_signal};
 use hearsay_engine::facts::{CrashLog, Exit};
+use hearsay_engine::internal::{is_bug, is_crash, is_fatal_signal};
 use hearsay_engine::store::log_times::ProcessEvent;
 use hearsay_support::internal::SortedMap;
 use nix::sys::signal::{Signal, kill, killpg};

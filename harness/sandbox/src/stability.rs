@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use hearsay_engine::RunOutcome;
 use hearsay_engine::internal::non_members::all_nodes;
+use hearsay_engine::internal::{Deadline, Environment, Pauses};
 use hearsay_engine::report::ProblemKind;
-use hearsay_engine::{Environment, RunOutcome};
 use hearsay_plan::internal::Plan;
 
 use crate::overload::nanoseconds;
@@ -46,17 +47,15 @@ async fn watch(plan: &Plan, environment: &dyn Environment, nodes: &Nodes) -> Opt
         return (!others_serve).then(|| format!("{first} kept exiting while another node had not recovered"));
     }
 
-    let began = primitives.now();
-    let limit = nanoseconds(TIMEOUT_MIN.max(Duration::from_millis(plan.phases.converge_within_ms)));
-    loop {
+    let limit = TIMEOUT_MIN.max(Duration::from_millis(plan.phases.converge_within_ms));
+    let deadline = Deadline::after(environment, nanoseconds(limit));
+    let round = async |_| {
         let mut problem = None;
         for (node, is_stable) in nodes.restarted().into_iter().filter(|(node, _)| nodes.is_up(*node)) {
             let state = if is_stable { primitives.reach(node).await } else { Err("it keeps exiting".to_owned()) };
             problem = problem.or(state.err().map(|why| format!("{node} had not recovered from its restart: {why}")));
         }
-        if problem.is_none() || primitives.now() - began >= limit + environment.extension(began, limit) {
-            return problem;
-        }
-        primitives.sleep(environment.look_interval()).await;
-    }
+        (problem.is_none() || deadline.has_passed()).then_some(problem)
+    };
+    deadline.poll(Pauses::Every(environment.look_interval()), round).await
 }

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
-use hearsay_engine::gossip::{Item, Topic};
 use hearsay_engine::internal::NodeRoles;
+use hearsay_engine::internal::{Item, Topic};
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::internal::Plan;
 use hearsay_sandbox::disk::DiskKind;

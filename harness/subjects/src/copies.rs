@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_engine::gossip::{Item, Reply, Topic};
 use hearsay_engine::internal::{Copies, NO_VALUE};
+use hearsay_engine::internal::{Item, Reply, Topic};
 use hearsay_support::internal::SortedMap;
 use hearsay_workloads::internal::Level;
 use serde_json::Value;

@@ -5,8 +5,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_engine::gossip::{Item, Reply, Topic};
 use hearsay_engine::internal::ReplyError;
+use hearsay_engine::internal::{Item, Reply, Topic};
 use hearsay_support::internal::SortedMap;
 use hearsay_workloads::NEWS;
 use hearsay_workloads::internal::Level;

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_engine::forbidden_logs::escape_controls;
+use hearsay_engine::internal::escape_controls;
 use hearsay_support::internal::SortedSet;
 
 use crate::group::Group;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::judge::report_of;
+use hearsay_engine::internal::{Request, RunRecord, judge};
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_faults::Primitives;
@@ -172,7 +172,7 @@ impl Case {
 
         let effect = machine.store.lock().effect(machine.recorder.get().map(|recorder| recorder.start().into()));
         Ok(Run {
-            report: report_of(&plan, directory, "", outcome),
+            report: judge(Some(&plan), RunRecord::load(&plan, directory, "", outcome), Request::default()),
             effect,
             plan,
             duration: Duration::from_nanos(machine.now()),

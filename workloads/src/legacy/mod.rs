@@ -12,6 +12,11 @@ pub use workload::WorkloadSpec;
 
 use crate::DataKind;
 
+/// The checkers of the nodes' end state, which apply to every workload. The state is collected only
+/// if a campaign has an expectation for one of them. They are part of
+/// [`crate::WorkloadSpec::checkers_on_demand`].
+pub const END_CHECKERS: &[&str] = &["hints-drained", "dot-log-bounded", "second-exchange-empty", "gossip-cost"];
+
 /// The name of [`PublishSpec`] in earlier releases.
 #[deprecated(note = "use `PublishSpec`")]
 pub type NewsSpec = PublishSpec;

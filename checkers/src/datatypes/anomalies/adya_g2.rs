@@ -10,6 +10,7 @@
 use hearsay_support::internal::SortedMap;
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
@@ -27,8 +28,9 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "adya-g2",
     meaning: "Of the transactions that insert a row only if its key has none, at most one per key commits (no G2).",
     source: "Kingsbury, Jepsen: tests.adya; Adya, Weak consistency, 1999",
-    domain: Domain::Data(applies),
+    domain: Domain::Data(applies, &OPERATIONS),
     order: TimeOrder::Any,
+    properties: Properties::DEFAULT,
     check,
 };
 

@@ -9,6 +9,7 @@
 use hearsay_support::internal::{OrderBy, SortedMap};
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::{is_long_fork, micro_operations};
@@ -25,8 +26,9 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "long-fork",
     meaning: "For any two reads of the same keys, one observes every write that the other observes.",
     source: "Kingsbury, Jepsen: tests.long-fork; Sovran et al., Walter, 2011",
-    domain: Domain::Data(is_long_fork),
+    domain: Domain::Data(is_long_fork, &OPERATIONS),
     order: TimeOrder::Known { in_sessions: None },
+    properties: Properties::DEFAULT,
     check,
 };
 

@@ -19,6 +19,7 @@ use hearsay_support::internal::OrderBy;
 use super::sums::{self, BOUNDS_ONLY, RANGES_MAX, Sums};
 use super::{increments, linearizable};
 use crate::checker::case::Case;
+use crate::checker::properties::{Needs, Properties};
 use crate::checker::read_results::is_read;
 use crate::checker::shape::{Shape, is_acknowledgement};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
@@ -38,8 +39,9 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "counter",
     meaning: "Each read of a counter is the sum of all adds that were acknowledged before it and of some concurrent or indeterminate adds.",
     source: "Kingsbury, Jepsen: checker/counter",
-    domain: Domain::Data(applies),
+    domain: Domain::Data(applies, &OPERATIONS),
     order: TimeOrder::Needed,
+    properties: Properties { needs: Needs::FinalState, counts: &[("reads", "wrong-sum")], ..Properties::SAFETY },
     check: |case, options| check(case, options, false),
 };
 

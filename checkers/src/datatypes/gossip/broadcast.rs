@@ -29,6 +29,8 @@
 use hearsay_support::internal::{SortedMap, SortedSet};
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
+use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
@@ -45,9 +47,20 @@ pub(crate) const CHECKER: Checker = Checker {
         every message that any other node delivered. No node delivers a message twice, or one that was never \
         published.",
     source: "Hadzilacos and Toueg, 1994; Cachin, Guerraoui and Rodrigues, 2011, chapter 3",
-    domain: Domain::Data(|workload| workload.has("deliver")),
+    domain: Domain::Data(|workload| workload.has("deliver"), &OPERATIONS),
     order: TimeOrder::Needed,
+    properties: Properties {
+        counts: &[("delivered_everywhere", "lost-message"), ("messages_checked", "lost-message")],
+        ..Properties::DEFAULT
+    },
     check,
+};
+
+pub(super) static OPERATIONS: Vocabulary = Vocabulary {
+    depends_on_end: true,
+    ..Vocabulary::of(&[Signature::any(|op| {
+        matches!(op.f(), "publish" | "broadcast" | "add" | "deliver" | "read" | "view" | "crash" | "kill")
+    })])
 };
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {

@@ -32,6 +32,7 @@ use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::members::{self, Status, name};
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::shape::is_composite;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::EventType;
@@ -49,8 +50,9 @@ pub(crate) const CHECKER: Checker = Checker {
         contain neither duplicates nor the node itself. The final active views are symmetric and connect all \
         nodes.",
     source: "Leitao, Pereira and Rodrigues, HyParView, 2007",
-    domain: Domain::Data(|workload| workload.has("view")),
+    domain: Domain::Data(|workload| workload.has("view"), &super::broadcast::OPERATIONS),
     order: TimeOrder::Any,
+    properties: Properties::DEFAULT,
     check,
 };
 

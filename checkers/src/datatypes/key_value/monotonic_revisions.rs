@@ -11,10 +11,13 @@ use hearsay_support::internal::{OrderBy, SortedMap};
 
 use crate::checker::case::Case;
 use crate::checker::per_key::{self, IDLE_KEYS, operation_label};
+use crate::checker::properties::Properties;
 use crate::checker::read_results::is_read;
+use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
+use crate::history::registers::from_recording::register_function;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -27,12 +30,19 @@ pub(crate) const CHECKER: Checker = Checker {
         that completed before it began.",
     source: "etcd, issue 17780, 2024: revision decreasing after panic during compaction",
     domain: Domain::Exclusive {
+        vocabulary: &OPERATIONS,
         applies: |workload| workload.has("revision") && !workload.has("read"),
         compatible: &[],
     },
     order: TimeOrder::Needed,
+    properties: Properties::DEFAULT,
     check,
 };
+
+/// The model makes no assumption about what advances the revision, so every kind of write fits.
+static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
+    matches!(op.f(), "revision" | "cas" | "txn") || register_function(op.f()).is_some()
+})]);
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let mut operations = case.recorded_operations().map(|operations| operations.all).unwrap_or_default();

@@ -24,6 +24,9 @@ use std::collections::BTreeMap;
 use hearsay_support::internal::SortedMap;
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
+use crate::checker::read_results::is_read;
+use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
@@ -39,10 +42,14 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "A range scan returns its rows in key order, omits no key in its range up to its row limit, and \
         returns only values that a read of each key could have returned during the scan.",
     source: "Petrov, Database Internals, 2019, chapter 12 (short-read protection); Lamport, On interprocess communication, 1986",
-    domain: Domain::Data(|workload| workload.has("scan")),
+    domain: Domain::Data(|workload| workload.has("scan"), &OPERATIONS),
     order: TimeOrder::Needed,
+    properties: Properties { counts: &[("scans", "wrong-scan")], ..Properties::DEFAULT },
     check,
 };
+
+static OPERATIONS: Vocabulary =
+    Vocabulary::of(&[Signature::any(|op| matches!(op.f(), "scan" | "write" | "delete") || is_read(op.f()))]);
 
 /// A write or delete that may have taken effect.
 struct Change<'o, 'r> {

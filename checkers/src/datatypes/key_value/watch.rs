@@ -23,6 +23,8 @@ use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use crate::checker::case::Case;
 use crate::checker::per_key::{self, operation_label};
+use crate::checker::properties::Properties;
+use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::event::{Function, Outcome, ProcessId};
 use crate::history::recording::datum::Datum;
@@ -39,10 +41,19 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Every client that watches a key sees each change exactly once and without gaps, and all clients \
         see the changes in the same order, which respects real time.",
     source: "Kingsbury, Jepsen: etcd, the watch workload",
-    domain: Domain::Exclusive { applies: |workload| workload.has_any(is_watch), compatible: &[] },
+    domain: Domain::Exclusive {
+        vocabulary: &OPERATIONS,
+        applies: |workload| workload.has_any(is_watch),
+        compatible: &[],
+    },
     order: TimeOrder::Needed,
+    properties: Properties::DEFAULT,
     check,
 };
+
+static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
+    matches!(op.f(), "watch" | "final-watch") || register_function(op.f()).is_some()
+})]);
 
 /// The maximum number of steps of a cycle that an explanation lists.
 const LISTED_LINKS_MAX: usize = 4;

@@ -15,6 +15,7 @@ use super::check::check_each_lock;
 use super::holders::{Rules, Violation, analyze};
 use super::operations::{self, LockOperation, LockOperations};
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::util::text::{capitalized, counted};
@@ -28,8 +29,9 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Fencing tokens increase: each acquire returns a higher token than every acquire that completed \
         before it began, unless the holder re-enters the lock, and no two owners receive the same token.",
     source: "Kleppmann, How to do distributed locking, 2016; Kingsbury, Jepsen: hazelcast (fenced lock), 2019",
-    domain: Domain::Exclusive { applies, compatible: &[] },
+    domain: Domain::Exclusive { vocabulary: &super::mutex::OPERATIONS, applies, compatible: &[] },
     order: TimeOrder::Needed,
+    properties: Properties::LOCK,
     check,
 };
 

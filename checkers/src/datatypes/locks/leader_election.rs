@@ -14,6 +14,8 @@ use hearsay_support::internal::SortedMap;
 
 use super::operations::{self, find_field, matches_name};
 use crate::checker::case::Case;
+use crate::checker::properties::{Properties, Timing};
+use crate::checker::vocabulary::{Signature, Vocabulary, is_one_of, normalized_name};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::{EventType, Outcome};
@@ -30,10 +32,16 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "leader-election",
     meaning: "Election safety: no term has more than one leader.",
     source: "Ongaro and Ousterhout, In search of an understandable consensus algorithm, 2014 (election safety)",
-    domain: Domain::Exclusive { applies, compatible: &[] },
+    domain: Domain::Exclusive { vocabulary: &OPERATIONS, applies, compatible: &[] },
     order: TimeOrder::Needed,
+    properties: Properties { timing: Timing::Lease, ..Properties::DEFAULT },
     check,
 };
+
+static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
+    let names = "elect elected election inspect observe status read stepdown resign becomemaster becomeprimary";
+    is_one_of(op, names) || normalized_name(op).contains("leader")
+})]);
 
 /// Functions with which a node declares itself the leader.
 const BECOME_LEADER_FUNCTIONS: [&str; 4] = ["becomeleader", "becameleader", "becomemaster", "becomeprimary"];

@@ -14,6 +14,8 @@ use super::check::check_locks;
 use super::holders::Rules;
 use super::operations;
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
+use crate::checker::vocabulary::{Signature, Vocabulary, is_one_of};
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
@@ -24,10 +26,25 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Mutual exclusion: at most one owner holds a lock at any time, the holder cannot acquire it again, \
         and only the holder releases it.",
     source: "Dijkstra, Solution of a problem in concurrent programming control, 1965; Kingsbury, Knossos: model/mutex",
-    domain: Domain::Exclusive { applies: |workload| operations::applies(workload.recording), compatible: &[] },
+    domain: Domain::Exclusive {
+        vocabulary: &OPERATIONS,
+        applies: |workload| operations::applies(workload.recording),
+        compatible: &[],
+    },
     order: TimeOrder::Needed,
+    properties: Properties::LOCK,
     check,
 };
+
+/// A run of the lock workload ends with a `read` of each lock.
+pub(super) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
+    let acquires = "lock trylock tryacquire acquirelock lockacquire acquirepermit acquirepermits getlock obtain \
+                    campaign becomeleader takeleadership";
+    let releases = "unlock releaselock lockrelease releasepermit releasepermits tryrelease resign stepdown abdicate \
+                    giveupleadership";
+    let others = "acquire release renew extend refresh keepalive heartbeat init create read";
+    matches!(op.f(), "acquire" | "release") || [acquires, releases, others].iter().any(|names| is_one_of(op, names))
+})]);
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     check_locks(CHECKER.name, case, options, |_, _, verdict| {

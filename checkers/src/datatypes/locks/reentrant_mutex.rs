@@ -8,6 +8,7 @@ use super::check::check_locks;
 use super::holders::Rules;
 use super::operations::{self, ValueRole, key_by_lock, lock_operations};
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::recording::{Process, Recording};
@@ -20,8 +21,9 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "At most one owner holds a lock at any time. The holder may acquire the lock again, and must \
         release it once for each acquire.",
     source: "Kingsbury, Jepsen: hazelcast (reentrant CP lock), 2019",
-    domain: Domain::Exclusive { applies, compatible: &[] },
+    domain: Domain::Exclusive { vocabulary: &super::mutex::OPERATIONS, applies, compatible: &[] },
     order: TimeOrder::Needed,
+    properties: Properties::LOCK,
     check,
 };
 

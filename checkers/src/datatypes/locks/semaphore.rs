@@ -12,6 +12,7 @@ use super::check::check_locks;
 use super::holders::{Rules, analyze};
 use super::operations::{self, LockOperations, ValueRole, acquires, find_field, matches_name};
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::recording::Recording;
@@ -26,8 +27,9 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "The number of permits held at any time never exceeds the number that the semaphore has, and only \
         acquired permits are released.",
     source: "Dijkstra, Cooperating sequential processes, 1965; Kingsbury, Jepsen: hazelcast (CP semaphore), 2019",
-    domain: Domain::Exclusive { applies, compatible: &[] },
+    domain: Domain::Exclusive { vocabulary: &super::mutex::OPERATIONS, applies, compatible: &[] },
     order: TimeOrder::Needed,
+    properties: Properties::LOCK,
     check,
 };
 

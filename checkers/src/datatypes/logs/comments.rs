@@ -22,6 +22,9 @@
 //! Removals are not supported. The verdict is unknown if no read had any required element.
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
+use crate::checker::shape::Shape;
+use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::datatypes::sets::{set, set_full};
@@ -40,9 +43,24 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "comments",
     meaning: "A read that sees a write also sees every write that was acknowledged before that write began.",
     source: "Kingsbury, Jepsen: cockroachdb comments, tests.causal-reverse",
-    domain: Domain::Exclusive { applies, compatible: &[set::CHECKER.name, set_full::CHECKER.name] },
+    domain: Domain::Exclusive {
+        vocabulary: &OPERATIONS,
+        applies,
+        compatible: &[set::CHECKER.name, set_full::CHECKER.name],
+    },
     order: TimeOrder::Needed,
+    properties: Properties::DEFAULT,
     check,
+};
+
+/// The model recognizes removals and explains itself why it cannot check them.
+static OPERATIONS: Vocabulary = Vocabulary {
+    conflicts: set::conflicts,
+    ..Vocabulary::of(&[
+        Signature { matches: |op| matches!(op.f(), "write" | "add" | "append" | "insert"), ..set::ADD },
+        Signature { matches: |op| matches!(op.f(), "read" | "get"), result: Shape::Any, ..set::READ },
+        Signature::any(|op| matches!(op.f(), "remove" | "delete" | "clear" | "pop" | "truncate" | "cas" | "update")),
+    ])
 };
 
 /// The kind of violation that this model reports.

@@ -41,6 +41,8 @@ use super::messages::{self, Action, Messages, Occurrence, Start, Step};
 use super::offsets::{Order, Slot, Status};
 use super::sessions::{Jump, JumpTally, Sessions};
 use crate::checker::case::Case;
+use crate::checker::properties::{Needs, Properties, Timing};
+use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::event::{EventType, Outcome};
@@ -58,9 +60,22 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "A Kafka-style log: each message has one offset and each offset one message, committed messages are \
         not lost, and consumers poll them in offset order without skipping any.",
     source: "Kingsbury, Jepsen: tests.kafka; Kreps et al., Kafka, 2011",
-    domain: Domain::Exclusive { applies, compatible: &[] },
+    domain: Domain::Exclusive { vocabulary: &OPERATIONS, applies, compatible: &[] },
     order: TimeOrder::Needed,
+    properties: Properties {
+        needs: Needs::FinalState,
+        timing: Timing::Deadline(&["lost", "unseen"]),
+        ..Properties::DEFAULT
+    },
     check,
+};
+
+static OPERATIONS: Vocabulary = Vocabulary {
+    depends_on_end: true,
+    ..Vocabulary::of(&[Signature::any(|op| {
+        matches!(op.f(), "send" | "append" | "produce" | "poll" | "consume" | "fetch" | "read" | "txn")
+            || matches!(op.f(), "assign" | "subscribe" | "crash" | "debug-topic-partitions")
+    })])
 };
 
 /// Whether clients send and poll messages, or receive offsets for their appends.

@@ -23,6 +23,8 @@ use super::lifetimes::{
 };
 use super::stack::{NEEDS_SEARCH, search_if_needed};
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
+use crate::checker::vocabulary::{Signature, Vocabulary, normalized_name};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::{EventType, Outcome};
@@ -42,10 +44,21 @@ pub(crate) const CHECKER: Checker = Checker {
         priority in the queue (the largest, if a function name ends in `max`).",
     source: "Herlihy and Wing, Linearizability, 1990; Bouajjani, Enea and Wang, Checking linearizability of concurrent \
                  priority queues, 2017",
-    domain: Domain::Exclusive { applies, compatible: &[] },
+    domain: Domain::Exclusive { vocabulary: &OPERATIONS, applies, compatible: &[] },
     order: TimeOrder::Needed,
+    properties: Properties::DEFAULT,
     check,
 };
+
+static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
+    if matches!(op.f(), "insert" | "add" | "push" | "enqueue" | "offer" | "pop" | "dequeue" | "poll" | "peek") {
+        return true;
+    }
+    let name = normalized_name(op);
+    let verb = name.strip_suffix("min").or_else(|| name.strip_suffix("max"));
+    let verbs = ["delete", "extract", "remove", "pop", "poll", "dequeue", "take", "peek", "find", "get", ""];
+    verb.is_some_and(|verb| verbs.contains(&verb))
+})]);
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let Some(recording) = &case.recording else {

@@ -11,6 +11,7 @@
 use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::checker::workload::Workload;
@@ -28,8 +29,9 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "queue",
     meaning: "Every dequeue returns an element that was enqueued and has not been dequeued yet.",
     source: "Kingsbury, Jepsen: checker/queue",
-    domain: Domain::Data(applies),
+    domain: Domain::Data(applies, &OPERATIONS),
     order: TimeOrder::Needed,
+    properties: Properties::SAFETY,
     check,
 };
 

@@ -16,6 +16,8 @@ use super::lifetimes::{
 };
 use super::nesting::{PushPopTimes, is_nested};
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
+use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::recording::Recording;
@@ -35,10 +37,14 @@ pub(crate) const CHECKER: Checker = Checker {
         not been popped.",
     source: "Herlihy and Wing, Linearizability, 1990; Bouajjani, Emmi, Enea and Hamza, On reducing linearizability to \
                  state reachability, 2015",
-    domain: Domain::Exclusive { applies, compatible: &[] },
+    domain: Domain::Exclusive { vocabulary: &OPERATIONS, applies, compatible: &[] },
     order: TimeOrder::Needed,
+    properties: Properties::SAFETY,
     check,
 };
+
+static OPERATIONS: Vocabulary =
+    Vocabulary::of(&[Signature::any(|op| matches!(op.f(), "push" | "pop" | "peek" | "top"))]);
 
 /// The evidence entry that marks a key that only the search can decide.
 pub(super) const NEEDS_SEARCH: &str = "left_to_the_search";

@@ -15,6 +15,7 @@ use hearsay_support::internal::SortedMap;
 
 use super::queue::{self, Batches};
 use crate::checker::case::Case;
+use crate::checker::properties::{Needs, Properties, Timing};
 use crate::checker::vocabulary::Vocabulary;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
@@ -31,8 +32,9 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "total-queue",
     meaning: "Every element whose enqueue was acknowledged is eventually dequeued.",
     source: "Kingsbury, Jepsen: checker/total-queue",
-    domain: Domain::Data(|workload| queue::applies(workload) && is_drained(workload.recording)),
+    domain: Domain::Data(|workload| queue::applies(workload) && is_drained(workload.recording), &OPERATIONS),
     order: TimeOrder::Known { in_sessions: None },
+    properties: Properties { needs: Needs::FinalState, timing: Timing::Deadline(&["lost"]), ..Properties::DEFAULT },
     check,
 };
 

@@ -26,6 +26,7 @@ use super::history::contents;
 use super::{removals, set};
 use crate::checker::case::Case;
 use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
+use crate::checker::properties::{Needs, Properties, Timing};
 use crate::checker::read_results::is_read;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
@@ -48,8 +49,14 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Eventual consistency of a set or a counter: after the last change, the final read at every node \
         reflects every acknowledged add and removal exactly once, and includes nothing that was never added.",
     source: "Vogels, Eventually Consistent, 2009; Kingsbury, Maelstrom, 2020",
-    domain: Domain::Data(|_| false),
+    domain: Domain::Data(|_| false, &OPERATIONS),
     order: TimeOrder::Needed,
+    properties: Properties {
+        needs: Needs::FinalState,
+        timing: Timing::Deadline(&["lost", "missing", "resurrected", "wrong-sum"]),
+        workloads: &["set", "counter"],
+        ..Properties::DEFAULT
+    },
     check,
 };
 

@@ -19,6 +19,7 @@ use super::elements::{Element, Elements, Premises, elements};
 use super::history::{contents, is_add};
 use super::set;
 use crate::checker::case::Case;
+use crate::checker::properties::{Needs, Properties};
 use crate::checker::read_results::is_read;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
@@ -37,8 +38,13 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "removals",
     meaning: "An added element stays in the set until its removal starts, and returns after an acknowledged removal only if it is added again.",
     source: "Shapiro et al., Conflict-free replicated data types, 2011 (observed-remove set)",
-    domain: Domain::Data(applies),
+    domain: Domain::Data(applies, &OPERATIONS),
     order: TimeOrder::Needed,
+    properties: Properties {
+        needs: Needs::FinalReads,
+        counts: &[("gone_as_due", "resurrected-element"), ("held_as_due", "lost-add")],
+        ..Properties::DEFAULT
+    },
     check,
 };
 

@@ -17,6 +17,7 @@ use super::history::{Read, SetHistory, is_add};
 use super::removals;
 use crate::checker::case::Case;
 use crate::checker::final_reads::{self, Finality};
+use crate::checker::properties::{Needs, Properties, Timing};
 use crate::checker::read_results::{is_read, is_write};
 use crate::checker::shape::{Shape, is_composite};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
@@ -36,8 +37,14 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "set",
     meaning: "The final read of a set contains every element whose add was acknowledged, and only elements that may have been added.",
     source: "Kingsbury, Jepsen: checker/set",
-    domain: Domain::Data(applies),
+    domain: Domain::Data(applies, &OPERATIONS),
     order: TimeOrder::Needed,
+    properties: Properties {
+        needs: Needs::FinalSetOfEachNode,
+        timing: Timing::Deadline(&["lost", "missing"]),
+        counts: &[("acknowledged", "lost-add")],
+        ..Properties::DEFAULT
+    },
     check,
 };
 

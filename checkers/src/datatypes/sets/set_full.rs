@@ -26,6 +26,7 @@ use hearsay_support::internal::SortedMap;
 use super::history::SetHistory;
 use super::set;
 use crate::checker::case::Case;
+use crate::checker::properties::{Needs, Properties, Timing};
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
@@ -41,8 +42,14 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "set-full",
     meaning: "Once an element is known to be in a set, it is never lost or duplicated.",
     source: "Kingsbury, Jepsen: checker/set-full",
-    domain: Domain::Data(set::applies),
+    domain: Domain::Data(set::applies, &set::OPERATIONS),
     order: TimeOrder::Needed,
+    properties: Properties {
+        needs: Needs::FinalSetOfEachNode,
+        timing: Timing::Deadline(&["lost", "missing"]),
+        counts: &[("stable", "vanished-element")],
+        ..Properties::DEFAULT
+    },
     check,
 };
 

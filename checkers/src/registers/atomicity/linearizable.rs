@@ -32,6 +32,7 @@ use hearsay_support::internal::SortedSet;
 use super::sequential;
 use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::properties::{Needs, OrderOfWrites, Properties, RefutedBy};
 use crate::checker::read_results::is_read;
 use crate::checker::semantics::Semantics;
 use crate::checker::shape::{Shape, is_acknowledgement, is_composite};
@@ -67,6 +68,12 @@ pub(crate) const CHECKER: Checker = Checker {
         ..RegisterProperties::BY_KEY
     }),
     order: TimeOrder::Known { in_sessions: Some(sequential::CHECKER.name) },
+    properties: Properties {
+        needs: Needs::FinalReads,
+        refuted_by: RefutedBy::EarlierUntilOverwritten,
+        write_order: OrderOfWrites::RealTime,
+        ..Properties::DEFAULT
+    },
     check,
 };
 

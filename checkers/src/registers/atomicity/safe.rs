@@ -6,6 +6,7 @@
 //! concurrent. Values may repeat.
 
 use crate::checker::case::Case;
+use crate::checker::properties::{Properties, RefutedBy};
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::registers::intervals::{Guarantee, check_intervals};
 use crate::verdict::Verdict;
@@ -19,6 +20,7 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Lamport, On interprocess communication, 1986",
     domain: Domain::Registers(RegisterProperties::BY_KEY),
     order: TimeOrder::Known { in_sessions: None },
+    properties: Properties { refuted_by: RefutedBy::EarlierUntilOverwritten, ..Properties::DEFAULT },
     check,
 };
 

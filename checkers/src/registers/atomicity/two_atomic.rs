@@ -16,6 +16,7 @@ use hearsay_support::internal::SortedSet;
 use hearsay_support::parallel;
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::history::event::{Function, History, Outcome};
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
@@ -32,6 +33,7 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Golab, Hurwitz and Li, On the k-atomicity-verification problem, 2013",
     domain: Domain::Registers(RegisterProperties::BY_KEY),
     order: TimeOrder::Known { in_sessions: None },
+    properties: Properties::SAFETY,
     check,
 };
 

@@ -14,6 +14,7 @@
 //! - WriteCORead: a read returns a value that was overwritten as described above.
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
@@ -32,6 +33,7 @@ pub(crate) const CHECKER: Checker = Checker {
         ..RegisterProperties::ALL_KEYS
     }),
     order: TimeOrder::Sessions,
+    properties: Properties::SAFETY,
     check,
 };
 

@@ -9,6 +9,7 @@
 //! call such a cycle CyclicCF.
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
@@ -27,6 +28,7 @@ pub(crate) const CHECKER: Checker = Checker {
         ..RegisterProperties::ALL_KEYS
     }),
     order: TimeOrder::Sessions,
+    properties: Properties::SAFETY,
     check,
 };
 

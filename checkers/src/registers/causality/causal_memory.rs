@@ -11,6 +11,7 @@
 //! returned the initial value of the same key.
 
 use crate::checker::case::Case;
+use crate::checker::properties::Properties;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
@@ -29,6 +30,7 @@ pub(crate) const CHECKER: Checker = Checker {
         ..RegisterProperties::ALL_KEYS
     }),
     order: TimeOrder::Sessions,
+    properties: Properties::SAFETY,
     check,
 };
 

@@ -11,6 +11,7 @@
 use super::monotonic_reads;
 use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::properties::Properties;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
@@ -31,6 +32,7 @@ pub(crate) const CHECKER: Checker = Checker {
         ..RegisterProperties::BY_KEY
     }),
     order: TimeOrder::Known { in_sessions: Some(monotonic_reads::CHECKER.name) },
+    properties: Properties::SESSION,
     check,
 };
 

@@ -8,6 +8,7 @@
 
 use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::properties::Properties;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
@@ -26,6 +27,7 @@ pub(crate) const CHECKER: Checker = Checker {
         ..RegisterProperties::BY_KEY
     }),
     order: TimeOrder::Sessions,
+    properties: Properties::SESSION,
     check,
 };
 

@@ -6,6 +6,7 @@
 
 use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::properties::Properties;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
@@ -25,6 +26,7 @@ pub(crate) const CHECKER: Checker = Checker {
         ..RegisterProperties::BY_KEY
     }),
     order: TimeOrder::Sessions,
+    properties: Properties::SESSION,
     check,
 };
 

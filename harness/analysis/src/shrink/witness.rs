@@ -7,13 +7,13 @@ use hearsay_checkers::{Case, FinalEntry, Function, Judgement, KindCount, Operati
 use hearsay_engine::Records;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::judge::{judge_run, needs_more_than_case, options_of};
 use hearsay_engine::internal::load::Load;
+use hearsay_engine::internal::{Request, RunRecord, judge, needs_more_than_case, options_of};
 use hearsay_engine::report::{Problem, ProblemKind};
+use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::Plan;
-use hearsay_plan::{FORBIDDEN_LOGS, PlannedOperation};
 use hearsay_support::internal::{OrderBy, SortedMap};
-use hearsay_workloads::{Action, Expectation, LIMITS, RESTARTS};
+use hearsay_workloads::{Action, Expectation};
 
 use super::Anomaly;
 use super::anomaly::has_crash;
@@ -88,7 +88,9 @@ pub fn witness_with_records(
             let case = case?;
             let expect = [(checker.clone(), Expectation::Holds)].into();
             let options = |checker: &str| options_of(plan, ended, checker);
-            let verdict = judge_run((plan, case, records), &expect, &options, &[]).ok()?.pop()?.verdict;
+            let request = Request { models: Some(&expect), options: Some(&options), omits_statistics: true };
+            let record = RunRecord::new(Some(Ok(case)), records, Default::default());
+            let verdict = judge(Some(plan), record, request).verdicts.pop()?.verdict;
             let same = |found: &KindCount| found.kind == *kind;
             (verdict.judgement == Judgement::Violated && verdict.kinds.iter().any(same))
                 .then(|| witness_from_verdict(plan, &without_waits(plan, case), &verdict))
@@ -107,7 +109,7 @@ pub(super) fn witness_of_exit(plan: &Plan, case: Option<&Case>) -> Witness {
 /// limit, a forbidden log line or an unexpected exit.
 pub(super) fn needs_report(plan: &Plan, anomaly: &Anomaly) -> bool {
     let Anomaly::Violation { checker, .. } = anomaly else { return false };
-    [LIMITS, FORBIDDEN_LOGS, RESTARTS].contains(&checker.as_str()) || needs_more_than_case(plan, checker)
+    needs_more_than_case(plan, checker)
 }
 
 /// Returns a witness that covers the entire plan if the report contains the violation.

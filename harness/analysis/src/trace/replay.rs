@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use hearsay_checkers::{Case, Operation};
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::judge::about;
+use hearsay_engine::internal::about;
 use hearsay_engine::internal::load::Load;
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed, write_atomically};
 use hearsay_plan::internal::Plan;

@@ -10,11 +10,10 @@ use hearsay_core::NodeId;
 use hearsay_engine::Records;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::{Exit, Facts};
+use hearsay_engine::internal::first_match_time;
 use hearsay_engine::internal::{RunReport, stalled_writes};
-use hearsay_engine::programs::failure_time;
 use hearsay_engine::report::{FaultReport, ProblemKind};
 use hearsay_engine::store::{RunDirectory, load_case};
-use hearsay_faults::Endpoint;
 use hearsay_faults::internal::Fault;
 use hearsay_support::internal::NS_PER_MS;
 use hearsay_workloads::RESTARTS;
@@ -63,7 +62,10 @@ pub(super) fn played(script: &Script, report: &RunReport, facts: &Facts) -> Vec<
             time_ms: from_ms..until_ms,
             has_struck: fault_ms.is_some(),
             fault_ms: fault_ms.unwrap_or(from_ms..from_ms),
-            node: main.and_then(|main| main.nodes.split(" | ").find_map(node_named)),
+            node: main
+                .and_then(|main| facts.targets.get(&main.id))
+                .filter(|nodes| nodes.len() == 1)
+                .map(|nodes| nodes[0]),
             is_unfired,
             is_complete: faults.clone().all(|fault| fault.is_some_and(|fault| fault.bit)),
         });
@@ -71,10 +73,6 @@ pub(super) fn played(script: &Script, report: &RunReport, facts: &Facts) -> Vec<
     }
     all.reverse();
     all
-}
-
-fn node_named(name: &str) -> Option<NodeId> {
-    if let Ok(Endpoint::Node(node)) = Endpoint::try_from(name.to_owned()) { Some(node) } else { None }
 }
 
 /// The part of a failure that is the same in each run with its cause.
@@ -147,7 +145,7 @@ pub(super) fn failures(script: &Script, report: &RunReport, facts: &Facts, playe
     if let Some(exit) = facts.main_exit().filter(|_| !is_judged) {
         let is_blamed = report.problems.iter().any(|problem| problem.kind == ProblemKind::NodeDied);
         let outcome = if is_blamed { Outcome::Violation } else { Outcome::Unknown };
-        let (effect, details) = (describe_exit(script, report, exit), details_of_exit(report, exit));
+        let (effect, details) = (describe_exit(script, report, facts, exit), details_of_exit(report, exit));
         all.push(failure(Symptom::Exit(exit.cause_words()), outcome, effect, details, &[]));
     }
 
@@ -173,9 +171,9 @@ pub(super) fn failures(script: &Script, report: &RunReport, facts: &Facts, playe
     let problem = report.problems.iter().find(|problem| problem.kind != ProblemKind::FaultDidNotBite);
     if problem.is_some_and(|problem| problem.kind == ProblemKind::OperationNeverSucceeded)
         && let Ok(case) = load_case(Path::new(&report.directory))
-        && let Some((last_write, stall)) = stalled_writes(&script.plan, &case)
+        && let Some(stall) = stalled_writes(&script.plan, &case)
     {
-        let (effect, time_ms) = ("writes stop succeeding".to_owned(), last_write / NS_PER_MS);
+        let (effect, time_ms) = ("writes stop succeeding".to_owned(), stall.last_success / NS_PER_MS);
         let times_ms = [time_ms + WRITE_INTERVAL_MS, time_ms];
         return vec![failure(Symptom::Undecided, Outcome::Unknown, effect, stall.message, &times_ms)];
     }
@@ -187,10 +185,10 @@ pub(super) fn failures(script: &Script, report: &RunReport, facts: &Facts, playe
     Vec::from_iter(reason.map(|reason| failure(Symptom::Undecided, Outcome::Unknown, effect, reason, &[])))
 }
 
-fn describe_exit(script: &Script, report: &RunReport, exit: &Exit) -> String {
+fn describe_exit(script: &Script, report: &RunReport, facts: &Facts, exit: &Exit) -> String {
     let node = exit.node.map_or("a node".to_owned(), |node| node.to_string());
     let affects_node =
-        |fault: &&FaultReport| fault.from.is_some() && fault.nodes.split([' ', '(', ')']).any(|name| name == node);
+        |fault: &&FaultReport| facts.targets.get(&fault.id).into_iter().flatten().any(|it| Some(*it) == exit.node);
     let restarts = |fault: &&FaultReport| {
         let planned = script.plan.faults.iter().find(|planned| planned.id == fault.id);
         planned.is_some_and(|planned| !matches!(planned.fault, Fault::Pause { .. }) && planned.fault.pairs().is_none())
@@ -213,7 +211,7 @@ fn details_of_exit(report: &RunReport, exit: &Exit) -> String {
 
 /// Returns the end times of the operations in a counterexample, latest first.
 fn times_of_violation(script: &Script, report: &RunReport, verdict: &Verdict) -> Vec<u64> {
-    if let Some(time) = failure_time(verdict) {
+    if let Some(time) = first_match_time(verdict) {
         return vec![time / NS_PER_MS];
     }
     let kind = verdict.kinds.first().map(|found| found.kind.clone()).unwrap_or_default();

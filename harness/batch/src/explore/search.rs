@@ -8,7 +8,7 @@ use std::time::Duration;
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::programs::goals;
+use hearsay_engine::internal::goals;
 use hearsay_engine::sightings::Sightings;
 use hearsay_plan::campaign::internal::Campaign;
 use hearsay_plan::campaign::overrides::Override;

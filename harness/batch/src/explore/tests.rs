@@ -7,7 +7,7 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::judge::build_report;
+use hearsay_engine::internal::{Request, RunRecord, judge};
 use hearsay_engine::sightings::Sightings;
 use hearsay_faults::{ActiveFaults, Event, FileOperation, Operation};
 use hearsay_plan::campaign;
@@ -252,8 +252,11 @@ fn only_a_complete_run_without_failures_marks_its_pairs_as_tried() {
     for (failures, interrupted, tried) in [(vec![], false, 1), (vec![], true, 0), (vec![violation(&[])], false, 0)] {
         let mut search = surveyed(store.path(), None);
         let outcome = RunOutcome { interrupted, ..RunOutcome::default() };
-        let report =
-            build_report(&make_plan(&search.campaign, 1), None, Default::default(), outcome, &[], &Default::default());
+        let report = judge(
+            Some(&make_plan(&search.campaign, 1)),
+            RunRecord { outcome, ..Default::default() },
+            Request::default(),
+        );
         let played = vec![Played { episode: crash_at("index"), ..restart() }];
 
         search.learn(&Ran { report, sightings: Sightings::default(), played, failures });
@@ -331,14 +334,7 @@ fn recheck(store: &Path, failing: u32) -> (Outcome, u32) {
         let trial = search.next_trial(1);
         if trial.seed == StoredRun::default().seed {
             rechecks += 1;
-            let report = build_report(
-                &make_plan(&search.campaign, 1),
-                None,
-                Default::default(),
-                Default::default(),
-                &[],
-                &Default::default(),
-            );
+            let report = judge(Some(&make_plan(&search.campaign, 1)), RunRecord::default(), Request::default());
             let failures = Vec::from_iter((rechecks == failing).then(|| violation(&trial.episodes)));
             let mut ran = Ran { report, sightings: Sightings::default(), played: Vec::new(), failures };
             search.settle_recheck(&trial, &mut ran);

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::overload::Overload;
 use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_plan::internal::Plan;
 use hearsay_report::batch::Retries;
@@ -218,7 +217,7 @@ impl Series {
                 self.summary.coverage.record(&report.coverage);
                 matches_stop_on =
                     record_findings(&mut self.summary.findings, &report, self.seed_loop.stop_on.as_deref());
-                (run.outcome, run.overloaded) = (report.outcome, Overload::is_reported_in(&report));
+                (run.outcome, run.overloaded) = (report.outcome, report.overloaded);
                 (run.directory, run.why) = (report.directory.clone(), failure_reason(&report));
                 run.again = self.record_replays(&report, replays);
                 self.last_report = Some(report);

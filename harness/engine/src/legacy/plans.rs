@@ -11,11 +11,13 @@ use hearsay_plan::Plan;
 
 use crate::blame::Delays;
 use crate::forbidden_logs::LogChecker;
-use crate::gossip::{Curve, Observation, Topic, run_verdicts};
+use crate::gossip::{Curve, Observation, Topic};
+use crate::judgment::models::polls;
+use crate::judgment::run::Run;
 use crate::overload::Overload;
 use crate::proof::Neighbourhood;
+use crate::record::RunRecord;
 use crate::report::{JudgedVerdict, Problem, RunReport, outcome_of};
-use crate::semantics::derive_semantics;
 use crate::v2::end_state::Pruning;
 use crate::v2::load::Load;
 use crate::v2::non_members::NonMembers;
@@ -54,14 +56,12 @@ pub fn verdicts(plan: &Plan, case: &Case, observations: &[Observation]) -> Vec<V
 /// Returns the verdicts like [`verdicts`], with every deadline extended by the delays that overlap it.
 #[inline]
 pub fn verdicts_with(plan: &Plan, case: &Case, observations: &[Observation], delays: &Delays) -> Vec<Verdict> {
-    let plan = &plan.into();
-    super::without_records::noted(run_verdicts(
-        plan,
-        case,
-        observations,
-        delays,
-        &derive_semantics(plan, case, &Records::default()),
-    ))
+    let plan = plan.into();
+    let records = Records { observations: observations.to_vec(), delays: delays.clone(), ..Records::default() };
+    let record = RunRecord::new(Some(Ok(case)), &records, RunOutcome::default());
+    let run = Run::new(Some(&plan), &record);
+    let models = Topic::from_plan(&plan).map_or(&[][..], Topic::checkers).iter();
+    super::without_records::noted(models.filter_map(|model| polls::check(&run, model, run.semantics())).collect())
 }
 
 impl<'a> ClusterProbe<'a> {

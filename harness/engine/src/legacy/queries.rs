@@ -18,6 +18,8 @@ use crate::load::Load;
 use crate::non_members::NonMembers;
 use crate::overload::Overload;
 use crate::proof::Neighbourhood;
+use crate::record::problem::ProblemKind;
+use crate::report::old_facts::mention_overload;
 use crate::report::{Problem, RunReport};
 use crate::store::{RunDirectory, StoreError};
 use crate::{ClusterProbe, Records};
@@ -26,19 +28,20 @@ use crate::{ClusterProbe, Records};
 /// successful write in nanoseconds, and the problem that reports it.
 #[inline]
 pub fn stalled_writes(plan: &Plan, case: &Case) -> Option<(u64, Problem)> {
-    crate::internal::stalled_writes(&plan.into(), case)
+    let stall = crate::internal::stalled_writes(&plan.into(), case)?;
+    Some((stall.last_success, Problem { kind: ProblemKind::OperationNeverSucceeded, message: stall.message }))
 }
 
 /// Returns the sessions of a run and the knowledge about its order of writes.
 #[inline]
 pub fn semantics_of(plan: &Plan, case: &Case, records: &Records) -> Semantics {
-    crate::semantics::derive_semantics(&plan.into(), case, records)
+    crate::record::semantics::derive_semantics(&plan.into(), case, records)
 }
 
 /// Returns the expectations of a run. Reported assertions must hold even if the plan does not say so.
 #[inline]
 pub fn expectations_of(plan: &Plan, records: &Records) -> BTreeMap<String, Expectation> {
-    crate::programs::expected_verdicts(&plan.into(), records)
+    crate::judgment::models::expected_verdicts(&plan.into(), records)
 }
 
 /// Returns whether the nodes of this cluster store hints or fallback writes for other nodes.
@@ -158,6 +161,6 @@ impl Overload {
     /// Returns whether the report says that the machine was overloaded.
     #[inline]
     pub fn is_noted_in(report: &RunReport) -> bool {
-        Self::is_reported_in(&report.into())
+        mention_overload(&report.notes)
     }
 }

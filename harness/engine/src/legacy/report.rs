@@ -2,11 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_checkers::Phase;
+use hearsay_checkers::{Case, Phase};
 use serde::{Deserialize, Serialize};
 
 use crate::exit::Outcome;
-use crate::internal::{self as current, Results};
+use crate::internal as current;
+use crate::internal::Results;
+use crate::record::spans::{Span, spans};
+use crate::report::old_facts::mention_overload;
+use crate::report::operations::count_by_phase;
 use crate::report::{FaultReport, JudgedVerdict, PhaseOperations, Problem, Simulation, VersionSpan, stored};
 
 /// The complete result of a run or a check, which is stored as `verdict.json`.
@@ -107,8 +111,10 @@ impl From<RunReport> for current::RunReport {
             marks,
             problems,
         } = value;
-        let Results { verdicts, unavailable, staleness, coverage } = verdicts.into();
+        let Results { verdicts, unavailable, staleness, coverage, rules } = verdicts.into();
         current::RunReport {
+            rules,
+            overloaded: mention_overload(&notes),
             outcome,
             exit_code,
             campaign,
@@ -180,8 +186,10 @@ impl From<current::RunReport> for RunReport {
             operations_prevented: _,
             roles: _,
             steps: _,
+            rules,
+            overloaded: _,
         } = value;
-        let verdicts = Results { verdicts, unavailable, staleness, coverage }.into();
+        let verdicts = Results { verdicts, unavailable, staleness, coverage, rules }.into();
         RunReport {
             outcome,
             exit_code,
@@ -222,4 +230,18 @@ impl JudgedVerdict {
 pub fn outcome_of(verdicts: &[JudgedVerdict], problems: &[Problem]) -> Outcome {
     let checks = Vec::from_iter(verdicts.iter().filter(|judged| !judged.is_measurement()).cloned());
     current::outcome_of(&checks, problems)
+}
+
+/// Applies [`operations_by_phase`] to the case's history, or to its recording if the history is
+/// empty.
+#[inline]
+pub fn operations_of_case(case: &Case, phases: &[Phase]) -> Vec<PhaseOperations> {
+    count_by_phase(&spans(case), phases)
+}
+
+/// Counts each operation in the phase of its invocation. An operation that was invoked between two
+/// phases counts toward the earlier one.
+#[inline]
+pub fn operations_by_phase(history: &hearsay_checkers::History, phases: &[Phase]) -> Vec<PhaseOperations> {
+    count_by_phase(&Vec::from_iter(history.operations.iter().map(Span::of_register)), phases)
 }

@@ -12,7 +12,7 @@ use crate::internal::UnavailableFaults;
 use crate::report::{JudgedVerdict, RunReport};
 use crate::store::{RunDirectory, StoreError};
 
-pub use crate::report::unavailable::FAULT_INJECTION;
+pub use crate::internal::FAULT_INJECTION;
 
 /// Stores the reason why each kind of fault is unavailable. Kinds that the plan does not contain
 /// are omitted.

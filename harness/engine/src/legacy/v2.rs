@@ -14,9 +14,9 @@ use crate::{Environment, RunOutcome};
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Circumstances<'a> {
-    plan: Option<&'a Plan>,
-    case: Option<&'a Case>,
-    delays: &'a Delays,
+    pub(super) plan: Option<&'a Plan>,
+    pub(super) case: Option<&'a Case>,
+    pub(super) delays: &'a Delays,
     /// Whether the user interrupted the run.
     pub interrupted: bool,
     /// The recorded facts. Without them, the run counts as one of an earlier release.
@@ -26,7 +26,7 @@ pub struct Circumstances<'a> {
 /// Executes a plan. Failures are reported in `RunOutcome::problems`.
 #[inline]
 pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFuture<'a, RunOutcome> {
-    Box::pin(async move { crate::internal::run(&plan.into(), environment).await })
+    Box::pin(async move { super::environment::run(&plan.into(), environment).await })
 }
 
 /// Returns the curves of a run, or none if its nodes were not polled.
@@ -42,7 +42,7 @@ pub fn curves(plan: &Plan, observations: &[Observation]) -> Vec<Curve> {
 /// model.
 #[inline]
 pub fn require_evidence(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerdict]) {
-    crate::internal::require_evidence(&plan.into(), case, verdicts)
+    super::judgment::require_evidence(&plan.into(), case, verdicts)
 }
 
 /// Returns whether tombstones may have been collected `at` nanoseconds after the start of the run.
@@ -64,11 +64,7 @@ impl<'a> Circumstances<'a> {
     /// for the report if the machine was overloaded.
     #[inline]
     pub fn assign_blame(&self, verdicts: &mut [JudgedVerdict], problems: &mut Vec<Problem>) -> Option<String> {
-        let plan = self.plan.map(Into::into);
-        let mut current = crate::internal::Circumstances::new(plan.as_ref(), self.case, self.delays);
-        current.interrupted = self.interrupted;
-        current.facts = self.facts;
-        current.assign_blame(verdicts, problems)
+        super::judgment::assign_blame(self, verdicts, problems)
     }
 }
 
@@ -118,7 +114,7 @@ pub mod final_reads {
     /// Returns whether any of the plan's models depends on the final state.
     #[inline]
     pub fn checks_final_state(plan: &Plan) -> bool {
-        current::checks_final_state(&plan.into())
+        crate::internal::checks_final_state(&plan.into())
     }
 
     /// Returns the final readers of a run. `needed` holds the keys that `needs_final_read` selects. It is ignored
@@ -132,7 +128,7 @@ pub mod final_reads {
     /// still return.
     #[inline]
     pub fn is_data_missing(plan: &Plan, case: &Case) -> bool {
-        current::is_data_missing(&plan.into(), case)
+        crate::internal::is_data_missing(&plan.into(), case)
     }
 }
 
@@ -144,13 +140,14 @@ pub mod judge {
     use hearsay_plan::v2::Plan;
     use hearsay_workloads::Expectation;
 
-    use crate::internal::judge as current;
+    use crate::internal::{self as current, Request, RunRecord};
+    use crate::legacy::judgment::judge_models;
     use crate::legacy::without_records::{is_placeholder, qualify_report, qualify_verdicts};
     use crate::report::{JudgedVerdict, RunReport};
     use crate::store::RunDirectory;
     use crate::{Records, RunOutcome};
 
-    pub use crate::internal::judge::shell_word;
+    pub use crate::internal::shell_word;
     #[expect(deprecated, reason = "the released functions stay available")]
     pub use crate::legacy::without_records::{judge_case, judge_case_with, judged_report};
 
@@ -171,8 +168,9 @@ pub mod judge {
         given: &[Verdict],
         records: &Records,
     ) -> RunReport {
-        let current = current::build_report(&plan.into(), case, (directory, replay), run_outcome, given, records);
-        let mut report = current.into();
+        let record =
+            RunRecord { directory, replay, given: given.to_vec(), ..RunRecord::new(case, records, run_outcome) };
+        let mut report = current::judge(Some(&plan.into()), record, Request::default()).into();
         if let Some(Ok(case)) = case.filter(|_| is_placeholder(records)) {
             qualify_report(plan, case, given, &mut report);
         }
@@ -196,7 +194,7 @@ pub mod judge {
         options: &dyn Fn(&str) -> CheckOptions,
         given: &[Verdict],
     ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
-        let mut verdicts = current::judge_run((&plan.into(), case, records), expect, options, given)?;
+        let mut verdicts = judge_models(Some(&plan.into()), case, records, expect, options, given)?;
         if is_placeholder(records) {
             qualify_verdicts(case, options, given, &mut verdicts);
         }
@@ -212,7 +210,7 @@ pub mod judge {
     /// Returns a checker's options for a run of `plan` that ended at `ended` nanoseconds.
     ///
     /// If the plan skews clocks, last-write-wins may keep the earlier of two writes. The checkers of
-    /// real-time guarantees (`ABOUT_REAL_TIME`) report that as a violation. No other checker may then
+    /// real-time guarantees report that as a violation. No other checker may then
     /// rely on the real-time order of writes, unless `judge_run` tells it when the clocks were wrong.
     #[inline]
     pub fn options_of(plan: &Plan, ended: u64, checker: &str) -> CheckOptions {
@@ -223,7 +221,7 @@ pub mod judge {
     /// command-line options that a replay needs, each preceded by a space.
     #[inline]
     pub fn report_of(plan: &Plan, directory: &RunDirectory, options: &str, run_outcome: RunOutcome) -> RunReport {
-        current::report_of(&plan.into(), directory, options, run_outcome).into()
+        report_with(plan, directory, options, run_outcome, Vec::new())
     }
 
     /// Builds a report like `report_of`. `given` holds the verdict of the plan's model program.
@@ -235,7 +233,9 @@ pub mod judge {
         run_outcome: RunOutcome,
         given: Vec<Verdict>,
     ) -> RunReport {
-        current::report_with(&plan.into(), directory, options, run_outcome, given).into()
+        let plan = plan.into();
+        let record = RunRecord { given, ..RunRecord::load(&plan, directory, options, run_outcome) };
+        current::judge(Some(&plan), record, Request::default()).into()
     }
 }
 

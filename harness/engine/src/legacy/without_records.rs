@@ -6,17 +6,14 @@ use hearsay_checkers::{Case, CheckOptions, Judgement, UnknownChecker, Verdict};
 use hearsay_plan::v2::Plan;
 use hearsay_workloads::Expectation;
 
-use crate::evidence::add_note;
+use super::judgment::judge_models;
+use crate::judgment::notes::add_note;
+use crate::judgment::rules::missing_plan::qualify_passes;
 use crate::report::{JudgedVerdict, RunReport, outcome_of, required_outcome};
 use crate::v2::judge::{build_report, options_of};
-use crate::verdicts::judge::judge_without_plan;
-use crate::verdicts::missing_evidence::{Lack, MissingEvidence};
 use crate::{Records, RunOutcome};
 
-const NO_RECORDS: Lack = Lack {
-    description: "The check lacks the run's records, such as the versions of writes and failed assertions.",
-    help: "Call `build_report` with them.",
-};
+const NO_RECORDS: &str = "The check lacks the run's records, such as the versions of writes and failed assertions.";
 
 /// Runs the checkers in `expect` and compares each verdict with its expectation.
 ///
@@ -32,7 +29,7 @@ pub fn judge_case(
     expect: &BTreeMap<String, Expectation>,
     options: impl Fn(&str) -> CheckOptions,
 ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
-    judge_without_plan(case, expect, &options, &[])
+    judge_models(None, case, &Records::default(), expect, &options, &[])
 }
 
 /// Runs the checkers like [`judge_case`]. `given` holds the verdicts of checkers that need more than
@@ -47,7 +44,7 @@ pub fn judge_case_with(
     options: impl Fn(&str) -> CheckOptions,
     given: &[Verdict],
 ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
-    judge_without_plan(case, expect, &options, given)
+    judge_models(None, case, &Records::default(), expect, &options, given)
 }
 
 /// Builds a report like [`build_report`], but without the run's records.
@@ -96,15 +93,13 @@ pub(super) fn qualify_verdicts(
     given: &[Verdict],
     verdicts: &mut [JudgedVerdict],
 ) {
-    let missing = MissingEvidence::new(case, options, NO_RECORDS);
-    let is_own_pass = |judged: &JudgedVerdict| {
-        judged.verdict.judgement == Judgement::Holds && !judged.is_measurement() && !given.contains(&judged.verdict)
-    };
-    for judged in verdicts.iter_mut().filter(|judged| is_own_pass(judged)) {
-        missing.qualify(&mut judged.verdict);
-        if judged.verdict.judgement != Judgement::Holds {
-            judged.outcome = required_outcome(judged.expectation, &judged.verdict);
-        }
+    let is_own = |judged: &&mut JudgedVerdict| !judged.is_measurement() && !given.contains(&judged.verdict);
+    let mut own =
+        Vec::from_iter(verdicts.iter_mut().filter(is_own).filter(|it| it.verdict.judgement == Judgement::Holds));
+    let help = "Call `build_report` with them.";
+    qualify_passes(case, &options("linearizable"), NO_RECORDS, help, own.iter_mut().map(|judged| &mut **judged));
+    for judged in own.into_iter().filter(|judged| judged.verdict.judgement != Judgement::Holds) {
+        judged.outcome = required_outcome(judged.expectation, &judged.verdict);
     }
 }
 
@@ -112,7 +107,7 @@ pub(super) fn qualify_verdicts(
 #[inline]
 pub(super) fn noted(mut verdicts: Vec<Verdict>) -> Vec<Verdict> {
     for verdict in verdicts.iter_mut().filter(|verdict| verdict.judgement == Judgement::Holds) {
-        add_note(verdict, NO_RECORDS.description);
+        add_note(verdict, NO_RECORDS);
     }
     verdicts
 }

@@ -3,9 +3,9 @@
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_workloads::Expectation;
 
+use super::types::JudgedVerdict;
 use crate::exit::Outcome;
-
-use super::{JudgedVerdict, Problem};
+use crate::record::problem::Problem;
 
 /// Returns the outcome of comparing a verdict with its expectation.
 pub fn required_outcome(expectation: Expectation, verdict: &Verdict) -> Outcome {
@@ -17,6 +17,13 @@ pub fn required_outcome(expectation: Expectation, verdict: &Verdict) -> Outcome 
         (Expectation::Holds, Judgement::Violated) => Outcome::Violation,
         // The campaign is designed to violate this model, so the harness has missed the violation.
         (Expectation::Violated, Judgement::Holds) => Outcome::Violation,
+    }
+}
+
+impl JudgedVerdict {
+    /// Compares a verdict with its expectation.
+    pub(crate) fn new(expectation: Expectation, verdict: Verdict) -> JudgedVerdict {
+        JudgedVerdict { expectation, outcome: required_outcome(expectation, &verdict), verdict }
     }
 }
 

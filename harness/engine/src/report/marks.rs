@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 
 use hearsay_core::{CoverageCounts, CoverageProbe, Trigger};
 
-/// The prefix of coverage probe counters in a node's status.
-pub const MARK_PREFIX: &str = "mark_";
+pub use crate::record::outcome::MARK_PREFIX;
 
 /// Returns the hit count of each probe that was hit, by name.
 pub fn by_name(probes: &CoverageCounts) -> BTreeMap<String, u64> {

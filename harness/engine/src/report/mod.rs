@@ -1,21 +1,23 @@
-//! The report of a run: [`RunReport`], which is stored as `verdict.json`.
+//! The report of a run: `RunReport`, which judgment returns and which is stored as `verdict.json`.
 
+pub(crate) mod about;
 pub(crate) mod coverage;
+pub(crate) mod curves;
 pub(crate) mod expectations;
 pub mod marks;
-mod operations;
+pub(crate) mod old_facts;
+pub(crate) mod operations;
 pub(crate) mod results;
-pub(crate) mod roles;
 pub(crate) mod staleness;
 pub(crate) mod stored;
 pub(crate) mod types;
-pub(crate) mod unavailable;
-mod versions;
 
+pub use crate::record::outcome::{FaultReport, Simulation};
+pub use crate::record::problem::{Problem, ProblemKind};
+pub use crate::record::versions::VersionSpan;
 pub use expectations::required_outcome;
-pub use operations::{PhaseOperations, operations_by_phase, operations_of_case};
-pub use types::{FaultReport, JudgedVerdict, Problem, ProblemKind, Simulation};
-pub use versions::VersionSpan;
+pub use operations::PhaseOperations;
+pub use types::JudgedVerdict;
 
 #[cfg(not(without_legacy))]
-pub use crate::legacy::report::{RunReport, outcome_of};
+pub use crate::legacy::report::{RunReport, operations_by_phase, operations_of_case, outcome_of};

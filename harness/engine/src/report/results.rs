@@ -5,10 +5,13 @@ use serde::Serialize;
 use super::coverage::Coverage;
 use super::expectations::outcome_of;
 use super::staleness::StalenessMeasurement;
-use super::types::RunReport;
-use super::unavailable::UnavailableFaults;
-use super::{JudgedVerdict, Problem};
+use super::types::{AppliedRule, JudgedVerdict, RuleEffect, RunReport};
 use crate::exit::Outcome;
+use crate::record::problem::Problem;
+use crate::record::unavailable::UnavailableFaults;
+
+/// The name of the rule that [`RunReport::require_faults`] applies.
+pub(crate) const UNAVAILABLE_FAULT: &str = "unavailable-fault";
 
 /// The fields of a [`RunReport`] that JSON combines in the list `verdicts`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -22,6 +25,8 @@ pub struct Results {
     pub staleness: Option<StalenessMeasurement>,
     /// The account of what the run tested, which has its own field in JSON.
     pub coverage: Coverage,
+    /// The rules that applied, which have their own field too.
+    pub rules: Vec<AppliedRule>,
 }
 
 impl Results {
@@ -46,12 +51,15 @@ impl RunReport {
             unavailable: self.unavailable.clone(),
             staleness: self.staleness.clone(),
             coverage: self.coverage.clone(),
+            rules: self.rules.clone(),
         }
     }
 
     /// Makes the outcome `unknown` if a kind of fault was unavailable. A worse outcome remains.
     pub fn require_faults(&mut self) {
         self.unavailable.are_required = true;
+        let rule = AppliedRule { rule: UNAVAILABLE_FAULT.to_owned(), effect: RuleEffect::RefusesPass, model: None };
+        self.rules.extend((!self.unavailable.kinds.is_empty() && !self.rules.contains(&rule)).then_some(rule));
         self.outcome = self.outcome.max(self.unavailable.outcome());
         self.exit_code = self.outcome.exit_code();
     }

@@ -5,12 +5,12 @@ use hearsay_checkers::{KindCount, Reason, Verdict};
 use hearsay_workloads::Expectation;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::JudgedVerdict;
+use super::old_facts::mention_overload;
 use super::results::Results;
 use super::staleness::StalenessMeasurement;
-use super::types::RunReport;
-use super::unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
+use super::types::{JudgedVerdict, RunReport};
 use crate::exit::Outcome;
+use crate::record::unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
 
 /// The evidence that marks a measurement.
 const MEASURED_ONLY: &str = "measured_only";
@@ -73,7 +73,8 @@ impl<'de> Deserialize<'de> for RunReport {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<RunReport, D::Error> {
         let stored = RunReport::deserialize(deserializer)?;
         let Results { verdicts, unavailable, staleness, .. } = stored.verdicts.into();
-        Ok(RunReport { verdicts, unavailable, staleness, ..stored })
+        let overloaded = stored.overloaded || mention_overload(&stored.notes);
+        Ok(RunReport { verdicts, unavailable, staleness, overloaded, ..stored })
     }
 }
 

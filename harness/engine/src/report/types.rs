@@ -1,6 +1,4 @@
 //! The serializable types of a run's report.
-//!
-//! `Evidence::bit` records whether a fault took effect.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +7,15 @@ use hearsay_workloads::Expectation;
 use serde::{Deserialize, Serialize};
 
 use super::coverage::Coverage;
-use super::roles::NodeRoles;
+use super::operations::PhaseOperations;
 use super::staleness::StalenessMeasurement;
-use super::unavailable::UnavailableFaults;
 use crate::exit::Outcome;
-use crate::step_report::StepReport;
-
-use super::{PhaseOperations, VersionSpan};
+use crate::facts::StepReport;
+use crate::record::outcome::{FaultReport, Simulation};
+use crate::record::problem::Problem;
+use crate::record::unavailable::UnavailableFaults;
+use crate::record::versions::VersionSpan;
+use crate::schedule::roles::NodeRoles;
 
 /// The complete result of a run or a check, which is stored as `verdict.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -89,6 +89,57 @@ pub struct RunReport {
     pub marks: BTreeMap<String, u64>,
     /// The problems other than verdicts.
     pub problems: Vec<Problem>,
+    /// The rules that changed a verdict or the outcome.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rules: Vec<AppliedRule>,
+    /// Whether the machine was overloaded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub overloaded: bool,
+}
+
+/// A rule that applied to a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AppliedRule {
+    /// The name of the rule.
+    pub rule: String,
+    /// The effect of the rule.
+    pub effect: RuleEffect,
+    /// The model whose verdict changed. Other rules concern the entire run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub model: Option<String>,
+}
+
+impl std::fmt::Display for AppliedRule {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "`{}` {}", self.rule, self.effect.words())?;
+        self.model.iter().try_for_each(|model| write!(f, " ({model})"))
+    }
+}
+
+/// The way in which a rule changes the verdict of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RuleEffect {
+    /// A failure is no longer attributed to the system, but the run cannot pass.
+    WithdrawsFailure,
+    /// The run cannot pass.
+    RefusesPass,
+    /// The run fails although the checker found no violation.
+    AddsFailure,
+    /// A requirement does not apply, so the run can pass.
+    Exempts,
+}
+
+impl RuleEffect {
+    /// Returns the text that reports and the manual show.
+    pub fn words(self) -> &'static str {
+        match self {
+            RuleEffect::WithdrawsFailure => "withdraws a failure",
+            RuleEffect::RefusesPass => "refuses a pass",
+            RuleEffect::AddsFailure => "adds a failure",
+            RuleEffect::Exempts => "grants an exemption",
+        }
+    }
 }
 
 /// The numbers of planned operations that never started, because an outage blocked their clients.
@@ -106,44 +157,6 @@ impl PreventedOperations {
     }
 }
 
-/// The details of a simulated run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Simulation {
-    /// A hexadecimal hash of all events. Identical runs have equal hashes.
-    pub run_hash: String,
-    /// The number of simulated events.
-    pub events: u64,
-    /// The elapsed virtual time, in nanoseconds.
-    pub virtual_ns: u64,
-}
-
-/// A fault with its evidence.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct FaultReport {
-    /// The fault's id, such as `f3`.
-    pub id: String,
-    /// The fault's title, such as `partition halves`.
-    pub name: String,
-    /// The fault's targets, such as `n1 n4`.
-    pub nodes: String,
-    /// The time of the injection in nanoseconds since the start of the run, if there was one.
-    pub from: Option<u64>,
-    /// The time of the heal in nanoseconds since the start of the run, if there was one.
-    pub to: Option<u64>,
-    /// Whether the fault was skipped, because it could not be injected or had nothing to affect.
-    /// `bit_evidence` gives the reason.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub left_out: bool,
-    /// Whether the fault is proven to have taken effect.
-    pub bit: bool,
-    /// The evidence that the fault took effect, or the reason why there is none.
-    pub bit_evidence: String,
-    /// Whether the environment removed the fault and the cluster's recovery was verified.
-    pub healed: bool,
-    /// The evidence of the recovery, or the reason why there is none.
-    pub heal_evidence: String,
-}
-
 /// A verdict together with its expectation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct JudgedVerdict {
@@ -153,62 +166,4 @@ pub struct JudgedVerdict {
     pub outcome: Outcome,
     /// The checker's verdict.
     pub verdict: Verdict,
-}
-
-/// A problem other than a verdict that prevents the outcome `as expected`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Problem {
-    /// The machine-readable kind.
-    pub kind: ProblemKind,
-    /// The description for the user.
-    pub message: String,
-}
-
-/// Kinds of problems.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum ProblemKind {
-    /// There is no evidence that a planned fault took effect.
-    FaultDidNotBite,
-    /// The recovery from a fault could not be verified.
-    HealNotProven,
-    /// A node exited unexpectedly.
-    NodeDied,
-    /// The cluster did not become ready in time, or could not be queried.
-    Cluster,
-    /// Required coverage probes were not hit.
-    MarksNotHit,
-    /// No operation ever succeeded.
-    NothingRan,
-    /// The harness failed.
-    Harness,
-    /// The harness was terminated before it could check the run.
-    DidNotEnd,
-    /// Every operation of one kind failed or was indeterminate.
-    OperationNeverSucceeded,
-    /// A Maelstrom node printed an invalid message, or did not reply as its protocol requires.
-    ProtocolError,
-    /// A sidecar process of a node exited with an error.
-    SidecarFailed,
-    /// The harness could not execute a node's `sync` or `syncfs` calls, which may explain a failure.
-    SyncNotHonored,
-}
-
-impl ProblemKind {
-    /// Returns the outcome that this kind of problem implies.
-    pub fn outcome(self) -> Outcome {
-        match self {
-            ProblemKind::FaultDidNotBite
-            | ProblemKind::HealNotProven
-            | ProblemKind::DidNotEnd
-            | ProblemKind::OperationNeverSucceeded
-            | ProblemKind::SidecarFailed
-            | ProblemKind::SyncNotHonored
-            | ProblemKind::ProtocolError
-            | ProblemKind::MarksNotHit => Outcome::Unknown,
-            ProblemKind::NodeDied => Outcome::Violation,
-            ProblemKind::NothingRan => Outcome::NothingRan,
-            ProblemKind::Cluster | ProblemKind::Harness => Outcome::HarnessFailed,
-        }
-    }
 }

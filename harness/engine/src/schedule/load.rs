@@ -6,12 +6,32 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use hearsay_checkers::{AvailabilityBounds, ProcessId};
-use hearsay_core::{Conflict, NodeId};
-use hearsay_workloads::Action;
-
-use crate::client::{ClientSettings, node_level};
+use hearsay_core::{Conflict, Level, NodeId};
 use hearsay_plan::internal::{Plan, members_at_end};
 use hearsay_plan::{PlannedOperation, SMALL_CLUSTER_MAX};
+use hearsay_workloads::internal::{Level as PlannedLevel, ZoneLevel};
+use hearsay_workloads::{Action, DataKind};
+
+/// The settings that all clients of a run share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClientSettings {
+    /// The kind of data that the keys hold.
+    pub kind: DataKind,
+    /// Whether concurrent writes are kept as siblings.
+    pub causal: bool,
+    /// The minimum size of a register's value, in bytes.
+    pub value_bytes: usize,
+    /// The consistency level of reads.
+    pub read_level: Level,
+    /// The consistency level of writes and deletes.
+    pub write_level: Level,
+    /// The number of a read's replicas that must be primary rather than fallback replicas.
+    pub read_primaries: Option<Level>,
+    /// The number of a write's replicas that must be primary rather than fallback replicas.
+    pub write_primaries: Option<Level>,
+    /// An operation that is overdue by more than this many milliseconds is skipped.
+    pub overdue_skip_ms: u64,
+}
 
 /// The client configuration of a run.
 #[derive(Clone, Debug)]
@@ -103,7 +123,7 @@ impl Load {
 
 /// Returns whether the run scans the stored keys of every node.
 pub(crate) fn is_scanned(plan: &Plan) -> bool {
-    plan.subject.is_none() && !plan.workload.kind().is_fully_replicated()
+    plan.abilities().lists_entries && !plan.workload.kind().is_fully_replicated()
 }
 
 /// Returns whether each key's final reads go through its replicas. The plan of a large cluster lacks `routing`
@@ -153,5 +173,21 @@ pub(crate) fn availability(plan: &Plan) -> AvailabilityBounds {
         success_share_faults_min: share,
         success_share_calm_min: overall.unwrap_or(default.success_share_calm_min),
         ..default
+    }
+}
+
+/// Converts a workload's consistency level to the node's type.
+pub(crate) fn node_level(level: PlannedLevel) -> Level {
+    match level {
+        PlannedLevel::One => Level::One,
+        PlannedLevel::Two => Level::Two,
+        PlannedLevel::Three => Level::Three,
+        PlannedLevel::Quorum => Level::Quorum,
+        PlannedLevel::All => Level::All,
+        PlannedLevel::Zoned(ZoneLevel::LocalOne) => Level::LOCAL_ONE,
+        PlannedLevel::Zoned(ZoneLevel::LocalQuorum) => Level::LOCAL_QUORUM,
+        PlannedLevel::Zoned(ZoneLevel::EachQuorum) => Level::EACH_QUORUM,
+        PlannedLevel::Count(count) => Level::Count(count),
+        PlannedLevel::Any => Level::Any,
     }
 }

@@ -1,12 +1,54 @@
-//! Derives the operations, the order of the faults and the membership of the ring from a plan.
+//! Derives from a plan the data that all stages need: the clients, the order of the faults, the members, the polls
+//! and the final reads.
 
+pub mod final_reads;
 pub mod load;
 pub mod non_members;
+pub(crate) mod polls;
+pub(crate) mod roles;
 pub mod timeline;
 
 use hearsay_core::NodeId;
+use hearsay_faults::internal::Fault;
+use hearsay_plan::internal::Plan;
 
 /// Joins node names with spaces.
 pub fn list<'a>(nodes: impl Iterator<Item = &'a NodeId>) -> String {
     nodes.map(NodeId::to_string).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns whether tombstones may have been collected `at` nanoseconds after the start of the run.
+///
+/// A tombstone looks older than it is if a slow clock stamped it, or if a fast clock examines it.
+pub fn tombstones_collected(plan: &Plan, at: u64) -> bool {
+    let (mut behind, mut ahead) = (0, 0);
+    for planned in &plan.faults {
+        let Fault::Clock { clocks } = &planned.fault else { continue };
+        for clock in clocks {
+            let (offset, drift) =
+                (i128::from(clock.offset_ns), i128::from(clock.drift_ppb) * i128::from(at) / 1_000_000_000);
+            (behind, ahead) = (behind.min(offset + drift.min(0)), ahead.max(offset + drift.max(0)));
+        }
+    }
+    i128::from(plan.cluster.tombstone_grace_ms) * 1_000_000 <= i128::from(at) + ahead - behind
+}
+
+#[cfg(test)]
+mod tests {
+    use hearsay_plan::campaign;
+    use hearsay_plan::internal::make_plan;
+
+    use super::*;
+
+    #[test]
+    fn replicas_may_collect_tombstones_early_if_a_clock_is_wrong() {
+        let collected = |offset: &str| {
+            let text = format!(
+                "campaign: c\ncluster: {{nodes: 3, tombstone_grace: 20s}}\nworkload: {{register: {{}}}}\nphases: {{faults: 3s}}\n\
+             faults: {{between: 100ms, kinds: [clock: {{nodes: one, offset: {offset}, for: 2s}}]}}\nexpect: {{convergence: any}}"
+            );
+            tombstones_collected(&make_plan(&campaign::internal::parse("c.yaml", &text).unwrap(), 1), 5_000_000_000)
+        };
+        assert_eq!(["1s", "18s", "-18s"].map(collected), [false, true, true]);
+    }
 }

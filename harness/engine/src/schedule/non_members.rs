@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
-
 use hearsay_faults::internal::Fault;
 use hearsay_plan::internal::Plan;
 

@@ -1,11 +1,12 @@
 //! Orders the injections and heals of a plan, and formats the targets of a fault.
 
 use std::fmt::Write;
+use std::time::Duration;
 
 use hearsay_faults::internal::Fault;
 use hearsay_faults::{Endpoint, Pair, RingChange};
 use hearsay_plan::Zones;
-use hearsay_plan::internal::PlannedFault;
+use hearsay_plan::internal::{Plan, PlannedFault};
 use hearsay_support::internal::SortedMap;
 
 /// A step in the lifetime of a fault.
@@ -99,9 +100,20 @@ fn format_groups(pairs: &[Pair], zones: &Zones) -> String {
     text
 }
 
+/// The lowest limit of a wait. A change of the members moves data, so it gets twice as long.
+const LIMIT_MIN: Duration = Duration::from_secs(30);
+
+/// Returns the time that a cluster gets to recover, which is the limit of every wait. `startup` is the
+/// time that the cluster needed to start.
+pub fn recovery_limit(plan: &Plan, startup: Duration) -> Duration {
+    let changes_members = plan.faults.iter().any(|planned| planned.fault.changes_ring());
+    let lowest = if changes_members { 2 * LIMIT_MIN } else { LIMIT_MIN };
+    lowest.max(Duration::from_millis(plan.phases.converge_within_ms)).max(3 * startup)
+}
+
 #[cfg(test)]
 mod tests {
-    use crate::schedule::timeline::*;
+    use super::*;
     use hearsay_core::NodeId;
 
     use hearsay_plan::PartitionShape;

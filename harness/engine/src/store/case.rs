@@ -1,9 +1,8 @@
 //! Loads a stored run as a [`Case`], so that `hearsay check` checks exactly the data that the run
 //! checked.
 
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
 use hearsay_checkers::import::{Format, ImportOptions, read_recording};
 use hearsay_checkers::record::Recording;
@@ -11,7 +10,8 @@ use hearsay_checkers::{Case, FaultWindow, FinalState, History, Phase, read_jsonl
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::{RunDirectory, StoreError, failed, open_lines};
+use super::compression::open_lines;
+use super::{RunDirectory, StoreError, failed};
 
 /// The timing of phases and faults, which is stored as `phases.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,9 +5,10 @@
 //! exist, the uncompressed file takes precedence.
 
 use std::ffi::OsString;
-use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, ErrorKind};
+use std::fs::File;
+use std::io::{BufRead, BufReader, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use flate2::Compression;
 use flate2::bufread::MultiGzDecoder;

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::{RunDirectory, StoreError, load_json, write_json};
+use super::case::load_json;
+use super::{RunDirectory, StoreError, write_json};
 
 /// The beginning of the line that replaces the output beyond the size limit of a log.
 pub const OMISSION_NOTICE: &str = "# Hearsay omitted";

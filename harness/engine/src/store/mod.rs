@@ -29,9 +29,8 @@ mod compression;
 mod jsonl;
 pub mod log_times;
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::Serialize;
 
@@ -143,12 +142,6 @@ impl RunDirectory {
     /// Returns the directory in which each process of the `command` workload has its history file.
     pub fn program_histories(&self) -> PathBuf {
         self.path.join("histories")
-    }
-    pub(crate) fn list_program_histories(&self) -> Vec<PathBuf> {
-        let entries = fs::read_dir(self.program_histories()).into_iter().flatten().flatten();
-        let mut paths = Vec::from_iter(entries.map(|entry| entry.path()));
-        paths.sort();
-        paths
     }
     /// Returns the path of the fault log.
     pub fn faults(&self) -> PathBuf {

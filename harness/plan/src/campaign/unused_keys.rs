@@ -284,10 +284,6 @@ impl Audit<'_> {
             let help = format!("remove `value_bytes`, or use one of {}", LARGE_VALUE_WORKLOADS.join(", "));
             self.refuse(&["workload", "*", "value_bytes"], &message, &help);
         }
-        if !self.campaign.expect.contains_key("availability") {
-            let message = "`success_in_faults` has no effect, because the `availability` model is not checked";
-            self.refuse(&["workload", "*", "success_in_faults"], message, "add `availability: holds` to `expect`");
-        }
         if let WorkloadSpec::Data(DataSpec { data: DataType::Maelstrom(spec), .. }) = workload
             && !matches!(spec.workload, MaelstromWorkload::TxnListAppend | MaelstromWorkload::TxnRwRegister)
         {
@@ -454,7 +450,6 @@ mod tests {
             ("postgres", "lock: {LOAD, lease: 2s}", "", "does not support leases"),
             ("redis", "lock: {LOAD}", "expect: {fenced-lock: holds}", "these clients: etcd, zookeeper"),
             ("etcd", "register: {LOAD, read_primaries: one}", "", "`read_primaries` has no effect on a subject"),
-            ("etcd", "register: {LOAD, success_in_faults: 50%}", "", "add `availability: holds`"),
             ("etcd", "register: {LOAD}", "swarm: {vnodes: [1, 4]}", "`vnodes` has no effect on a subject"),
             ("etcd", "register: {LOAD}", all, "none of the faults affects a single node"),
             ("redis", "register: {LOAD}", spares, "cannot have spare nodes"),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::programs::GOAL_PREFIX;
+use hearsay_engine::internal::GOAL_PREFIX;
 use serde::{Deserialize, Serialize};
 
 use super::coverage::CoverageTally;

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::{FAULT_INJECTION, RunReport};
-use hearsay_engine::programs::{GOAL_PREFIX, goals};
+use hearsay_engine::internal::{GOAL_PREFIX, goals};
 use hearsay_engine::report::ProblemKind;
 use hearsay_support::internal::OrderBy;
 use hearsay_workloads::{ASSERTIONS, COMMAND};

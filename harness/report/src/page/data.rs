@@ -13,7 +13,7 @@ use super::arrows::{Arrow, arrows};
 use super::series::{Chart, Samples, Series};
 use super::types::Page;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::gossip::Curve;
+use hearsay_engine::internal::Curve;
 use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::{FaultReport, JudgedVerdict};
 

@@ -23,7 +23,7 @@ use crate::figures::{self, gossip_figures};
 use crate::logs::LogExcerpt;
 use crate::unavailable::unavailable_in_run;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::gossip::Curve;
+use hearsay_engine::internal::Curve;
 use hearsay_engine::internal::RunReport;
 use hearsay_engine::internal::{Coverage, describe_opportunities};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations};
@@ -285,6 +285,9 @@ fn render_problems_and_notes(report: &RunReport, logs: &[LogExcerpt]) -> Markup 
                 @for problem in &report.problems { pre { (report.roles.label(problem.message.trim_end())) } }
                 (render_logs(logs, None))
             }
+        }
+        @if !report.rules.is_empty() {
+            section { h2 { "Rules that applied" } ul { @for rule in &report.rules { li { (rule.to_string()) } } } }
         }
         @if !report.pending.is_empty() {
             section { h2 { "Still pending at the convergence deadline" } ul { @for line in &report.pending { li { (line) } } } }

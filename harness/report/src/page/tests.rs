@@ -49,6 +49,8 @@ fn report() -> RunReport {
         pending: Vec::new(),
         marks: BTreeMap::new(),
         problems: Vec::new(),
+        rules: Vec::new(),
+        overloaded: false,
     }
 }
 

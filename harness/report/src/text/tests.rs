@@ -100,6 +100,8 @@ fn example() -> RunReport {
         unavailable: Default::default(),
         staleness: None,
         pending: Vec::new(),
+        rules: Vec::new(),
+        overloaded: false,
         problems: vec![Problem {
             kind: ProblemKind::NodeDied,
             message: "n3 exited unexpectedly:\nline 1\nline 2\n".to_owned(),

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::judge::shell_word;
+use hearsay_engine::internal::shell_word;
 use hearsay_engine::store::RunDirectory;
 use hearsay_report::logs::{EntryKind, LogEntry, LogExcerpt};
 use hearsay_report::page::internal::is_allowed;

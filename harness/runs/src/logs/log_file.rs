@@ -6,7 +6,7 @@ use std::iter::{self, Peekable};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use hearsay_engine::forbidden_logs::visible_text;
+use hearsay_engine::internal::visible_text;
 use hearsay_engine::store::log_times::{LogClock, Stamp, times_path};
 use hearsay_engine::store::{RunDirectory, StoreError, plain_or_compressed};
 use hearsay_report::logs::{EntryKind, LogEntry};

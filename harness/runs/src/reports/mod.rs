@@ -13,9 +13,9 @@ use hearsay_checkers::record::Recording;
 use hearsay_checkers::{Judgement, Phase, Verdict};
 use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::gossip::load_observations;
-use hearsay_engine::internal::judge::{report_of, shell_word};
 use hearsay_engine::internal::load::Load;
+use hearsay_engine::internal::load_observations;
+use hearsay_engine::internal::{Request, RunRecord, judge, shell_word};
 use hearsay_engine::internal::{RunReport, curves};
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind};
 use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_case, load_json, write_atomically, write_json};
@@ -144,7 +144,8 @@ fn unfinished_report(run: &RunDirectory, plan: Option<&Plan>) -> Result<RunRepor
     problems.extend(unjudged_exits(run));
     let phases: Vec<Phase> = observed.phases;
     if let Some(plan) = plan {
-        return Ok(report_of(plan, run, "", RunOutcome { phases, faults, problems, ..RunOutcome::default() }));
+        let outcome = RunOutcome { phases, faults, problems, ..RunOutcome::default() };
+        return Ok(judge(Some(plan), RunRecord::load(plan, run, "", outcome), Request::default()));
     }
     let name = run.path().display().to_string();
     let about = "This history has no plan file.".to_owned();
@@ -182,6 +183,8 @@ fn empty_report(name: String, about: String, outcome: Outcome) -> RunReport {
         pending: Vec::new(),
         marks: BTreeMap::new(),
         problems: Vec::new(),
+        rules: Vec::new(),
+        overloaded: false,
     }
 }
 

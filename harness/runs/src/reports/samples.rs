@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_checkers::{FinalEntry, FinalState};
-use hearsay_engine::gossip::Curve;
+use hearsay_engine::internal::Curve;
 use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_json};
 use hearsay_report::page::Sample;
 use hearsay_support::internal::{SortedMap, SortedSet};

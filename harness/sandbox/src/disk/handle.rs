@@ -260,8 +260,8 @@ impl Disk {
         self.shared.lock().volume.was_full()
     }
 
-    /// Returns whether the disk refused bytes that were already readable in the page cache.
-    pub(crate) fn exposed_refused_bytes(&self) -> bool {
+    /// Returns the first time at which the disk refused bytes that were already readable in the page cache.
+    pub(crate) fn exposed_refused_bytes(&self) -> Option<std::time::Instant> {
         self.shared.lock().volume.exposed_refused_bytes
     }
 

@@ -13,26 +13,22 @@ use std::collections::{BTreeSet, VecDeque};
 use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::{select, try_join_all};
+use futures::future::{LocalBoxFuture, select, try_join_all};
 use hearsay_checkers::{Case, EventType, Phase};
 use hearsay_engine::client::{ClientSettings, Next};
-use hearsay_engine::internal::final_reads::{
-    PHASE, checks_final_state, final_readers, is_data_missing, needs_final_read, reads_in_order,
-};
+use hearsay_engine::internal::final_reads::{PHASE, final_readers, needs_final_read, reads_in_order};
 use hearsay_engine::internal::load::Load;
-use hearsay_engine::internal::needs_witnesses;
+use hearsay_engine::internal::{Clock, Deadline, Pauses, checks_final_state, is_data_missing, needs_witnesses};
 use hearsay_engine::store::{RunDirectory, load_case};
 use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::Plan;
 use tokio::time::Instant;
 
-use crate::overload::Monitor;
+use crate::overload::{Monitor, nanoseconds};
 use crate::recorder::{Line, Recorder};
 use crate::system::Client;
 use crate::testbed::Testbed;
 
-/// The pause after the first round. It doubles with each round, up to an eighth of the deadline.
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
 /// An upper bound on the number of rounds. The pauses reach any deadline in fewer.
 const ROUNDS_MAX: u64 = 32;
 /// A reader of Hearsay's own nodes has one request in flight for each so many keys, up to a limit.
@@ -82,34 +78,24 @@ impl LiveHistory for StoredHistory<'_> {
     }
 }
 
-/// The end of `converge_within`, which the delays of the machine extend.
-struct Deadline<'a> {
-    began: Instant,
-    limit: Duration,
+/// The time of Tokio, with the delays that a monitor has measured.
+struct ReadClock<'a> {
+    origin: Instant,
     monitor: Option<&'a Monitor>,
 }
 
-impl<'a> Deadline<'a> {
-    fn start(plan: &Plan, monitor: Option<&'a Monitor>) -> Deadline<'a> {
-        Deadline { began: Instant::now(), limit: Duration::from_millis(plan.phases.converge_within_ms), monitor }
+impl Clock for ReadClock<'_> {
+    fn now(&self) -> u64 {
+        nanoseconds(self.origin.elapsed())
     }
 
-    /// Returns the time that has counted toward the limit.
-    fn used(&self) -> Duration {
-        let elapsed = self.began.elapsed();
-        elapsed.saturating_sub(self.monitor.map_or(Duration::ZERO, |monitor| monitor.extension(elapsed, self.limit)))
+    fn sleep_until(&self, time: u64) -> LocalBoxFuture<'_, ()> {
+        Box::pin(tokio::time::sleep_until(self.origin + Duration::from_nanos(time)))
     }
 
-    fn remaining(&self) -> Duration {
-        self.limit.saturating_sub(self.used())
-    }
-
-    /// Waits until `pause` more has counted toward the limit, or until the deadline.
-    async fn pause(&self, pause: Duration) {
-        let until = self.limit.min(self.used() + pause);
-        while let Some(rest) = until.checked_sub(self.used()).filter(|rest| !rest.is_zero()) {
-            tokio::time::sleep(rest).await;
-        }
+    fn extension(&self, began: u64, limit: u64) -> u64 {
+        let elapsed = Duration::from_nanos(self.now().saturating_sub(began));
+        self.monitor.map_or(0, |monitor| nanoseconds(monitor.extension(elapsed, Duration::from_nanos(limit))))
     }
 }
 
@@ -131,7 +117,8 @@ pub(crate) async fn run<T: Testbed>(
     recorder: &Recorder,
     monitor: &Monitor,
 ) -> anyhow::Result<()> {
-    let deadline = Deadline::start(plan, Some(monitor));
+    let clock = ReadClock { origin: Instant::now(), monitor: Some(monitor) };
+    let deadline = Deadline::of_convergence(&clock, plan);
     let client = |slot, settings, operations| testbed.client(slot, settings, operations);
     read_in_rounds(plan, &deadline, &StoredHistory { recorder, directory }, client, testbed.settle()).await
 }
@@ -145,7 +132,8 @@ pub async fn read_final_state<C: Client>(
     history: &impl LiveHistory,
     client: impl Fn((u64, u64), ClientSettings, VecDeque<PlannedOperation>) -> C,
 ) -> anyhow::Result<()> {
-    read_in_rounds(plan, &Deadline::start(plan, None), history, client, async {}).await
+    let clock = ReadClock { origin: Instant::now(), monitor: None };
+    read_in_rounds(plan, &Deadline::of_convergence(&clock, plan), history, client, async {}).await
 }
 
 /// `settle` waits until the nodes agree, with reads that the history omits.
@@ -161,20 +149,21 @@ async fn read_in_rounds<C: Client>(
     if has_witnesses {
         witnesses::read_witnesses(plan, deadline, history, &client).await?;
     }
-    select(pin!(deadline.pause(deadline.limit)), pin!(settle)).await;
+    select(pin!(deadline.until_used(deadline.limit)), pin!(settle)).await;
 
     let (load, readers) = (Load::from_plan(plan), final_readers(plan, &needed_keys(plan, history).await?));
-    let rounds = if plan.subject.is_some() { ROUNDS_MAX } else { 1 };
+    let is_scanned = plan.abilities().lists_entries;
+    let rounds = if is_scanned { 1 } else { ROUNDS_MAX };
     let keys_max = readers.iter().map(|reader| reader.keys.len() as u64).max().unwrap_or(0);
-    let lanes = if plan.subject.is_some() { 1 } else { (keys_max / KEYS_PER_LANE).clamp(1, LANES_MAX) };
+    let lanes = if is_scanned { (keys_max / KEYS_PER_LANE).clamp(1, LANES_MAX) } else { 1 };
     let final_read = |read: PlannedOperation| {
         Some(PlannedOperation { action: plan.workload.final_read(read.action.key())?, ..read })
     };
 
-    let mut pause = FIRST_PAUSE;
-    for round in u64::from(has_witnesses)..rounds {
+    let mut round = u64::from(has_witnesses);
+    let read_round = async |is_late| {
         // The last round starts at or after the deadline, so a write that is on time is never missed.
-        let is_last = round + 1 == rounds || deadline.used() >= deadline.limit;
+        let is_last = round + 1 == rounds || is_late;
         let readers = readers.iter().flat_map(|reader| (0..lanes).map(move |lane| (reader, lane)));
         let readers = readers.map(|(reader, lane)| {
             let keys = reader.keys.iter().skip(lane as usize).step_by(lanes as usize);
@@ -186,22 +175,18 @@ async fn read_in_rounds<C: Client>(
         });
         let results = try_join_all(readers).await?;
         let all_are = |expected: Round| results.iter().all(|result| *result == expected);
-        if is_last
+        round += 1;
+        let is_over = is_last
             || all_are(Round::Silent)
-            || (all_are(Round::Complete) && shows_expected_state(plan, history, from).await?)
-        {
-            break;
-        }
-
-        deadline.pause(pause).await;
-        pause = (2 * pause).min(deadline.limit / 8).max(FIRST_PAUSE);
-    }
-    Ok(())
+            || (all_are(Round::Complete) && shows_expected_state(plan, history, from).await?);
+        anyhow::Ok(is_over.then_some(()))
+    };
+    deadline.try_poll(Pauses::Doubling(deadline.limit / 8), read_round).await
 }
 
 /// Returns the keys of Hearsay's own nodes that need final reads.
 async fn needed_keys(plan: &Plan, history: &impl LiveHistory) -> anyhow::Result<BTreeSet<String>> {
-    if plan.subject.is_some() || plan.workload.kind().is_fully_replicated() {
+    if !plan.abilities().lists_entries || plan.workload.kind().is_fully_replicated() {
         return Ok(BTreeSet::new());
     }
     let operations = history.case().await?.history.operations.into_iter();
@@ -254,7 +239,8 @@ async fn read_keys<C: Client>(
         }
 
         failed.insert(key);
-        late_budget = late_budget.saturating_sub(called.elapsed().min(deadline.used().saturating_sub(deadline.limit)));
+        late_budget = late_budget
+            .saturating_sub(called.elapsed().min(Duration::from_nanos(deadline.used().saturating_sub(deadline.limit))));
         if late_budget.is_zero() && answered.is_empty() {
             return Ok(Round::Silent);
         }

@@ -37,12 +37,13 @@ pub(super) async fn read_witnesses<C: Client>(
 
     let mut has_evidence = false;
     for (position, witness) in witnesses.iter().enumerate() {
-        let unread = (witnesses.len() - position) as u32;
+        let unread = (witnesses.len() - position) as u64;
         if !has_evidence && (position > 0 || unread == 1) {
-            deadline.pause(deadline.remaining() / unread).await;
+            let used = deadline.used();
+            deadline.until_used(used + deadline.limit.saturating_sub(used) / unread).await;
         }
 
-        let is_late = deadline.remaining().is_zero();
+        let is_late = deadline.has_passed();
         let mut is_repaired = true;
         for node in &witness.nodes {
             let reader = readers.get_mut(node).expect("each node of a witness has a reader");
@@ -53,7 +54,7 @@ pub(super) async fn read_witnesses<C: Client>(
         }
 
         has_evidence |= is_repaired;
-        if is_late || (has_evidence && deadline.remaining().is_zero()) {
+        if is_late || (has_evidence && deadline.has_passed()) {
             break;
         }
     }

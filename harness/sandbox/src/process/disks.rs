@@ -22,9 +22,9 @@ impl Nodes {
         self.served_disks().filter(|(_, disk)| disk.was_full()).map(|(node, _)| node).collect()
     }
 
-    /// Returns a node that could read the bytes of a write that its disk refused.
-    pub(super) fn node_with_exposed_write(&self) -> Option<NodeId> {
-        self.served_disks().find(|(_, disk)| disk.exposed_refused_bytes()).map(|(node, _)| node)
+    /// Returns the first time at which a node could read the bytes of a write that its disk refused, and that node.
+    pub(super) fn first_exposed_write(&self) -> Option<(std::time::Instant, NodeId)> {
+        self.served_disks().filter_map(|(node, disk)| Some((disk.exposed_refused_bytes()?, node))).min()
     }
 
     /// Makes everything that the nodes have written to their disks durable.

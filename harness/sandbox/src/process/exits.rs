@@ -29,8 +29,8 @@ pub(super) struct Circumstances {
     pub(super) crash: Option<(NodeDied, Exit)>,
     /// The unexpected exits, by process ID.
     pub(super) unexpected: SortedMap<u32, Exit>,
-    /// The timeout after which a fault killed the node during a graceful shutdown.
-    pub(super) killed_after: Option<Duration>,
+    /// The timeout after which a fault killed the node during a graceful shutdown, and the time of the first kill.
+    pub(super) killed_after: Option<(Duration, Instant)>,
     /// Whether the node may exit only because it is being removed from its cluster.
     pub(super) is_being_removed: bool,
 }
@@ -56,7 +56,10 @@ impl Nodes {
 
     /// Records that a fault killed a node because its shutdown took longer than `timeout`.
     pub(crate) fn record_kill_at_stop(&self, node: NodeId, timeout: Duration) {
-        self.shared.lock().entry(node).and_modify(|slot| slot.circumstances.killed_after = Some(timeout));
+        self.shared
+            .lock()
+            .entry(node)
+            .and_modify(|slot| _ = slot.circumstances.killed_after.get_or_insert((timeout, Instant::now())));
     }
 
     /// Records that a node is being removed from its cluster, until [`Nodes::may_end`] forbids its exit.

@@ -1,13 +1,16 @@
 //! Adds exits, restarts, failed launches, forced kills, failed sidecars and ineffective syncs to a run's results.
 
+use std::time::Instant;
+
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
-use hearsay_engine::blame::Fact;
-use hearsay_engine::facts::{CrashLog, Exit, Facts};
+use hearsay_engine::facts::{CrashLog, Exit, Facts, Incident};
+use hearsay_engine::internal::Fact;
 use hearsay_engine::report::ProblemKind;
 use hearsay_support::internal::SortedSet;
 
 use super::{NodeDied, Nodes};
+use crate::overload::nanoseconds;
 
 /// Returns the exits of main programs: the `deaths`, and the crashes of the nodes that the final
 /// shutdown `stopped`.
@@ -31,10 +34,17 @@ pub(crate) fn exits(nodes: &Nodes, deaths: &[NodeDied], stopped: &[NodeId]) -> V
 }
 
 /// Adds what went wrong on the nodes' machines to `facts`, and reports all facts as problems.
-pub(crate) fn record_problems(nodes: &Nodes, facts: &mut Facts, outcome: &mut RunOutcome) {
+pub(crate) fn record_problems(nodes: &Nodes, load_began: Option<Instant>, facts: &mut Facts, outcome: &mut RunOutcome) {
+    let dated = |fact: Fact, time: Instant| {
+        let mut incident = Incident::from(fact);
+        incident.time = load_began.map(|began| nanoseconds(time.saturating_duration_since(began)));
+        incident
+    };
     for node in nodes.all() {
         let circumstances = nodes.circumstances(node);
-        facts.incidents.extend(circumstances.killed_after.map(|timeout| Fact::KilledAtStop(node, timeout).into()));
+        facts
+            .incidents
+            .extend(circumstances.killed_after.map(|(timeout, time)| dated(Fact::KilledAtStop(node, timeout), time)));
 
         for (died, _) in &circumstances.failed_launches {
             let mut message = nodes.launch_failure(died).unwrap_or_default();
@@ -44,7 +54,9 @@ pub(crate) fn record_problems(nodes: &Nodes, facts: &mut Facts, outcome: &mut Ru
             facts.incidents.push(Fact::NotLaunched(message).into());
         }
     }
-    facts.incidents.extend(nodes.node_with_exposed_write().map(|node| Fact::RefusedWriteExposed(node).into()));
+    facts
+        .incidents
+        .extend(nodes.first_exposed_write().map(|(time, node)| dated(Fact::RefusedWriteExposed(node), time)));
     facts.exits.iter().for_each(|exit| outcome.problem(ProblemKind::NodeDied, &exit.message));
     outcome.problems.extend(facts.incidents.iter().map(|incident| incident.problem.clone()));
     outcome.notes.extend(nodes.restart_notes());

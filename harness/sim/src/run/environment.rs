@@ -8,7 +8,7 @@
 //! workload that the clients run. A *slot* is the number that identifies a client. A *probe* is a
 //! status request with which the harness tests whether a node is reachable.
 
-use std::cell::RefCell;
+use std::cell::{RefCell, RefMut};
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::{Pin, pin};
@@ -30,14 +30,14 @@ use crate::run::recording::Recording;
 use crate::settings::{MICROSECOND, MILLISECOND, SECOND};
 use crate::world::{ClientEvent, Event, Step, Wake, World};
 use hearsay_engine::client::Failover;
-use hearsay_engine::facts::{PreloadFacts, StepReport};
-use hearsay_engine::gossip::Observation;
+use hearsay_engine::facts::Facts;
+use hearsay_engine::internal::Observation;
 use hearsay_engine::internal::final_reads::{FinalReader, final_readers, reads};
 use hearsay_engine::internal::load::{Load, operations_by_client};
 use hearsay_engine::internal::{Pace, StepRequest, StepResponse};
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::store::Observed;
-use hearsay_engine::{Environment, FaultLine, UnstartedOperations};
+use hearsay_engine::{FaultLine, UnstartedOperations, internal};
 use hearsay_faults::{HarnessResult, Primitives};
 use hearsay_plan::internal::Plan;
 
@@ -83,8 +83,7 @@ pub(crate) struct State {
     pub(crate) metrics: Vec<u8>,
     /// The nodes' answers to polls.
     pub(crate) observations: Vec<Observation>,
-    pub(crate) preload: Option<PreloadFacts>,
-    pub(crate) steps: Vec<StepReport>,
+    pub(crate) facts: Facts,
     /// The wakers of futures that wait for a time, by wait ID.
     timers: BTreeMap<u64, Waker>,
     /// The wakers of futures that wait for a condition, by wait ID.
@@ -200,8 +199,7 @@ impl<'a> Simulation<'a> {
             fault_lines: Vec::new(),
             metrics: Vec::new(),
             observations: Vec::new(),
-            preload: None,
-            steps: Vec::new(),
+            facts: Facts::default(),
             timers: BTreeMap::new(),
             conditions: SortedMap::new(),
             probes: SortedMap::new(),
@@ -367,7 +365,7 @@ impl Simulation<'_> {
 }
 
 #[async_trait(?Send)]
-impl Environment for Simulation<'_> {
+impl internal::Cluster for Simulation<'_> {
     fn primitives(&self) -> &dyn Primitives {
         self
     }
@@ -381,23 +379,14 @@ impl Environment for Simulation<'_> {
         Duration::from_nanos(POLL_INTERVAL.max(POLL_INTERVAL_PER_NODE * self.nodes()))
     }
 
-    fn sample_interval(&self) -> Duration {
-        Duration::from_nanos(SAMPLE_INTERVAL.max(SAMPLE_INTERVAL_PER_NODE * self.nodes()))
-    }
-
     /// Completes when a replica panics.
     async fn ended_early(&self) {
         self.until(Condition::Died).await;
     }
+}
 
-    fn failover(&self) -> Option<&Failover> {
-        self.failover.as_ref()
-    }
-
-    fn pace(&self) -> Option<&Pace> {
-        Some(&self.pace)
-    }
-
+#[async_trait(?Send)]
+impl internal::Workload for Simulation<'_> {
     /// Starts the history and the run's clock at the current time.
     fn begin_load(&self) -> HarnessResult<()> {
         let mut state = self.state.borrow_mut();
@@ -430,35 +419,19 @@ impl Environment for Simulation<'_> {
         Ok(UnstartedOperations { skipped, remaining })
     }
 
+    fn failover(&self) -> Option<&Failover> {
+        self.failover.as_ref()
+    }
+
+    fn pace(&self) -> Option<&Pace> {
+        Some(&self.pace)
+    }
+
     /// Stops the clients from starting new operations.
     fn end_load(&self) {
         let mut state = self.state.borrow_mut();
         state.clients.stop();
         state.check_conditions();
-    }
-
-    async fn perform(&self, request: StepRequest) -> HarnessResult<StepResponse> {
-        let slot = u32::try_from(request.slot).expect("a slot fits in a u32");
-        {
-            let State { world, clients, recording, .. } = &mut *self.state.borrow_mut();
-            clients.perform(world, recording, &self.load, request);
-        }
-        self.until(Condition::StepAnswered(slot)).await;
-        // If the next operation began at the same instant, the checkers would take the two to be concurrent.
-        self.sleep(Duration::from_nanos(MICROSECOND)).await;
-        Ok(self.state.borrow_mut().clients.take_step_result(slot).expect("the operation has completed"))
-    }
-
-    fn latest_log_line(&self, node: NodeId, pattern: &str) -> Option<(u64, String)> {
-        let matcher = hearsay_faults::Event::Log(pattern.to_owned()).matcher().ok()?;
-        let State { world, recording, .. } = &*self.state.borrow();
-        let lines = world.log.iter().rev().take_while(|line| line.time >= recording.world_time(0));
-        let mut texts = lines.filter(|line| line.node == node).map(|line| (recording.time(line.time), line.text()));
-        texts.find(|(_, text)| matcher.matches(&hearsay_faults::Event::Log(text.clone()), None))
-    }
-
-    fn keep_steps(&self, steps: Vec<StepReport>) {
-        self.state.borrow_mut().steps = steps;
     }
 
     /// Runs the final readers until they are done.
@@ -481,6 +454,34 @@ impl Environment for Simulation<'_> {
         Ok(())
     }
 
+    async fn perform(&self, request: StepRequest) -> HarnessResult<StepResponse> {
+        let slot = u32::try_from(request.slot).expect("a slot fits in a u32");
+        {
+            let State { world, clients, recording, .. } = &mut *self.state.borrow_mut();
+            clients.perform(world, recording, &self.load, request);
+        }
+        self.until(Condition::StepAnswered(slot)).await;
+        // If the next operation began at the same instant, the checkers would take the two to be concurrent.
+        self.sleep(Duration::from_nanos(MICROSECOND)).await;
+        Ok(self.state.borrow_mut().clients.take_step_result(slot).expect("the operation has completed"))
+    }
+}
+
+impl internal::Inspection for Simulation<'_> {
+    fn latest_log_line(&self, node: NodeId, pattern: &str) -> Option<(u64, String)> {
+        let matcher = hearsay_faults::Event::Log(pattern.to_owned()).matcher().ok()?;
+        let State { world, recording, .. } = &*self.state.borrow();
+        let lines = world.log.iter().rev().take_while(|line| line.time >= recording.world_time(0));
+        let mut texts = lines.filter(|line| line.node == node).map(|line| (recording.time(line.time), line.text()));
+        texts.find(|(_, text)| matcher.matches(&hearsay_faults::Event::Log(text.clone()), None))
+    }
+}
+
+impl internal::Recorder for Simulation<'_> {
+    fn sample_interval(&self) -> Duration {
+        Duration::from_nanos(SAMPLE_INTERVAL.max(SAMPLE_INTERVAL_PER_NODE * self.nodes()))
+    }
+
     /// Appends a line to the fault log and adds it to the run hash.
     fn keep_fault_line(&self, line: &FaultLine<'_>) -> HarnessResult<()> {
         let State { world, fault_lines, .. } = &mut *self.state.borrow_mut();
@@ -500,10 +501,6 @@ impl Environment for Simulation<'_> {
         Ok(())
     }
 
-    fn keep_preload(&self, facts: PreloadFacts) {
-        self.state.borrow_mut().preload = Some(facts);
-    }
-
     fn keep_observation(&self, observation: &Observation) -> HarnessResult<()> {
         self.state.borrow_mut().observations.push(observation.clone());
         Ok(())
@@ -518,4 +515,10 @@ impl Environment for Simulation<'_> {
     fn keep_final_state(&self, _state: &FinalState) -> HarnessResult<()> {
         Ok(())
     }
+
+    fn facts(&self) -> RefMut<'_, Facts> {
+        RefMut::map(self.state.borrow_mut(), |state| &mut state.facts)
+    }
 }
+
+impl internal::Progress for Simulation<'_> {}

@@ -1,4 +1,4 @@
-//! Runs a plan in virtual time, using the same engine as real runs ([`hearsay_engine::run`]).
+//! Runs a plan in virtual time, using the same engine as real runs ([`hearsay_engine::internal::run`]).
 //!
 //! A *plan* lists the cluster, the client operations and the faults of one run. `simulate`
 //! creates the simulated nodes and network (the *world*), drives the engine until the run ends, and
@@ -19,9 +19,9 @@ use crate::settings::{SECOND, Settings};
 use crate::world::addresses::Addresses;
 use crate::world::{LogLine, World};
 use hearsay_engine::facts::{Exit, Facts};
-use hearsay_engine::gossip::Observation;
+use hearsay_engine::internal::Observation;
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::judge::build_report;
+use hearsay_engine::internal::{Request, RunRecord, judge};
 use hearsay_engine::metrics::sampled_counters;
 use hearsay_engine::report::marks::by_name;
 use hearsay_engine::report::{ProblemKind, Simulation as Summary};
@@ -97,7 +97,12 @@ impl Simulated {
     #[doc(hidden)]
     pub fn build_report(&self, plan: &Plan, directory: String, replay: String) -> RunReport {
         let case = self.case.as_ref().map(Result::as_ref);
-        build_report(plan, case, (directory, replay), self.ran.clone(), &[], &self.records())
+        let records = self.records();
+        judge(
+            Some(plan),
+            RunRecord { directory, replay, ..RunRecord::new(case, &records, self.ran.clone()) },
+            Request::default(),
+        )
     }
 
     /// Returns the inputs of the checkers other than the case.
@@ -189,10 +194,7 @@ fn join_configurations(plan: &Plan) -> BTreeMap<NodeId, Joining> {
 
 /// Converts the final state of a run into its files and the input for the checkers.
 fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
-    let State { mut world, recording, fault_lines, metrics, observations, preload, steps, .. } = state;
-    let mut facts = Facts::default();
-    facts.preload = preload;
-    facts.steps = steps;
+    let State { mut world, recording, fault_lines, metrics, observations, mut facts, .. } = state;
     if let Some((node, panic)) = world.died() {
         let message = format!("{node} exited unexpectedly: {panic}");
         ran.problem(ProblemKind::NodeDied, &message);

@@ -13,7 +13,7 @@ use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, PlanSize, Shrunk,
 use hearsay_batch::watch_signals;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::judge::shell_word;
+use hearsay_engine::internal::shell_word;
 use hearsay_engine::store::{RunDirectory, load_json, write_atomically, write_json};
 use hearsay_node::cli::parse_time;
 use hearsay_plan::internal::Plan;

@@ -18,7 +18,7 @@ use hearsay_analysis::shrink::{Anomaly, Budget, RealProcesses, Simulator};
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::judge::shell_word;
+use hearsay_engine::internal::shell_word;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::internal::Plan;
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use hearsay_analysis::shrink::internal::{FailedRun, ScenarioResult, Search, Seeds};
 use hearsay_analysis::shrink::{Anomaly, Budget, Simulator};
-use hearsay_engine::internal::judge::shell_word;
+use hearsay_engine::internal::shell_word;
 use hearsay_engine::store::write_atomically;
 use hearsay_plan::internal::steps::{SUBJECT_FILE, ScenarioFiles};
 use hearsay_plan::internal::{Plan, make_plan};

@@ -1,21 +1,19 @@
 //! `hearsay check`: checks a stored run again, against its plan's expectations or against the named
 //! models. [`super::check_file`] handles standalone histories.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use hearsay_checkers::{Case, Judgement, STALENESS, UnknownChecker, Verdict};
-use hearsay_engine::Records;
-use hearsay_engine::blame::reports_data_loss;
+use hearsay_checkers::{Case, Judgement, STALENESS, UnknownChecker};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::forbidden_logs::judge_logs;
-use hearsay_engine::internal::judge::{judge_run, judge_without_plan, options_of};
-use hearsay_engine::internal::{Circumstances, Coverage, KeyViolation, Results, RunReport, violating_keys};
-use hearsay_engine::programs::expected_verdicts;
-use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind};
+use hearsay_engine::internal::{
+    AppliedRule, Coverage, Expectations, KeyViolation, Request, Results, RunRecord, RunReport, judge, options_of,
+    reports_data_loss, validate, violating_keys,
+};
+use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::{RunDirectory, StoreError, load_case, load_json};
+use hearsay_engine::{Records, RunOutcome};
 use hearsay_inputs::model_program;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::{FORBIDDEN_LOGS, PlanError};
@@ -77,6 +75,8 @@ pub(super) struct CheckResult {
     #[serde(skip_serializing_if = "Coverage::is_empty")]
     coverage: Coverage,
     problems: Vec<Problem>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    rules: Vec<AppliedRule>,
     #[serde(skip_serializing_if = "Option::is_none")]
     violating_keys: Option<Vec<KeyViolation>>,
 }
@@ -165,96 +165,128 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     ExitCode::from(result.exit_code)
 }
 
-/// Loads a stored run, checks its history, and combines the verdicts with its stored problems.
+/// Loads a stored run, and judges it again.
 pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, RunError> {
     let case = load_case(path)?;
-    let plan = load_plan(path)?;
+    let mut plan = load_plan(path)?;
+    let run = RunDirectory::open(path);
+    let records = Records::load(&run)?;
+    let needs_report =
+        (plan.is_some() && args.model.is_empty()) || args.model.iter().any(|model| !is_of_history(model));
+    let stored =
+        load_json::<RunReport>(&run.verdict()).or_else(|error| if needs_report { Err(error) } else { Ok(None) })?;
+
+    let mut models = (plan.is_none() || !args.model.is_empty()).then(|| expectations(args, &case, plan.as_ref()));
+    let bounds_staleness = args.model.is_empty() && args.models.options().staleness_ms_max.is_some();
+    if let Some(expect) = models.as_mut().or(plan.as_mut().map(|plan| &mut plan.expect)).filter(|_| bounds_staleness) {
+        expect.entry(STALENESS.to_owned()).or_insert(Expectation::Holds);
+    }
+    models.iter().try_for_each(validate)?;
+
     let ended = case.phases.last().map_or(0, |phase| phase.to);
     let options = |checker: &str| match &plan {
         Some(plan) => args.models.limit(options_of(plan, ended, checker)),
         None => args.models.options(),
     };
-    let run = RunDirectory::open(path);
-    let records = Records::load(&run)?;
-    let mut expect = expectations(args, &case, plan.as_ref(), &records);
-    if args.model.is_empty() && args.models.options().staleness_ms_max.is_some() {
-        expect.entry(STALENESS.to_owned()).or_insert(Expectation::Holds);
+    let mut record = RunRecord::new(Some(Ok(&case)), &records, RunOutcome::default());
+    restore_outcome(&mut record, stored.as_ref(), models.as_mut());
+    if let Some(plan) =
+        plan.as_ref().filter(|plan| models.as_ref().unwrap_or(&plan.expect).contains_key(model_program::NAME))
+    {
+        record.given.extend(model_program::internal::check_run(&plan.workload, &run, &options(model_program::NAME)));
     }
-    let verdicts = match &plan {
-        Some(plan) => {
-            let mut given = Vec::new();
-            if expect.contains_key(model_program::NAME) {
-                given.extend(model_program::internal::check_run(&plan.workload, &run, &options(model_program::NAME)));
-            }
-            judge_run((plan, &case, &records), &expect, &options, &given)
+    let reused = Vec::from_iter(record.given.iter().map(|verdict| Some(verdict.checker.clone())));
+    let request = Request { models: models.as_ref(), options: Some(&options), omits_statistics: true };
+    let mut report = judge(plan.as_ref(), record, request);
+    if let Some(stored) = stored {
+        report.staleness = stored.staleness.filter(|_| models.is_none() && !bounds_staleness);
+        report.rules.extend(
+            stored
+                .rules
+                .into_iter()
+                .filter(|rule| reused.contains(&rule.model) && !report.rules.contains(rule))
+                .collect::<Vec<_>>(),
+        );
+        if models.is_none() && stored.unavailable.are_required {
+            report.require_faults();
         }
-        None => judge_without_plan(&case, &expect, &options, &[]),
-    };
-    let mut verdicts = verdicts?;
+    }
+
     if let Some(svg) = &args.models.svg {
         // Prefer an unexpected verdict for the diagram.
-        let mut diagram_verdicts: Vec<&JudgedVerdict> = verdicts.iter().collect();
-        diagram_verdicts.sort_by_key(|judged| judged.outcome == Outcome::AsExpected);
-        let diagram_verdicts: Vec<Verdict> =
-            diagram_verdicts.into_iter().map(|judged| judged.verdict.clone()).collect();
-        strongest::draw(svg, &case, &args.models.options(), &diagram_verdicts).map_err(RunError::Diagram)?;
+        let mut verdicts =
+            Vec::from_iter(report.verdicts.iter().filter(|judged| is_of_history(&judged.verdict.checker)));
+        verdicts.sort_by_key(|judged| judged.outcome == Outcome::AsExpected);
+        let verdicts = Vec::from_iter(verdicts.into_iter().map(|judged| judged.verdict.clone()));
+        strongest::draw(svg, &case, &args.models.options(), &verdicts).map_err(RunError::Diagram)?;
     }
-    // Keep the run's own problems. Checking again cannot make an ineffective fault take effect.
-    let mut problems = Vec::new();
-    let mut reused = Results::default();
-    if plan.is_some() && args.model.is_empty() {
-        (problems, reused) = stored_results(path)?;
-        verdicts.append(&mut reused.verdicts);
-        reused.staleness.take_if(|_| expect.contains_key(STALENESS));
-    } else if plan.is_some() && records.facts.is_none() {
-        // Data that the harness lost must not count against any model.
-        let stored = stored_results(path).map(|(problems, _)| problems).unwrap_or_default();
-        problems.extend(stored.into_iter().find(reports_data_loss));
-    }
-    let mut notes = case.history.notes.clone();
-    if plan.is_none() && run.verdict().exists() {
-        notes
-            .push("The run has no plan.yaml, so this check does not know its workload or its expectations.".to_owned());
-    } else if records.facts.is_none() && plan.as_ref().is_some_and(|plan| plan.workload.command().is_some()) {
-        notes.push("The run has no facts.json, so this check does not know how its programs ended.".to_owned());
-    }
-    if args.model.iter().any(|model| model == RESTARTS) {
-        let (stored, results) = stored_results(path)?;
-        problems.extend(stored.into_iter().filter(|problem| problem.kind == ProblemKind::NodeDied));
-        verdicts.extend(results.verdicts.into_iter().filter(|judged| judged.verdict.checker == RESTARTS));
-    } else if !args.model.is_empty() && records.facts.as_ref().is_some_and(|facts| !facts.exits.is_empty()) {
-        notes.push("A node exited unexpectedly in this run. Omit --model to include that in the verdict.".to_owned());
-    }
-    let checks_logs = args.model.is_empty() && plan.as_ref().is_some_and(Plan::checks_logs);
-    if let Some(expectation) = expect.get(FORBIDDEN_LOGS).copied().or(checks_logs.then_some(Expectation::Holds)) {
-        verdicts.push(judge_logs(expectation, stored_log_verdict(path)?));
-    }
-
-    let report = load_json::<RunReport>(&run.verdict()).ok().flatten();
-    let mut circumstances = Circumstances::new(plan.as_ref(), Some(&case), &records.delays);
-    circumstances.interrupted = report.is_some_and(|report| report.interrupted);
-    circumstances.facts = records.facts.as_ref();
-    let overload = circumstances.assign_blame(&mut verdicts, &mut problems);
-
     let violating_keys = plan.as_ref().filter(|_| args.list_keys).map(|plan| {
-        let violated = verdicts.iter().map(|judged| &judged.verdict).filter(|it| it.judgement == Judgement::Violated);
-        violated
-            .flat_map(|verdict| violating_keys((plan, &case, &records), verdict, &options(&verdict.checker)))
-            .collect()
+        let record = RunRecord::new(Some(Ok(&case)), &records, RunOutcome::default());
+        let violated = report.verdicts.iter().map(|it| &it.verdict).filter(|it| it.judgement == Judgement::Violated);
+        violated.flat_map(|verdict| violating_keys(plan, &record, verdict, &options(&verdict.checker))).collect()
     });
-    let coverage = plan.as_ref().map(|plan| Coverage::of(plan, &case, &verdicts)).unwrap_or_default();
-    let results = Results { verdicts, coverage: coverage.clone(), ..reused };
-    let outcome = results.outcome(&problems);
+
     Ok(CheckResult {
         path: path.display().to_string(),
-        outcome,
-        exit_code: outcome.exit_code(),
-        notes: notes.into_iter().chain(overload).collect(),
-        results,
-        coverage,
-        problems,
+        outcome: report.outcome,
+        exit_code: report.exit_code,
+        notes: [&case.history.notes[..], &missing_parts(args, &run, plan.as_ref(), &records), &report.notes].concat(),
+        results: report.results(),
+        coverage: report.coverage,
+        problems: report.problems,
+        rules: report.rules,
         violating_keys,
     })
+}
+
+/// Returns whether a model can be checked again. The stored logs cannot, because they have no times, may have been
+/// truncated, and have the password removed.
+fn is_of_history(model: &str) -> bool {
+    ![RESTARTS, LIMITS, FORBIDDEN_LOGS].contains(&model)
+}
+
+/// Takes from the stored report the parts of the record that have no file of their own. Checking again cannot make an
+/// ineffective fault take effect. A check of some `models` needs only the problems that concern them.
+fn restore_outcome(record: &mut RunRecord<'_>, stored: Option<&RunReport>, models: Option<&mut Expectations>) {
+    let outcome = &mut record.outcome;
+    if let Some(stored) = stored {
+        outcome.interrupted = stored.interrupted;
+        outcome.phases.clone_from(&stored.phases);
+        outcome.faults.clone_from(&stored.faults);
+        outcome.problems.clone_from(&stored.problems);
+        record
+            .given
+            .extend(stored.verdicts.iter().map(|it| it.verdict.clone()).filter(|it| !is_of_history(&it.checker)));
+    } else {
+        outcome.problem(ProblemKind::DidNotEnd, "the run did not finish: it has no verdict.json");
+    }
+
+    let Some(models) = models else {
+        record.unavailable.kinds = stored.map(|stored| stored.unavailable.kinds.clone()).unwrap_or_default();
+        return;
+    };
+    // Data that the harness of an earlier release lost must not count against any model.
+    let is_old = record.records.facts.is_none();
+    let loss = outcome.problems.iter().find(|problem| is_old && reports_data_loss(problem)).cloned();
+    outcome.problems.retain(|problem| problem.kind == ProblemKind::NodeDied && models.contains_key(RESTARTS));
+    outcome.problems.extend(loss);
+    // Without a stored verdict, the problems stand for the exits.
+    models.retain(|model, _| model != RESTARTS || record.given.iter().any(|verdict| verdict.checker == RESTARTS));
+}
+
+/// Returns notes about the parts of a run that a check lacks or omits.
+fn missing_parts(args: &CheckArgs, run: &RunDirectory, plan: Option<&Plan>, records: &Records) -> Vec<String> {
+    let mut notes = Vec::new();
+    if plan.is_none() && run.verdict().exists() {
+        notes.push("The run has no plan.yaml, so this check does not know its workload or its expectations.");
+    } else if records.facts.is_none() && plan.is_some_and(|plan| plan.workload.command().is_some()) {
+        notes.push("The run has no facts.json, so this check does not know how its programs ended.");
+    }
+    let omits_exits = !args.model.is_empty() && args.model.iter().all(|model| model != RESTARTS);
+    if omits_exits && records.facts.as_ref().is_some_and(|facts| !facts.exits.is_empty()) {
+        notes.push("A node exited unexpectedly in this run. Omit --model to include that in the verdict.");
+    }
+    notes.into_iter().map(str::to_owned).collect()
 }
 
 fn load_plan(path: &Path) -> Result<Option<Plan>, RunError> {
@@ -265,23 +297,14 @@ fn load_plan(path: &Path) -> Result<Option<Plan>, RunError> {
     Ok(Some(Plan::load(&plan)?))
 }
 
-/// Returns the expectations of the named models. The default is the plan's models or, without a
-/// plan, all models that apply to the case.
-fn expectations(
-    args: &CheckArgs,
-    case: &Case,
-    plan: Option<&Plan>,
-    records: &Records,
-) -> BTreeMap<String, Expectation> {
+/// Returns the expectations of the named models. The default for a run without a plan is all models that apply to it.
+fn expectations(args: &CheckArgs, case: &Case, plan: Option<&Plan>) -> Expectations {
     if !args.model.is_empty() {
         // A named model is expected to hold unless the plan expects a violation.
         let planned = |name: &String| plan.and_then(|plan| plan.expect.get(name)).copied();
         let asked = |name: &String| planned(name).filter(|expected| *expected != Expectation::Any);
         let with_expectation = |name: &String| (name.clone(), asked(name).unwrap_or(Expectation::Holds));
         return args.model.iter().map(with_expectation).collect();
-    }
-    if let Some(plan) = plan {
-        return expected_verdicts(plan, records);
     }
     let all = hearsay_checkers::models_of(case).into_iter().map(str::to_owned);
     let expected = |name: String| {
@@ -292,29 +315,4 @@ fn expectations(
         (name, expectation)
     };
     all.map(expected).collect()
-}
-
-/// Returns the run's verdict on forbidden log lines. The stored logs cannot be checked again,
-/// because they have no times, may have been truncated, and have the password removed.
-fn stored_log_verdict(path: &Path) -> Result<Option<Verdict>, RunError> {
-    let report: Option<RunReport> = load_json(&RunDirectory::open(path).verdict())?;
-    let mut verdicts = report.into_iter().flat_map(|report| report.verdicts).map(|judged| judged.verdict);
-    Ok(verdicts.find(|verdict| verdict.checker == FORBIDDEN_LOGS))
-}
-
-/// Returns the run's stored problems and its results on restarts, limits and unavailable faults, which
-/// cannot be derived from the history. Its measurements are also reused.
-fn stored_results(path: &Path) -> Result<(Vec<Problem>, Results), RunError> {
-    let report: Option<RunReport> = load_json(&RunDirectory::open(path).verdict())?;
-    Ok(match report {
-        Some(report) => {
-            let mut results = report.results();
-            results.verdicts.retain(|judged| [RESTARTS, LIMITS].contains(&judged.verdict.checker.as_str()));
-            (report.problems, results)
-        }
-        None => {
-            let message = "the run did not finish: it has no verdict.json".to_owned();
-            (vec![Problem { kind: ProblemKind::DidNotEnd, message }], Results::default())
-        }
-    })
 }

@@ -18,7 +18,7 @@ use hearsay_checkers::{
     linearizations, strongest_by,
 };
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::judge::shell_word;
+use hearsay_engine::internal::shell_word;
 use hearsay_engine::report::{JudgedVerdict, Problem, required_outcome};
 use hearsay_engine::store::{RunDirectory, plain_or_compressed};
 use hearsay_inputs::model_program::{ProgramLimits, judge_by_program};

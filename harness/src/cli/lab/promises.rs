@@ -14,7 +14,7 @@ use hearsay_checkers::Judgement;
 use hearsay_core::internal::ClusterConfig;
 use hearsay_core::{Conflict, Hints, NodeId, ReadRepair};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::judge::shell_word;
+use hearsay_engine::internal::shell_word;
 use hearsay_lab::promises::Tally;
 use hearsay_lab::promises::internal::{Measured, Measurement, all_cells, measure_scenario, page, shrink};
 use hearsay_node::cli::parse_time;

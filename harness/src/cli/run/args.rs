@@ -8,7 +8,7 @@ use hearsay_batch::internal::Chosen;
 use hearsay_batch::reports::OutputPaths;
 use hearsay_batch::seeds::SeedLoop;
 use hearsay_batch::{Recorder, Seeds, Shard};
-use hearsay_engine::internal::judge::shell_word;
+use hearsay_engine::internal::shell_word;
 use hearsay_node::cli::parse_time;
 use hearsay_plan::campaign::internal::Campaign;
 use hearsay_plan::campaign::internal::load_with;

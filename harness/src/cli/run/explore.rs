@@ -10,7 +10,7 @@ use hearsay_batch::internal::{Chosen, Job, Processes, Variation, choose_all, is_
 use hearsay_batch::internal::{SearchProgress, SearchSummary};
 use hearsay_batch::reports::{Outputs, ResultsFile};
 use hearsay_batch::{BatchError, Shard};
-use hearsay_engine::internal::judge::shell_word;
+use hearsay_engine::internal::shell_word;
 use hearsay_node::cli::parse_time;
 use hearsay_plan::campaign::overrides::Override;
 use hearsay_plan::internal::make_plan;

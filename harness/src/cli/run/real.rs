@@ -9,7 +9,7 @@ use hearsay_batch::seeds::series::Series;
 use hearsay_checkers::CheckOptions;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::judge::{about, report_with};
+use hearsay_engine::internal::{Request, RunRecord, about, judge};
 use hearsay_engine::store::RunDirectory;
 use hearsay_inputs::model_program;
 use hearsay_plan::internal::Plan;
@@ -125,7 +125,8 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
 
     progress.phase("checking", None);
     let model = model_program::internal::check_run(&plan.workload, &directory, &CheckOptions::default());
-    let mut report = report_with(plan, &directory, &args.replay_options(), outcome, Vec::from_iter(model));
+    let record = RunRecord::load(plan, &directory, &args.replay_options(), outcome);
+    let mut report = judge(Some(plan), RunRecord { given: Vec::from_iter(model), ..record }, Request::default());
     report.about = args.with_settings(about(plan));
     if args.require_faults {
         report.require_faults();

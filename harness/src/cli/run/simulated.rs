@@ -12,10 +12,10 @@ use hearsay_batch::internal::record_store_failure;
 use hearsay_batch::seeds::simulated::{Progress, Workers};
 use hearsay_batch::{BatchError, block_signals};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::judge::{about, shell_word};
-use hearsay_engine::internal::{RunReport, outcome_of};
+use hearsay_engine::internal::RunReport;
+use hearsay_engine::internal::{about, shell_word};
+use hearsay_engine::report::ProblemKind;
 use hearsay_engine::report::marks::never_hit;
-use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::campaign::internal::Campaign;
 use hearsay_plan::internal::Plan;
@@ -60,14 +60,14 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
     }
     // Start this thread after the signals are blocked, so that it inherits the mask.
     let _heartbeat = args.single_run_heartbeat(&plan.campaign);
-    let simulated = match simulate_with_options(args, plan, &directory) {
+    let mut simulated = match simulate_with_options(args, plan, &directory) {
         Ok(simulated) => simulated,
         Err(error) => return failed(&error),
     };
-    let mut report = simulated.build_report(plan, String::new(), String::new());
     if args.require_marks {
-        require_marks(&mut report);
+        require_marks(&mut simulated.ran);
     }
+    let mut report = simulated.build_report(plan, String::new(), String::new());
     if let Err(error) = write_run((args, plan), &directory, &simulated, &mut report) {
         print_error(&error);
         record_store_failure(&mut report, error);
@@ -137,13 +137,11 @@ fn simulate_with_options(args: &RunArgs, plan: &Plan, directory: &RunDirectory) 
 }
 
 /// Makes the outcome `unknown` if the run missed a coverage probe.
-fn require_marks(report: &mut RunReport) {
-    let missed_probes = never_hit(&report.marks).len();
+fn require_marks(outcome: &mut hearsay_engine::RunOutcome) {
+    let missed_probes = never_hit(&outcome.marks).len();
     if missed_probes > 0 {
         let message = format!("{missed_probes} coverage probes were never hit; --verbose lists them");
-        report.problems.push(Problem { kind: ProblemKind::MarksNotHit, message });
-        report.outcome = outcome_of(&report.verdicts, &report.problems);
-        report.exit_code = report.outcome.exit_code();
+        outcome.problem(ProblemKind::MarksNotHit, message);
     }
 }
 

@@ -9,8 +9,8 @@ use hearsay_checkers::{Case, Phase};
 use hearsay_engine::RunOutcome;
 use hearsay_engine::client::Next;
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::judge::build_report;
 use hearsay_engine::internal::load::{Load, operations_by_client};
+use hearsay_engine::internal::{Request, RunRecord, judge};
 use hearsay_plan::campaign;
 use hearsay_plan::campaign::internal::Campaign;
 use hearsay_plan::internal::{Plan, make_plan};
@@ -81,7 +81,7 @@ pub(super) fn run_through(campaign: &Campaign, flaw: Option<Flaw>, seed: u64, pr
     let case = runtime.block_on(execute(&plan, flaw, directory.path(), proxy));
 
     let outcome = RunOutcome { phases: case.phases.clone(), ..RunOutcome::default() };
-    build_report(&plan, Some(Ok(&case)), Default::default(), outcome, &[], &Default::default())
+    judge(Some(&plan), RunRecord::new(Some(Ok(&case)), &Default::default(), outcome), Request::default())
 }
 
 /// Runs the workload and the final reads.

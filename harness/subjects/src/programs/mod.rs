@@ -1,5 +1,5 @@
 //! Runs the drivers and checks of the `command` workload, and collects the assertions that they and
-//! the nodes report. `hearsay_engine::programs` decides what the results mean.
+//! the nodes report. The engine's judgment decides what the results mean.
 
 mod assertions;
 mod launcher;

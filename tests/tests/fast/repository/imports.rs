@@ -190,6 +190,40 @@ fn the_harness_has_no_directory_cycles() {
     assert_eq!(found, [""; 0]);
 }
 
+/// The engine's stages, and the other stages that each may import. Every stage may import the shared modules.
+const STAGES: [(&str, &[&str]); 4] =
+    [("execution", &["record"]), ("record", &[]), ("judgment", &["record", "report"]), ("report", &["record"])];
+
+#[test]
+fn the_stages_of_the_engine_import_in_one_direction() {
+    let modules = read_crate(&repository().join("harness/engine"));
+    assert!(modules.keys().filter(|name| name.len() == 1).count() <= 12, "the engine has too many top-level modules");
+    assert!(STAGES.iter().all(|(stage, _)| modules.contains_key(&[stage.to_string()][..])));
+
+    let stage = |module: &Segments| STAGES.iter().find(|(stage, _)| module[..] == [*stage]);
+    for (importer, imported) in sibling_imports(&modules) {
+        let Some((target, _)) = stage(&imported) else { continue };
+        let allowed = stage(&importer).map_or(&[][..], |(_, allowed)| allowed);
+        assert!(allowed.contains(target), "`{}` must not import `{target}`", importer.join("/"));
+    }
+}
+
+#[test]
+fn judgment_uses_no_files_and_no_clock() {
+    let modules = read_crate(&repository().join("harness/engine"));
+    assert!(!sibling_imports(&modules).contains(&(vec!["judgment".to_owned()], vec!["store".to_owned()])));
+
+    let sources = repository().join("harness/engine/src");
+    for name in modules.keys().filter(|name| name.first().is_some_and(|stage| stage == "judgment")) {
+        let path = sources.join(name.join("/"));
+        let text = fs::read_to_string(path.with_extension("rs")).or_else(|_| fs::read_to_string(path.join("mod.rs")));
+        let text = text.expect("the module has a file");
+        for word in ["std::fs", "std::env", "std::process", "Instant", "SystemTime"] {
+            assert!(!text.contains(word), "{} uses `{word}`", name.join("/"));
+        }
+    }
+}
+
 /// An import through the crate root would hide which directory a file depends on.
 #[test]
 fn the_checkers_do_not_import_through_the_crate_root() {

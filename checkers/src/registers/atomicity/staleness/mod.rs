@@ -20,6 +20,7 @@ mod timed;
 use self::bounds::Bounds;
 use self::measurement::Measurement;
 use crate::checker::case::Case;
+use crate::checker::properties::{Properties, Timing};
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
@@ -37,6 +38,7 @@ pub(crate) const CHECKER: Checker = Checker {
         Probabilistically Bounded Staleness, 2012",
     domain: Domain::Registers(RegisterProperties { is_default: false, ..RegisterProperties::ALL_KEYS }),
     order: TimeOrder::Known { in_sessions: None },
+    properties: Properties { timing: Timing::Age, counts: &[("reads_judged", "stale-read")], ..Properties::SAFETY },
     check,
 };
 

@@ -2,8 +2,8 @@
 //! scenario runs in a fraction of the time of its campaign.
 
 use hearsay_checkers::gossip::CONVERGENCE;
-use hearsay_engine::internal::judge::options_of;
 use hearsay_engine::internal::violating_keys;
+use hearsay_engine::internal::{RunRecord, options_of};
 use hearsay_plan::internal::steps::{EXTRA_CLIENT, MAIN_CLIENT, Task, is_read};
 use hearsay_plan::internal::{PRELOAD, Plan};
 use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
@@ -29,7 +29,8 @@ pub(super) fn scenarios(run: &FailedRun, anomaly: &Anomaly) -> Vec<Plan> {
     let verdict = run.report.verdicts.iter().map(|judged| &judged.verdict).find(|verdict| verdict.checker == *checker);
     let (Some(verdict), Some(operations)) = (verdict, events::operations(run)) else { return Vec::new() };
     let options = options_of(&run.plan, run.report.phases.last().map_or(0, |phase| phase.to), checker);
-    let mut keys = violating_keys((&run.plan, &run.case, &run.records), verdict, &options);
+    let record = RunRecord::new(Some(Ok(&run.case)), &run.records, Default::default());
+    let mut keys = violating_keys(&run.plan, &record, verdict, &options);
     keys.retain(|violation| kind.is_empty() || violation.kinds.contains(kind));
 
     // The keys of a violation that needs several of them form one group.

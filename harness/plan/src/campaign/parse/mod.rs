@@ -165,6 +165,11 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     if let (Some(expect), Some(checker)) = (&mut expect, main_checker) {
         expect.entry(checker.to_owned()).or_insert(Expectation::Holds);
     }
+    let has_minimum = workload_spec.is_some_and(|workload| workload.load().success_in_faults_percent.is_some());
+    let names_availability = fields.get("expect").is_some_and(|node| steps::entry(node, "availability").is_some());
+    if let Some(expect) = expect.as_mut().filter(|_| has_minimum && !names_availability) {
+        expect.insert("availability".to_owned(), Expectation::Holds);
+    }
 
     let given_workload = workload_spec.zip(fields.get("workload"));
     given_workload.into_iter().for_each(|(workload, node)| check_staleness_bound(workload, node, reader));

@@ -206,6 +206,6 @@ pub(super) fn requires_own_node(checker: &str, workload: Option<&WorkloadSpec>, 
         && subject.is_none_or(|subject| subject.client.program().is_some());
     match checker {
         "convergence" => !has_local_reads,
-        _ => checker == "acknowledged-writes" || hearsay_workloads::END_CHECKERS.contains(&checker),
+        _ => checker == "acknowledged-writes" || hearsay_workloads::internal::end_checkers().any(|it| it == checker),
     }
 }

@@ -16,7 +16,6 @@ use std::collections::BTreeMap;
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::overload::Overload;
 use hearsay_engine::report::JudgedVerdict;
 use hearsay_workloads::Expectation;
 use serde::{Deserialize, Serialize};
@@ -162,7 +161,7 @@ impl Configuration {
     #[doc(hidden)]
     pub fn record_run(&mut self, report: &RunReport, operations: &Operations) {
         self.runs += 1;
-        self.overloaded += u64::from(Overload::is_reported_in(report));
+        self.overloaded += u64::from(report.overloaded);
         self.operations.add(operations);
         self.operations.add_prevented(report.operations_prevented);
         if let Some(counts) = StaleReads::counts_of(report) {

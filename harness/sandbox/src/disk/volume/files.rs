@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::ops::Range;
-use std::time::SystemTime;
+use std::time::{Instant, SystemTime};
 
 use nix::errno::Errno;
 
@@ -67,7 +67,9 @@ impl Volume {
         self.was_full |= !fits;
         let accepted = if fits && !self.is_forbidden(ino, &range)? { bytes } else { &bytes[..visible] };
         let written = self.store(ino, offset, accepted, reserve);
-        self.exposed_refused_bytes |= written.unwrap_or(0) < visible;
+        if written.unwrap_or(0) < visible {
+            self.exposed_refused_bytes.get_or_insert_with(Instant::now);
+        }
         written
     }
 

@@ -22,7 +22,7 @@ mod model_tests;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use hearsay_plan::disk::Semantics;
 use hearsay_support::internal::SortedMap;
@@ -132,8 +132,8 @@ pub(super) struct Volume {
     has_unreported_error: bool,
     /// Whether a process ran out of space at a time when no `full-disk` fault was active.
     was_full: bool,
-    /// Whether the disk refused bytes that were already readable in the page cache.
-    pub(super) exposed_refused_bytes: bool,
+    /// The first time at which the disk refused bytes that were already readable in the page cache.
+    pub(super) exposed_refused_bytes: Option<Instant>,
     /// Whether a `full-disk` fault is active.
     is_forced_full: bool,
     /// The number of operations that failed with `ENOSPC` since `is_forced_full` was last set.
@@ -162,7 +162,7 @@ impl Volume {
             retained_pages: 0,
             has_unreported_error: false,
             was_full: false,
-            exposed_refused_bytes: false,
+            exposed_refused_bytes: None,
             is_forced_full: false,
             refused: 0,
         }

@@ -365,11 +365,11 @@ fn a_full_disk_refuses_only_the_bytes_that_no_reader_can_see() {
         assert_eq!(volume.write_buffered(ino, 100 * PAGE_BYTES, &[1; PAGE]), Err(Errno::ENOSPC));
         volume.close(handle);
         assert_eq!(volume.write_buffered(ino, 6 * PAGE_BYTES, &[1; PAGE]), Err(Errno::ENOSPC));
-        assert!(!volume.exposed_refused_bytes);
+        assert!(volume.exposed_refused_bytes.is_none());
 
         // The data cannot exceed twice the size of the disk.
         volume.open_with(ino, nix::libc::O_RDWR);
         assert!(volume.write_buffered(ino, 10 * PAGE_BYTES, &[1; 8 * PAGE]).unwrap() < 8 * PAGE);
-        assert!(volume.exposed_refused_bytes);
+        assert!(volume.exposed_refused_bytes.is_some());
     }
 }

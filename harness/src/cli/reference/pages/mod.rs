@@ -22,6 +22,7 @@ fn reference_pages_are_current() {
         ("faults.md", key_pages::faults_page()),
         ("node-settings.md", key_pages::node_page()),
         ("models.md", verdict_pages::models_page()),
+        ("rules.md", verdict_pages::rules_page()),
         ("exit-codes.md", verdict_pages::exit_codes_page()),
     ];
     let mut stale = Vec::new();

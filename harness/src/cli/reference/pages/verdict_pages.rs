@@ -1,9 +1,11 @@
-//! The reference pages for models and exit codes, from the checker registry and [`Outcome`].
+//! The reference pages for models, rules and exit codes, from the checker registry, the table of rules and [`Outcome`].
 
 use clap::{Args, Command};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
+use hearsay_engine::internal::RULES;
 use hearsay_node::cli::{CertificatesArgs, KvArgs, NodeArgs, RepairArgs, RingArgs};
-use hearsay_workloads::{DataType, END_CHECKERS, MEMBERSHIP, MODEL_PROGRAM, MaelstromWorkload};
+use hearsay_workloads::internal::end_checkers;
+use hearsay_workloads::{DataType, MEMBERSHIP, MODEL_PROGRAM, MaelstromWorkload};
 
 use super::markdown::{code_list, table};
 
@@ -38,7 +40,7 @@ describes `model-program`. A campaign with a subject may expect
 
 `forbidden-logs` checks the nodes' output if the subject or the campaign has
 [`forbidden_logs`](../guides/custom-faults.md#forbidden-log-lines).",
-        code_list(END_CHECKERS.iter())
+        code_list(end_checkers())
     )
 }
 
@@ -60,7 +62,8 @@ fn workload_rows() -> Vec<[String; 3]> {
         );
         let campaign =
             hearsay_plan::campaign::internal::parse("example.yaml", &yaml).unwrap_or_else(|error| panic!("{error}"));
-        let on_request = campaign.workload.checkers_on_demand().into_iter().filter(|name| !END_CHECKERS.contains(name));
+        let on_request =
+            campaign.workload.checkers_on_demand().into_iter().filter(|name| end_checkers().all(|it| it != *name));
         [label.to_owned(), code_list(campaign.workload.checkers()), code_list(on_request)]
     });
     let data_types = DataType::ALL.iter().filter(|(data, _)| !matches!(data, DataType::Maelstrom(_)));
@@ -72,6 +75,24 @@ fn workload_rows() -> Vec<[String; 3]> {
         .map(|(name, checker)| [name.to_owned(), code_list([checker]), code_list(["availability"])]);
     let command = ["`command`", "`command`", "Any model of the history that the programs write"].map(str::to_owned);
     own_node.chain(subjects).chain(others).chain([command]).chain(maelstrom).collect()
+}
+
+pub(super) fn rules_page() -> String {
+    let rows = RULES.iter().map(|rule| [format!("`{}`", rule.name), rule.effect.words().into(), rule.condition.into()]);
+    format!(
+        "# Rules
+
+A checker gives each model of a run its verdict. After that, only the rules on this page can change a
+verdict or the outcome of the run. They apply in the order of the table, to campaigns and to scenarios.
+A report names each rule that applied, and its JSON lists them under `rules`.
+[Runs, verdicts and reports](verdicts.md) has the details of the conditions.
+
+A rule that withdraws a failure or refuses a pass makes the result `unknown`, unless the table names
+another outcome. `hearsay check --model` applies only the rules about the verdicts of single models.
+
+{}",
+        table(["Rule", "Effect", "Condition"], rows).trim_end()
+    )
 }
 
 pub(super) fn exit_codes_page() -> String {

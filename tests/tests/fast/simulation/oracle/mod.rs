@@ -15,7 +15,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
-use hearsay::engine::internal::judge::build_report;
+use hearsay::engine::internal::{Request, RunRecord, judge};
 use hearsay::plan::campaign;
 use hearsay::plan::internal::{Plan, make_plan};
 use hearsay::sim::internal::simulate;
@@ -182,7 +182,7 @@ fn compare(plan: &Plan, store: &Path, survey: &mut Survey) {
     let mut records = run.records();
     records.versions = ReportedVersions::default();
     let case = run.case.as_ref().map(Result::as_ref);
-    let reduced = build_report(plan, case, Default::default(), run.ran.clone(), &[], &records);
+    let reduced = judge(Some(plan), RunRecord::new(case, &records, run.ran.clone()), Request::default());
 
     let (mut reasons, mut differs) = (String::new(), false);
     for (complete, reduced) in complete.verdicts.iter().zip(&reduced.verdicts) {

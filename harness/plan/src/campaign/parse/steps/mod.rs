@@ -302,7 +302,7 @@ fn entries(node: &Node) -> &[(Key, Node)] {
     if let Value::Map(entries) = &node.value { entries } else { &[] }
 }
 
-fn entry<'a>(node: &'a Node, name: &str) -> Option<&'a Node> {
+pub(super) fn entry<'a>(node: &'a Node, name: &str) -> Option<&'a Node> {
     entries(node).iter().find(|(key, _)| key.name == name).map(|(_, value)| value)
 }
 

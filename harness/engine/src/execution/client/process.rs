@@ -1,0 +1,379 @@
+//! A sequential client as a state machine. It turns planned operations into requests and history
+//! events.
+//!
+//! ```text
+//! idle --next--> Wait | Done | Start(call): busy
+//! busy --complete(result)--> idle, with the completion to record
+//! ```
+//!
+//! *Siblings* are the concurrent values of one key.
+//!
+//! Invariants:
+//! - The client runs one operation at a time, when its [`Schedule`] makes the operation due.
+//! - An operation completes as `fail` only if it can never take effect: the request was not sent,
+//!   or the node rejected it. Every other error completes as `info`.
+
+use std::collections::VecDeque;
+
+use hearsay_checkers::internal::encode_siblings;
+use hearsay_checkers::{Event, EventType, Function, Items};
+use hearsay_core::{ClientRequest, ClientResponse, Key, KeyRange, NodeId, ReadOptions, Value, WriteOptions};
+use hearsay_plan::PlannedOperation;
+use hearsay_support::internal::SortedMap;
+use hearsay_workloads::{Action, DataKind};
+
+use super::collections::{Collections, Content};
+use super::publish::{Received, decode_read, process_name, publish, read_request};
+use super::schedule::{Due, Schedule};
+use super::values::{FOREIGN_VALUE, decode_value, encode_value_of};
+use crate::record::reply_error::ReplyError;
+use crate::schedule::load::{ClientSettings, node_level};
+
+/// The reason why a request has no response.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CallError {
+    /// The request definitely did not reach the node.
+    NotSent(String),
+    /// The request may have reached the node and may still take effect.
+    Unknown(String),
+}
+
+/// A client's next step.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Next<C = Call> {
+    /// Wait until the next operation is due.
+    Wait {
+        /// The due time, in nanoseconds since the start of the run.
+        until: u64,
+    },
+    /// Record the invocation, then send the request.
+    Start(C),
+    /// The client has no operations left.
+    Done,
+}
+
+/// An operation to execute.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Call {
+    /// The event to record before sending the request. The recorder sets its index and time.
+    pub invocation: Event,
+    /// The node that receives the request.
+    pub node: NodeId,
+    /// The request to send.
+    pub request: ClientRequest,
+}
+
+/// A sequential client.
+#[derive(Debug)]
+pub struct ClientProcess {
+    schedule: Schedule,
+    settings: ClientSettings,
+    open: Option<Event>,
+    /// The causal context of the last read of each register, if the cluster returns contexts. The
+    /// next write of the key replaces the values that this context covers.
+    contexts: SortedMap<String, Vec<u8>>,
+    /// The last reads of sets and counters.
+    collections: Collections,
+    version: Option<u64>,
+}
+
+impl ClientProcess {
+    /// Creates the client in `slot`, out of `slots` in the run. `operations` must be sorted by
+    /// time.
+    pub fn new(
+        slot: u64,
+        slots: u64,
+        settings: ClientSettings,
+        operations: VecDeque<PlannedOperation>,
+    ) -> ClientProcess {
+        ClientProcess {
+            schedule: Schedule::new((slot, slots), settings.overdue_skip_ms, operations),
+            settings,
+            open: None,
+            contexts: SortedMap::new(),
+            collections: Collections::default(),
+            version: None,
+        }
+    }
+
+    /// Returns the next step at `now`, in nanoseconds since the start of the run.
+    pub fn next(&mut self, now: u64) -> Next {
+        assert!(self.open.is_none(), "a client starts no second operation while one is open");
+        match self.schedule.next(now) {
+            Due::At(until) => Next::Wait { until },
+            Due::Now(operation) => Next::Start(self.start(operation)),
+            Due::Never => Next::Done,
+        }
+    }
+
+    fn start(&mut self, operation: PlannedOperation) -> Call {
+        let ClientSettings { kind, causal, value_bytes, .. } = self.settings;
+        let step_level = self.schedule.step().and_then(|step| step.level.as_ref()?.parse().ok()).map(node_level);
+        let is_read = matches!(operation.action, Action::Read { .. } | Action::Scan { .. });
+        let read_level = step_level.filter(|_| is_read).unwrap_or(self.settings.read_level);
+        let write_level = step_level.unwrap_or(self.settings.write_level);
+        let ClientSettings { read_primaries, write_primaries, .. } = self.settings;
+        let options = WriteOptions { level: write_level, primaries: write_primaries, durable: None };
+        let bytes = |key: &str| Key(key.as_bytes().to_vec());
+        let get = |key: &str| ClientRequest::Get { key: bytes(key), level: read_level };
+
+        let is_update = matches!(operation.action, Action::Update { .. });
+        let mut items = None;
+        let (f, key, value, request) = match operation.action {
+            Action::Read { key } if kind.is_fully_replicated() => (Function::Read, key, None, read_request(kind)),
+            Action::Add { key, value } if kind.is_fully_replicated() => {
+                let request = publish(kind, &key, value);
+                (Function::Add, key, Some(value), request)
+            }
+            Action::Write { key, value } if kind.is_fully_replicated() => {
+                let request = publish(kind, &key, value);
+                (Function::Write, key, Some(value), request)
+            }
+            Action::Read { key } => {
+                let stored_key = bytes(&key);
+                let request = match read_primaries {
+                    None => ClientRequest::Get { key: stored_key, level: read_level },
+                    primaries => {
+                        let options = ReadOptions { level: read_level, primaries };
+                        ClientRequest::GetWith { key: stored_key, options }
+                    }
+                };
+                (Function::Read, key, None, request)
+            }
+            Action::Write { key, value } => {
+                let (stored_key, written, level) = (bytes(&key), encode_value_of(value, value_bytes), write_level);
+                let request = match self.contexts.remove(&key) {
+                    None if write_primaries.is_some() => {
+                        ClientRequest::PutWith { key: stored_key, value: Some(written), options }
+                    }
+                    None => ClientRequest::Put { key: stored_key, value: written, level },
+                    Some(context) => ClientRequest::write(stored_key, Some(written), options, context),
+                };
+                (Function::Write, key, Some(value), request)
+            }
+            Action::Delete { key } => {
+                let (stored_key, level) = (bytes(&key), write_level);
+                let request = match self.contexts.remove(&key) {
+                    None if write_primaries.is_some() => {
+                        ClientRequest::PutWith { key: stored_key, value: None, options }
+                    }
+                    None => ClientRequest::Delete { key: stored_key, level },
+                    Some(context) => ClientRequest::write(stored_key, None, options, context),
+                };
+                (Function::Delete, key, None, request)
+            }
+            Action::Add { key, value } | Action::Update { key, value } => {
+                let addition = (key.as_str(), value, is_update);
+                let request = self.collections.add((kind, causal), addition, self.schedule.slot(), write_level);
+                (Function::Add, key, Some(value), request)
+            }
+            Action::Remove { key } => match self.collections.remove(&key, write_level) {
+                Some((request, elements)) => {
+                    items = Some(Items::Numbers(elements));
+                    (Function::Remove, key, None, request)
+                }
+                None => {
+                    let request = get(&key);
+                    (Function::Read, key, None, request)
+                }
+            },
+            Action::Scan { key, limit } => {
+                let rows = u32::try_from(limit).unwrap_or(u32::MAX);
+                let range = KeyRange::prefix(key.as_bytes());
+                (Function::Scan, key, Some(limit), ClientRequest::Scan { range, limit: rows, level: read_level })
+            }
+            Action::Call(_) => unreachable!("a valid plan has custom operations only for a subject"),
+        };
+
+        let invocation = Event {
+            index: 0,
+            time: 0,
+            kind: EventType::Invoke,
+            process: self.schedule.process(),
+            f,
+            key,
+            value,
+            items,
+            node: Some(["n", itoa::Buffer::new().format(operation.node.0)].concat()),
+            error: None,
+        };
+        self.open = Some(invocation.clone());
+        Call { invocation, node: operation.node, request }
+    }
+
+    /// Completes the open operation and returns the event to record.
+    pub fn complete(&mut self, result: Result<ClientResponse, CallError>) -> Event {
+        let mut event = self.open.take().expect("only an open operation completes");
+        let is_register = self.settings.kind == DataKind::Register;
+        self.version = match &result {
+            _ if !is_register || self.settings.causal => None,
+            Ok(ClientResponse::Written { stamp } | ClientResponse::Read { stamp: Some(stamp), .. }) => Some(stamp.0),
+            _ => None,
+        };
+        let (kind, value, error) = match (event.f, result) {
+            (Function::Read, Ok(ClientResponse::Siblings { values, context })) if is_register => {
+                self.contexts.insert(event.key.clone(), context);
+                self.decode_register(&values)
+            }
+            (Function::Read, Ok(ClientResponse::Read { value, .. })) if is_register => {
+                self.decode_register(value.as_slice())
+            }
+            (Function::Read, Ok(ClientResponse::Siblings { values, context })) => {
+                self.decode_collection(&mut event, &values, Some(context))
+            }
+            (Function::Read, Ok(ClientResponse::Read { value, .. })) => {
+                self.decode_collection(&mut event, value.as_slice(), None)
+            }
+            (Function::Scan, Ok(ClientResponse::Rows { rows, next })) => {
+                let rows = rows.into_iter().map(|row| (row.key, vec![row.value])).collect();
+                self.decode_scan(&mut event, rows, next.is_some())
+            }
+            (Function::Scan, Ok(ClientResponse::SiblingRows { rows, next })) => {
+                for row in &rows {
+                    self.contexts.insert(String::from_utf8_lossy(&row.key.0).into_owned(), row.context.clone());
+                }
+                let rows = rows.into_iter().map(|row| (row.key, row.values)).collect();
+                self.decode_scan(&mut event, rows, next.is_some())
+            }
+            (f, Ok(ClientResponse::Written { .. })) if !f.is_read() => (EventType::Ok, event.value, None),
+            (_, Ok(ClientResponse::Published { id })) => {
+                event.node = event.node.map(|node| process_name(&node, id.incarnation));
+                (EventType::Ok, event.value, None)
+            }
+            (_, Ok(ClientResponse::OptionSet { .. })) => (EventType::Ok, event.value, None),
+            (Function::Read, Ok(answer @ (ClientResponse::Deliveries { .. } | ClientResponse::Options { .. }))) => {
+                let mut corrupt = None;
+                match decode_read(&event.key, event.node.as_deref().unwrap_or_default(), answer, &mut corrupt) {
+                    Ok(Received::Published(numbers, node)) => {
+                        (event.items, event.node) = (Some(Items::Numbers(numbers)), Some(node));
+                        (EventType::Ok, None, corrupt)
+                    }
+                    Ok(Received::Shared(value)) => (EventType::Ok, value, corrupt),
+                    Err(message) => (EventType::Fail, None, Some(message)),
+                }
+            }
+            (_, Ok(ClientResponse::Failed(error))) => {
+                let kind = if error.kind.is_definite() { EventType::Fail } else { EventType::Info };
+                (kind, event.value, Some(error.message))
+            }
+            (_, Ok(_)) => (EventType::Info, event.value, Some("the node sent a response of the wrong type".to_owned())),
+            (_, Err(CallError::NotSent(reason))) => (EventType::Fail, event.value, Some(reason)),
+            (_, Err(CallError::Unknown(reason))) => (EventType::Info, event.value, Some(reason)),
+        };
+
+        self.schedule.count_result(kind == EventType::Ok);
+        if kind == EventType::Info {
+            self.schedule.retire_process();
+        }
+        if let (EventType::Fail, Function::Add, Some(amount)) = (kind, event.f, event.value) {
+            self.collections.failed(&event.key, amount);
+        }
+
+        event.kind = kind;
+        event.value = value;
+        event.error = error;
+        event
+    }
+
+    /// Decodes a register read. If there are siblings, the result is the largest one, which was
+    /// generated last, and the event's error text lists all of them.
+    fn decode_register(&self, values: &[Value]) -> (EventType, Option<u64>, Option<String>) {
+        let numbers = || values.iter().map(|value| self.number(value));
+        match numbers().try_fold(None, |last, number| number.map(|number| last.max(Some(number)))) {
+            Ok(last) if values.len() > 1 => {
+                let numbers: Vec<u64> = numbers().flatten().collect();
+                (EventType::Ok, last, Some(encode_siblings(&numbers)))
+            }
+            Ok(only) => (EventType::Ok, only, None),
+            Err(corrupt) => (EventType::Ok, Some(FOREIGN_VALUE), Some(corrupt)),
+        }
+    }
+
+    /// Decodes the number in a register's value.
+    fn number(&self, value: &Value) -> Result<u64, String> {
+        let (bytes, min_bytes) = (value.0.len(), self.settings.value_bytes);
+        if bytes < min_bytes {
+            return Err(
+                ReplyError::CorruptReply.encode(format!("{bytes} bytes, and no client wrote less than {min_bytes}"))
+            );
+        }
+        decode_value(value)
+    }
+
+    /// Decodes a read of a set or counter and remembers it for the next write.
+    fn decode_collection(
+        &mut self,
+        event: &mut Event,
+        values: &[Value],
+        context: Option<Vec<u8>>,
+    ) -> (EventType, Option<u64>, Option<String>) {
+        let (content, error) = Content::decode(self.settings.kind, self.settings.causal, values);
+        let value = match self.settings.kind {
+            DataKind::Counter => Some(content.sum()),
+            DataKind::Set | DataKind::Register | DataKind::Broadcast | DataKind::Options => {
+                event.items = Some(Items::Numbers(content.elements()));
+                None
+            }
+        };
+        if error.is_none() {
+            self.collections.record_read(&event.key, content, context);
+        }
+        (EventType::Ok, value, error)
+    }
+
+    /// Decodes the rows of a scan, each a key with its siblings.
+    fn decode_scan(
+        &self,
+        event: &mut Event,
+        rows: Vec<(Key, Vec<Value>)>,
+        more: bool,
+    ) -> (EventType, Option<u64>, Option<String>) {
+        // In a history, fewer rows than the limit mean that no more rows exist. A page that was cut
+        // short for another reason must not be recorded as such a result.
+        if more && event.value.is_some_and(|limit| (rows.len() as u64) < limit) {
+            let cut = format!("the page was cut after {} rows", rows.len());
+            return (EventType::Fail, event.value, Some(cut));
+        }
+        let mut error = None;
+        let row = |(key, values): (Key, Vec<Value>)| {
+            let numbers: Result<Vec<u64>, String> = values.iter().map(|value| self.number(value)).collect();
+            // The largest sibling was generated last and represents the key.
+            let number = numbers.map(|numbers| numbers.into_iter().max()).unwrap_or_else(|corrupt| {
+                error = Some(corrupt);
+                None
+            });
+            (String::from_utf8_lossy(&key.0).into_owned(), number.unwrap_or(FOREIGN_VALUE))
+        };
+        event.items = Some(Items::Rows(rows.into_iter().map(row).collect()));
+        (EventType::Ok, None, error)
+    }
+
+    /// Returns the timestamp of the register value that the last completed operation read or wrote.
+    pub fn version(&self) -> Option<u64> {
+        self.version
+    }
+
+    /// Returns the schedule, which holds the remaining operations.
+    pub fn schedule(&mut self) -> &mut Schedule {
+        &mut self.schedule
+    }
+
+    /// Cancels the open operation. This is valid only before it is recorded or sent.
+    pub fn withdraw(&mut self) {
+        assert!(self.open.take().is_some(), "only an open operation can be withdrawn");
+    }
+
+    /// Returns the number of operations that were skipped because they were overdue.
+    pub fn skipped(&self) -> u64 {
+        self.schedule.skipped()
+    }
+
+    /// Returns the number of operations that have not started yet.
+    pub fn remaining(&self) -> usize {
+        self.schedule.remaining()
+    }
+}
+
+#[cfg(test)]
+#[path = "process_tests.rs"]
+mod tests;

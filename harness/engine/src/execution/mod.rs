@@ -1,0 +1,359 @@
+//! The first stage: executes a plan, from freshly started nodes to the final reads, and decides no verdict.
+//!
+//! ```text
+//! start -> ready -> warm-up -> faults -> recovered -> healed phase -> converged -> final reads
+//! ```
+//!
+//! This is sequential async code that takes all time and I/O from an [`Environment`], which also starts and stops the
+//! nodes. A run that ends early heals its faults, and keeps the record so far.
+
+pub mod client;
+pub(crate) mod deadline;
+pub(crate) mod environment;
+mod final_state;
+mod load_end;
+mod nemesis;
+mod observer;
+mod polled_keys;
+mod preload;
+pub(crate) mod probe;
+
+use std::cell::Cell;
+use std::pin::pin;
+use std::time::Duration;
+
+use futures::future::{Either, LocalBoxFuture, OptionFuture, join, join3, select};
+use hearsay_checkers::{FinalState, Phase};
+use hearsay_core::NodeId;
+use hearsay_faults::{HarnessError, HarnessResult};
+use hearsay_plan::internal::Plan;
+use hearsay_support::internal::NS_PER_MS;
+
+use crate::client::Failover;
+use crate::execution::deadline::Deadline;
+use crate::execution::environment::{Environment, unless_ended};
+use crate::execution::observer::Observer;
+use crate::execution::preload::{FillError, Preloader};
+use crate::execution::probe::ClusterProbe;
+use crate::record::metrics::Sample;
+use crate::record::outcome::{RunOutcome, phases_until};
+use crate::record::problem::ProblemKind;
+use crate::schedule::final_reads::PHASE;
+use crate::schedule::timeline::recovery_limit;
+use load_end::Stage;
+use nemesis::{LIMIT_HELP, Nemesis, ScheduleEnd};
+
+/// The number of nodes sampled at once. Thousands of statuses would not fit in the CPU cache.
+const SAMPLED_AT_ONCE: usize = 256;
+/// The number of samples of a node's counters above which a long run samples less often.
+const SAMPLES_MAX: u64 = 10_800;
+
+const PRELOAD_HELP: &str = "check that the client stores any key and values of `preload.value_bytes`, or lower \
+                            `preload.keys` or `preload.clients`";
+
+/// The reason why a run does not reach its end.
+#[derive(Debug, thiserror::Error)]
+enum Stop {
+    #[error(transparent)]
+    Harness(#[from] HarnessError),
+    /// The message of the environment.
+    #[error("{0}")]
+    SetUp(String),
+    #[error("the cluster was not ready to serve {0}")]
+    NotReady(String),
+    #[error("{0}; {PRELOAD_HELP}")]
+    Preload(FillError),
+    /// The record already has the reason.
+    #[error("the run ended early")]
+    Ended,
+}
+
+/// The reason why the cluster is not in its planned state after the faults.
+#[derive(Debug, thiserror::Error)]
+enum NotRecovered {
+    #[error("all faults were healed, but the cluster had not recovered {0}; {LIMIT_HELP}")]
+    TimedOut(String),
+    #[error("the run ended early, because the next change of the members could have destroyed the last copy of data")]
+    Abandoned,
+    #[error("the run has no final reads, because the scenario did not reach a change of the members")]
+    Incomplete,
+}
+
+/// The parts of a run that all of its activities use.
+#[derive(Clone, Copy)]
+pub(crate) struct Context<'a> {
+    plan: &'a Plan,
+    environment: &'a dyn Environment,
+    probe: &'a ClusterProbe<'a>,
+}
+
+/// A run whose cluster is ready.
+struct Execution<'a> {
+    plan: &'a Plan,
+    environment: &'a dyn Environment,
+    probe: &'a ClusterProbe<'a>,
+    preloader: Option<&'a Preloader<'a>>,
+    /// The time that the cluster needed to start.
+    startup: Duration,
+    stage: Cell<Stage>,
+}
+
+/// Executes a plan. Failures are reported in [`RunOutcome::problems`].
+pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFuture<'a, RunOutcome> {
+    // Without boxing, each crate that awaits the future would compile it again.
+    Box::pin(async move {
+        let mut outcome = RunOutcome::default();
+        let probe = &ClusterProbe::in_environment(plan, environment);
+        let mut preloader = Preloader::new(Context { plan, environment, probe });
+        match execute(Context { plan, environment, probe }, &mut preloader, &mut outcome).await {
+            Ok(()) | Err(Stop::Ended) => {}
+            Err(stop @ Stop::Harness(_)) => outcome.problem(ProblemKind::Harness, stop.to_string()),
+            Err(stop) => outcome.problem(ProblemKind::Cluster, stop.to_string()),
+        }
+        preloader.into_iter().for_each(Preloader::finish);
+        outcome
+    })
+}
+
+/// The entire flow of a run.
+async fn execute<'a>(
+    context: Context<'a>,
+    preloader: &mut Option<Preloader<'a>>,
+    outcome: &mut RunOutcome,
+) -> Result<(), Stop> {
+    let Context { plan, environment, probe } = context;
+    let startup = unless_ended(environment, start(context)).await.ok_or(Stop::Ended)??;
+    fill(context, preloader, startup, outcome).await?;
+    // The cluster has started, so the exit of a node is now a result of the run and not an error of its setup.
+    let plan = unless_ended(environment, environment.calibrate(startup)).await.transpose()?.flatten().unwrap_or(plan);
+    outcome.notes.extend(plan.describe_fit());
+
+    let run =
+        Execution { plan, environment, probe, preloader: preloader.as_ref(), startup, stage: Cell::new(Stage::Faults) };
+    environment.begin_load()?;
+    probe.restart_clock().await;
+    let sampling_error = Cell::new(None);
+    let phases = async {
+        let observer = Observer::new(run.context());
+        let failure = run.load_under_faults(observer.as_ref(), outcome).await?;
+        run.compare_replicas(observer.as_ref(), outcome).await?;
+        // The readers would use nodes that have never joined.
+        if matches!(failure, Some(NotRecovered::Incomplete)) {
+            Err(Stop::Ended)
+        } else {
+            run.final_reads(outcome).await
+        }
+    };
+    let (Either::Left((ended, _)) | Either::Right((ended, _))) =
+        select(pin!(phases), pin!(run.sample_counters(&sampling_error))).await;
+    outcome.unless_failed(sampling_error.take().map_or(Ok(()), Err));
+    ended?;
+
+    // The counters that a campaign limits do not include this idle time.
+    run.confirm_convergence(outcome).await?;
+    unless_ended(environment, OptionFuture::from(run.preloader.map(Preloader::check))).await;
+    Ok(())
+}
+
+/// Waits until all nodes are ready to serve, and returns the time that this took.
+async fn start(Context { environment, probe, .. }: Context<'_>) -> Result<Duration, Stop> {
+    let began = environment.now();
+    environment.set_up().await.map_err(Stop::SetUp)?;
+    probe.wait_until_healthy(environment.ready_within()).await.map_err(Stop::NotReady)?;
+    let startup = Duration::from_nanos(environment.now().saturating_sub(began));
+    environment.prepare_clients().await;
+    Ok(startup)
+}
+
+/// Writes the preloaded keys. A standard campaign continues without them if the subject refuses them.
+async fn fill<'a>(
+    context: Context<'a>,
+    preloader: &mut Option<Preloader<'a>>,
+    startup: Duration,
+    outcome: &mut RunOutcome,
+) -> Result<(), Stop> {
+    let Some(filling) = preloader else { return Ok(()) };
+    match unless_ended(context.environment, filling.fill(recovery_limit(context.plan, startup))).await {
+        None | Some(Ok(())) => {}
+        Some(Err(FillError::Harness(error))) => return Err(error.into()),
+        Some(Err(error)) if context.plan.preload.is_some_and(|it| it.within_ms.is_none()) => {
+            return Err(Stop::Preload(error));
+        }
+        Some(Err(error)) => {
+            outcome.notes.push(format!("the run has no preload, because {error}"));
+            preloader.take().into_iter().for_each(Preloader::finish);
+        }
+    }
+    Ok(())
+}
+
+impl<'a> Execution<'a> {
+    fn context(&self) -> Context<'a> {
+        Context { plan: self.plan, environment: self.environment, probe: self.probe }
+    }
+
+    fn now(&self) -> u64 {
+        self.environment.now()
+    }
+
+    /// Runs the faults and the clients concurrently. Returns the reason if the cluster is not in its planned state.
+    async fn load_under_faults(
+        &self,
+        observer: Option<&Observer<'_>>,
+        outcome: &mut RunOutcome,
+    ) -> Result<Option<NotRecovered>, Stop> {
+        let mut nemesis = Nemesis::new(self.context(), self.preloader, self.startup);
+        let load = join3(self.execute_faults(&mut nemesis), self.environment.clients(), self.time_load());
+        let ((faults, unstarted, load_stopped), polled) = match observer {
+            Some(observer) => observer.during(load).await,
+            None => (load.await, Ok(())),
+        };
+
+        let recovered_at = if let Stage::Recovered(at) = self.stage.get() { Some(at) } else { None };
+        outcome.phases = phases_until(nemesis.warmup_end(), recovered_at, self.now());
+        outcome.notes.extend(self.environment.failover().map(Failover::note));
+        nemesis.record(outcome, load_stopped);
+        // Drivers run until the cluster has recovered, however late that is.
+        let has_programs = self.plan.workload.command().is_some();
+        if !has_programs && self.plan.phases.healed_ms > 0 {
+            outcome.note_late_recovery(recovered_at, load_stopped);
+        }
+
+        // Store the observations so far, in case a later step fails.
+        self.environment.keep_observed(&outcome.observed(self.now()))?;
+        outcome.undone = unstarted?;
+        if self.plan.is_scenario() {
+            // The steps decide when the workload ends.
+            outcome.undone.remaining = 0;
+        }
+        let failure = faults?.err();
+        if let Some(failure) = &failure {
+            outcome.problem(ProblemKind::HealNotProven, failure.to_string());
+            // A check would mistake the outage, or the unfinished repair, for a violation.
+            if has_programs || matches!(failure, NotRecovered::Abandoned) {
+                return Err(Stop::Ended);
+            }
+        }
+        polled?;
+        Ok(failure)
+    }
+
+    /// Waits until the nodes agree, and records their final state.
+    async fn compare_replicas(&self, observer: Option<&Observer<'_>>, outcome: &mut RunOutcome) -> Result<(), Stop> {
+        if let Some(observer) = observer {
+            unless_ended(self.environment, observer.await_agreement()).await.ok_or(Stop::Ended)??;
+        }
+        if self.environment.primitives().nodes_tell() {
+            let final_state = async {
+                let (state, explanation) =
+                    self.await_convergence(&Deadline::of_convergence(self.environment, self.plan)).await;
+                (
+                    FinalState { nodes: self.collect_end_state(state.converged_after.is_some()).await, ..state },
+                    explanation,
+                )
+            };
+            let (state, explanation) = unless_ended(self.environment, final_state).await.ok_or(Stop::Ended)?;
+            self.environment.keep_final_state(&state)?;
+            outcome.final_state = Some(state);
+            outcome.pending = explanation;
+        }
+        Ok(())
+    }
+
+    async fn final_reads(&self, outcome: &mut RunOutcome) -> Result<(), Stop> {
+        self.environment
+            .phase(if self.plan.workload.command().is_some() { "final checks" } else { "final reads" }, None);
+        let from = self.now();
+        let read = unless_ended(self.environment, self.environment.final_reads()).await.transpose()?;
+        outcome.phases.extend(read.map(|()| Phase { name: PHASE.to_owned(), from, to: self.now() }));
+        self.environment.keep_observed(&outcome.observed(self.now()))?;
+        read.ok_or(Stop::Ended)
+    }
+
+    /// Executes the faults and verifies that the cluster recovers. [`Execution::stage`] follows the progress.
+    async fn execute_faults(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<Result<(), NotRecovered>> {
+        let result = self.execute_and_recover(nemesis).await;
+        if !matches!(self.stage.get(), Stage::Recovered(_)) {
+            self.stage.set(Stage::Failed);
+        }
+        result
+    }
+
+    async fn execute_and_recover(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<Result<(), NotRecovered>> {
+        let end = nemesis.run().await?;
+        self.stage.set(if end == ScheduleEnd::Complete { Stage::Recovery } else { Stage::Failed });
+        let follows_clock = !self.plan.is_paced() && !self.plan.is_scenario();
+        let faults_end = if follows_clock { nemesis.faults_end().max(self.now()) } else { self.now() };
+        nemesis.finish(end == ScheduleEnd::Interrupted).await?;
+        match end {
+            ScheduleEnd::Abandoned => return Ok(Err(NotRecovered::Abandoned)),
+            ScheduleEnd::Incomplete => return Ok(Err(NotRecovered::Incomplete)),
+            ScheduleEnd::Complete | ScheduleEnd::Interrupted => {}
+        }
+
+        let recovery = async {
+            self.environment.sleep_until(faults_end).await;
+            // The verifications of single faults may have used a part of the time.
+            let limit = recovery_limit(self.plan, self.startup);
+            let used = Duration::from_nanos(self.now().saturating_sub(faults_end));
+            self.probe.wait_until_healthy(limit.saturating_sub(used).max(limit / 6)).await
+        };
+        match unless_ended(self.environment, recovery).await {
+            None => {}
+            Some(Err(missing)) => return Ok(Err(NotRecovered::TimedOut(missing))),
+            Some(Ok(_)) => {
+                self.environment.cluster_recovered();
+                self.stage.set(Stage::Recovered(self.now()));
+                if !self.plan.is_scenario() {
+                    self.environment.phase("healed", Some(Duration::from_millis(self.plan.phases.healed_ms)));
+                }
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    /// Announces the first phases, changes preloaded keys, and ends the workload. Returns the time of that end.
+    async fn time_load(&self) -> u64 {
+        let phases = self.plan.phases;
+        let announcements = async {
+            if self.plan.is_scenario() {
+                return std::future::pending().await;
+            }
+            self.environment.phase("warm-up", Some(Duration::from_millis(phases.warmup_ms)));
+            self.environment.sleep_until(phases.warmup_ms * NS_PER_MS).await;
+            if phases.faults_ms > 0 {
+                self.environment.phase("faults", Some(Duration::from_millis(phases.faults_ms)));
+            }
+            std::future::pending::<()>().await;
+        };
+        let changes = OptionFuture::from(self.preloader.map(|preloader| preloader.change_keys(self.plan)));
+        unless_ended(self.environment, select(pin!(join(announcements, changes)), pin!(self.await_load_end()))).await;
+
+        self.environment.end_load();
+        self.environment.pace().inspect(|pace| pace.end(self.now()));
+        self.now()
+    }
+
+    /// Periodically samples the counters of all available nodes. A `failure` stops only the sampling.
+    async fn sample_counters<T>(&self, failure: &Cell<Option<HarnessError>>) -> T {
+        if !self.environment.primitives().nodes_tell() {
+            return std::future::pending().await;
+        }
+        let interval =
+            self.environment.sample_interval().max(Duration::from_millis(self.plan.phases.load_ms() / SAMPLES_MAX));
+        loop {
+            let mut time = None;
+            for nodes in self.probe.present().chunks(SAMPLED_AT_ONCE) {
+                let statuses = self.probe.sampled_statuses(nodes.iter().copied()).await;
+                let time = *time.get_or_insert(self.now());
+                let store =
+                    |(node, status): (&NodeId, _)| self.environment.keep_sample(&Sample::of(time, *node, status));
+                if let Err(error) = statuses.iter().try_for_each(store) {
+                    failure.set(Some(error));
+                    return std::future::pending().await;
+                }
+            }
+            self.environment.primitives().sleep(interval).await;
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! Reports the parts of a plan that the faults of a run did not test.
+
+use std::collections::BTreeSet;
+
+use hearsay_faults::Evidence;
+use hearsay_faults::internal::Fault;
+use hearsay_support::internal::{SortedMap, SortedSet};
+
+use super::ledger::Ledger;
+use super::triggers::Triggers;
+use crate::record::outcome::{FaultReport, RunOutcome};
+use crate::record::problem::ProblemKind;
+
+/// The observations about faults that had little or no effect. Numbers are indexes of faults.
+#[derive(Default)]
+pub(super) struct Gaps<'a> {
+    pub(super) has_found_leader: bool,
+    /// The ids of the faults for which no leader was available.
+    pub(super) leader_misses: Vec<&'a str>,
+    /// The link faults, the restores and the disk faults of Hearsay's nodes that had nothing to act on.
+    idle_faults: Vec<usize>,
+    /// For each healed partition, whether it dropped only probes.
+    partitions_probed: Vec<bool>,
+    /// For each name of a fault that affects only some traffic, whether it has met any.
+    met_traffic: SortedMap<String, bool>,
+    /// The kinds of the faults on connections that saw replies but affected none.
+    kinds_with_replies: Vec<&'static str>,
+    /// The faults on connections that saw no reply.
+    pub(super) without_replies: BTreeSet<usize>,
+}
+
+/// Returns whether two faults are of one kind, and affect the same links.
+pub(super) fn are_alike(one: &Fault, other: &Fault) -> bool {
+    one.kind() == other.kind() && have_same_links(one, other)
+}
+
+fn have_same_links(one: &Fault, other: &Fault) -> bool {
+    let links = |fault: &Fault| BTreeSet::from_iter(fault.pairs().into_iter().flat_map(|links| links.pairs).copied());
+    links(one) == links(other)
+}
+
+impl Gaps<'_> {
+    /// Adds the problems and the notes about all gaps.
+    pub(super) fn report(
+        &self,
+        ledger: &Ledger<'_>,
+        triggers: &Triggers<'_>,
+        outcome: &mut RunOutcome,
+        load_ended: u64,
+    ) {
+        self.report_leader_misses(outcome);
+        self.report_probed_links(outcome);
+        self.report_spared_connections(ledger, outcome);
+        report_untested_faults(ledger, triggers, outcome);
+        report_overruns(ledger, outcome, load_ended);
+    }
+
+    /// A fault on idle nodes is not a failed injection. But if no fault of its kind took effect, the run has not
+    /// tested that kind.
+    pub(super) fn skip_idle_faults(&self, ledger: &mut Ledger<'_>) {
+        let effective = ledger.reports.iter().filter(|(_, report)| report.bit);
+        let effective: SortedSet<&str> = effective.map(|(index, _)| ledger.fault(*index).kind()).collect();
+        for index in
+            Vec::from_iter(self.idle_faults.iter().filter(|index| effective.contains(ledger.fault(**index).kind())))
+        {
+            if let Some(report) = ledger.reports.get_mut(index).filter(|report| report.healed) {
+                report.left_out = true;
+                report.bit_evidence = "skipped: its targets were idle for its entire duration".to_owned();
+            }
+        }
+    }
+
+    /// Reports the faults that were meant for the leader and affected a random node instead.
+    fn report_leader_misses(&self, outcome: &mut RunOutcome) {
+        if self.leader_misses.is_empty() {
+            return;
+        }
+        if self.has_found_leader {
+            let faults = self.leader_misses.join(", ");
+            outcome.notes.push(format!("no leader was available for {faults}, so a random node was targeted instead"));
+        } else {
+            let message =
+                "`target: leader` did not take effect: the subject never named a leader; see logs/clients.log";
+            outcome.problem(ProblemKind::FaultDidNotBite, message);
+        }
+    }
+
+    /// Records whether a healed fault had nothing to act on.
+    pub(super) fn record_idleness(
+        &mut self,
+        ledger: &Ledger<'_>,
+        index: usize,
+        injected: &Evidence,
+        healed: &Evidence,
+        report: &mut FaultReport,
+    ) {
+        let fault = ledger.fault(index);
+        let may_be_idle = ledger.plan.abilities().reports_status || fault.is_background();
+        let may_be_idle = (may_be_idle && injected.bit != Some(false)) || fault.backup_age_ms().is_some();
+        let spared_connections =
+            fault.disrupts_connections() && injected.bit != Some(false) && healed.healed == Some(true) && !report.bit;
+        let met_traffic = match fault {
+            Fault::FilteredPartition { .. } => Some(healed.get("probes").is_none()),
+            _ => healed.get("lookups_failed").or(healed.get("packets_too_large")).map(|count| count > 0),
+        };
+        if matches!(fault, Fault::Partition { .. }) {
+            self.partitions_probed.push(healed.get("probes").is_some());
+        }
+
+        if let Some(met_traffic) = met_traffic {
+            *self.met_traffic.entry(report.name.clone()).or_default() |= met_traffic;
+        }
+        // If the servers use only another protocol, a fault on TCP must not pass for a test of them.
+        if spared_connections && healed.get("non_tcp_packets").is_none() {
+            report.left_out = true;
+            if healed.get("replies") > Some(0) {
+                self.kinds_with_replies.push(fault.kind());
+                // Connections that are too short for a drop will remain so.
+                self.without_replies.retain(|other| *other != index || healed.get("connections_dropped").is_none());
+            } else {
+                self.without_replies.insert(index);
+            }
+            report.bit_evidence = match healed.get("connections_dropped") {
+                Some(_) => "skipped: no connection was established".to_owned(),
+                None => format!("skipped: too little traffic ({} replies, none affected)", healed.shown("replies")),
+            };
+        } else if spared_connections || (may_be_idle && !report.bit && healed.met_no_activity()) {
+            self.idle_faults.push(index);
+        }
+    }
+
+    /// Reports the network faults that never met any traffic, in which case the nodes may use another channel.
+    fn report_probed_links(&self, outcome: &mut RunOutcome) {
+        if !self.partitions_probed.is_empty() && !self.partitions_probed.contains(&false) {
+            let note = "weaker evidence: the partitions dropped only probes, because no node used a blocked link";
+            outcome.notes.push(note.to_owned());
+        }
+
+        for (name, _) in self.met_traffic.iter().filter(|(_, met_traffic)| !**met_traffic) {
+            outcome
+                .notes
+                .push(format!("weaker evidence: `{name}` affected only probes, because no node sent such traffic"));
+        }
+    }
+
+    /// Reports the links on which no fault of some kind affected a connection.
+    fn report_spared_connections(&self, ledger: &Ledger<'_>, outcome: &mut RunOutcome) {
+        let healed = ledger
+            .reports
+            .iter()
+            .filter(|(_, report)| report.to.is_some())
+            .map(|(index, report)| (ledger.fault(*index), report));
+        let disruptions = healed.filter(|(fault, _)| fault.disrupts_connections());
+        let effective = Vec::from_iter(disruptions.clone().filter(|(_, report)| report.bit).map(|(fault, _)| fault));
+        let mut idle: Vec<(&Fault, &FaultReport)> = Vec::new();
+        for (fault, report) in disruptions.filter(|(_, report)| report.left_out) {
+            let is_known =
+                effective.iter().chain(idle.iter().map(|(other, _)| other)).any(|other| are_alike(fault, other));
+            idle.extend((!is_known).then_some((fault, report)));
+        }
+
+        // Callers that connect for each request leave nothing to drop. Another fault shows that they use the links.
+        let is_drop = |fault: &Fault| matches!(fault, Fault::ConnectionDrop { .. });
+        let is_short_lived =
+            |fault: &Fault| is_drop(fault) && effective.iter().any(|other| have_same_links(fault, other));
+        let short_lived =
+            Vec::from_iter(idle.extract_if(.., |(fault, _)| is_short_lived(fault)).map(|(_, it)| it.nodes.as_str()));
+        if !short_lived.is_empty() {
+            outcome.notes.push(format!("`connection-drop` found no open connection on {}", short_lived.join("; ")));
+        }
+        for (fault, FaultReport { name, nodes, .. }) in idle {
+            let help = if is_drop(fault) { "" } else { ", or raise `replies` or the load" };
+            let message = format!("`{name}` affected no connection on {nodes}; check `target` and `from`{help}");
+            let saw_replies =
+                self.kinds_with_replies.contains(&fault.kind()) && ledger.reports.values().any(|it| it.bit);
+            match (is_drop(fault) && !short_lived.is_empty())
+                || saw_replies
+                || effective.iter().any(|it| it.kind() == fault.kind())
+            {
+                true => outcome.notes.push(format!("weaker evidence: {message}")),
+                false => outcome.problem(ProblemKind::FaultDidNotBite, message),
+            }
+        }
+    }
+}
+
+/// Reports the skipped faults that leave a part of the campaign untested: every upgrade, and an
+/// unreached fault if no other fault of its kind took effect.
+fn report_untested_faults(ledger: &Ledger<'_>, triggers: &Triggers<'_>, outcome: &mut RunOutcome) {
+    let kind = |index: usize| match ledger.fault(index) {
+        fault @ Fault::Custom { .. } => fault.title(),
+        fault => fault.kind().to_owned(),
+    };
+    let effective = ledger.reports.iter().filter(|(_, report)| report.bit);
+    let mut covered: BTreeSet<String> = effective.map(|(index, _)| kind(*index)).collect();
+
+    for (&index, report) in ledger.reports.iter().filter(|(index, report)| report.left_out && !triggers.has(**index)) {
+        let (obstacle, is_upgrade) =
+            (ledger.obstacles.get(&index), matches!(ledger.fault(index), Fault::Upgrade { .. }));
+        if is_upgrade || (obstacle.is_some() && covered.insert(kind(index))) {
+            let help = obstacle.map(|obstacle| format!("; {}", obstacle.help())).unwrap_or_default();
+            let message =
+                format!("{} ({}) was not tested, because it was {}{help}", report.id, report.name, report.bit_evidence);
+            outcome.problem(ProblemKind::FaultDidNotBite, message);
+        }
+    }
+}
+
+/// Reports the procedures that outlasted the workload, so that part of them ran without load.
+fn report_overruns(ledger: &Ledger<'_>, outcome: &mut RunOutcome, load_ended: u64) {
+    for (_, report) in ledger.reports.iter().filter(|(index, _)| ledger.fault(**index).is_procedure()) {
+        if let Some(overrun) = report.to.and_then(|to| to.checked_sub(load_ended)) {
+            outcome.notes.push(format!(
+                "weaker evidence: {} ({}) ended {:.1} s after the workload; raise its `for` and `phases.faults`",
+                report.id,
+                report.name,
+                overrun as f64 / 1e9
+            ));
+        }
+    }
+}

@@ -1,0 +1,224 @@
+//! Injects and heals single faults, and verifies the recovery from each.
+
+use std::pin::pin;
+
+use futures::StreamExt;
+use futures::future::{Either, select};
+use hearsay_core::NodeId;
+use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, Step};
+
+use super::ring_changes::note_phases;
+use super::waits::LIMIT_HELP;
+use super::{Nemesis, Verification};
+use crate::schedule::non_members::left_before;
+use crate::schedule::roles::NodeRoles;
+use crate::schedule::timeline::FaultStep;
+
+impl Nemesis<'_> {
+    /// Injects or heals a fault while continuing to poll earlier verifications. A verification that
+    /// is not polled could hold a connection that the step needs, which would deadlock the run.
+    /// `upcoming` is the rest of the schedule, including this step.
+    pub(super) async fn take_step(
+        &mut self,
+        step: FaultStep,
+        index: usize,
+        upcoming: &[(u64, FaultStep, usize)],
+    ) -> HarnessResult<()> {
+        let (mut earlier, mut ended) = (std::mem::take(&mut self.verifications), Vec::new());
+        let done = {
+            let mut stepping = pin!(async {
+                let (probe, disrupts) =
+                    (self.probe, step == FaultStep::Inject && self.fault(index).disrupts_connections());
+                let _suspended = if disrupts { Some(probe.suspend_requests().await) } else { None };
+                self.arm_next(upcoming).await?;
+                match step {
+                    FaultStep::Inject => self.inject(index).await,
+                    FaultStep::Heal => self.heal(index).await,
+                }
+            });
+            loop {
+                match select(stepping.as_mut(), earlier.next()).await {
+                    Either::Left((done, _)) => break done,
+                    Either::Right((Some(proof), _)) => ended.push(proof),
+                    Either::Right((None, _)) => break stepping.await,
+                }
+            }
+        };
+        let begun = std::mem::replace(&mut self.verifications, earlier);
+        self.verifications.extend(begun);
+        ended.into_iter().for_each(|proof| self.record_verification(proof));
+        done
+    }
+
+    async fn inject(&mut self, index: usize) -> HarnessResult<()> {
+        let planned = &self.plan.faults[index];
+        let is_triggered = self.triggers.has(index);
+        if !is_triggered {
+            self.aim_at_leader(index).await;
+        } else if !self.await_trigger(index).await? {
+            return Ok(());
+        }
+
+        let (id, fault) = (&planned.id, &self.fault(index).clone());
+        let mut report = self.ledger.new_report(index);
+
+        let only_target = self.probe.non_members.borrow().only_target_of(fault);
+        if let Some(node) = only_target.filter(|node| !self.environment.runs(*node)) {
+            return self.ledger.skip(index, format!("skipped: {}", left_before(node)), None);
+        }
+
+        // A node whose disk is held may not respond.
+        if fault.restarts() && !is_triggered {
+            let statuses = self.probe.brief_statuses(ActiveFaults::combined([fault]).absent).await;
+            let known = statuses.into_iter().filter_map(|(node, status)| Some((node, status.ok()?.incarnation)));
+            self.ledger.incarnations_before.insert(index, known.collect());
+        }
+
+        let is_calm = self.ledger.injected.is_empty() && self.verifications.is_empty() && self.limit() > 0;
+        self.preloader.filter(|_| is_calm).inspect(|preloader| preloader.note_calm(self.waits.verified));
+        let interrupts_transfer = self.has_running_transfer(is_triggered).await;
+        let nodes = NodeRoles::of(self.plan).label(&report.nodes);
+        self.environment.fault_begins(id, &format!("{} {nodes}", report.name));
+        let began = self.environment.now();
+        let evidence = self.probe.injector.inject_fault(self.environment.primitives(), id, fault).await?;
+        if let Some(reason) = evidence.left_out.clone() {
+            self.environment.fault_ends(id);
+            return self.ledger.skip(index, format!("skipped, so the evidence is weaker: {reason}"), Some(&evidence));
+        }
+        if let Some(node) = only_target.filter(|_| evidence.bit == Some(false)) {
+            self.probe.injector.forget(id);
+            self.environment.fault_ends(id);
+            return self.ledger.skip(index, format!("skipped: {}", left_before(node)), None);
+        }
+
+        self.probe.record_injection(fault, &evidence);
+        self.preloader.filter(|_| interrupts_transfer).inspect(|preloader| preloader.note_fault_during_transfer(id));
+        self.note_transfers(index, false);
+        self.update_failover();
+        self.backups.note_injection(fault);
+        self.environment.facts().targets.insert(id.clone(), fault.aimed_nodes());
+
+        report.from = Some(if fault.acts_during_injection() { began } else { self.environment.now() });
+        report.bit_evidence = fault.effect_summary(&evidence, None);
+        report.bit = evidence.bit.unwrap_or(false);
+        self.ledger.log_step(&report, "inject", Some(&evidence), None)?;
+        self.ledger.injected.insert(index, evidence);
+        self.ledger.reports.insert(index, report);
+        Ok(())
+    }
+
+    fn update_failover(&self) {
+        if let Some(failover) = self.environment.failover() {
+            failover.update(self.environment.now(), &self.probe.active());
+        }
+    }
+
+    /// Moves a single-node fault to the leader if the plan asks for that, and returns the leader.
+    pub(super) async fn aim_at_leader(&mut self, index: usize) -> Option<NodeId> {
+        let planned = &self.plan.faults[index];
+        let node = self.fault(index).only_node().filter(|_| self.ledger.follows_leader(index))?;
+        let leader = self.environment.primitives().leader().await;
+        self.gaps.has_found_leader |= leader.is_some();
+        self.triggers.leader = leader;
+
+        // Another fault may already have taken the leader out of service.
+        let Some(leader) = leader.filter(|leader| *leader == node || !self.probe.active().absent.contains(leader))
+        else {
+            self.gaps.leader_misses.push(&planned.id);
+            return None;
+        };
+        self.exchange(index, node, leader);
+        Some(leader)
+    }
+
+    async fn heal(&mut self, index: usize) -> HarnessResult<()> {
+        let Some(injected) = self.ledger.injected.remove(&index) else { return Ok(()) };
+        let (id, fault) = (&self.plan.faults[index].id, &self.fault(index).clone());
+        let mut evidence = self.probe.injector.heal(self.environment.primitives(), id).await?;
+        self.write_waits.healed = self.now();
+        self.note_transfers(index, true);
+        let took_effect = evidence.bit;
+        if fault.changes_ring() && !self.environment.primitives().nodes_tell() {
+            evidence.sentences.insert(0, injected.sentences.join(" "));
+        } else if let Some(change) = fault.ring_change() {
+            let known = self.note_phases_promptly(change, &mut evidence).await;
+            evidence.bit = evidence.bit.map(|bit| bit && known);
+        }
+
+        // Other faults can delay a ring change past its planned end, before any node knows of it.
+        let unobserved_change =
+            fault.ring_change().filter(|_| took_effect == Some(true) && evidence.bit == Some(false));
+        self.environment.fault_ends(id);
+
+        let mut report = self.ledger.reports.remove(&index).expect("an injected fault has a report");
+        report.to = Some(self.environment.now());
+        report.bit = evidence.bit.unwrap_or(false);
+        report.bit_evidence = fault.effect_summary(&injected, Some(&evidence));
+        report.heal_evidence = fault.heal_summary(&evidence);
+
+        self.update_failover();
+        self.gaps.record_idleness(&self.ledger, index, &injected, &evidence, &mut report);
+        self.ledger.log_step(&report, "heal", Some(&evidence), None)?;
+
+        if evidence.healed == Some(true) {
+            let restarted_from = self.ledger.incarnations_before.remove(&index).unwrap_or_default();
+            let mut required = Requirements { restarted_from, ..Requirements::default() };
+            fault.require(&mut required);
+            self.expect_return(index, &required);
+            let (probe, within) = (self.probe, self.waits.limit);
+            let id = id.as_str();
+            self.verifications.push(Box::pin(async move {
+                let proof = probe.prove_between_faults(&required, within).await;
+                let mut late = Evidence::new(id, Step::Heal);
+                if let Some(change) = unobserved_change {
+                    late.bit = Some(note_phases(probe, change, &mut late).await);
+                }
+                (index, proof, Some(late).filter(|late| late.bit == Some(true)))
+            }));
+        }
+
+        self.ledger.reports.insert(index, report);
+        Ok(())
+    }
+
+    /// Waits until `due` and records the verifications that complete in the meantime.
+    pub(super) async fn record_verifications_until(&mut self, due: u64) {
+        let primitives = self.environment.primitives();
+        let mut due = primitives.sleep_until(due);
+        while !self.verifications.is_empty() {
+            match select(due.as_mut(), pin!(self.record_next_verification())).await {
+                Either::Left(_) => return,
+                Either::Right(_) => {}
+            }
+        }
+        due.await;
+    }
+
+    /// Waits for the next verification and records it. Returns false if none is in progress.
+    pub(super) async fn record_next_verification(&mut self) -> bool {
+        let Some(proof) = self.verifications.next().await else { return false };
+        self.record_verification(proof);
+        true
+    }
+
+    fn record_verification(&mut self, (index, proof, late): Verification) {
+        let mut report = self.ledger.reports.remove(&index).expect("a verified fault was injected");
+        self.waits.record_verification(index, proof.is_ok(), self.now());
+        let (step, text) = match proof {
+            Ok(took) => {
+                report.healed = true;
+                ("proven", format!("recovered {:.1} s later", took.as_secs_f64()))
+            }
+            Err(missing) => ("not-proven", format!("recovery not verified {missing}; {LIMIT_HELP}")),
+        };
+        report.heal_evidence = format!("{}; {text}", report.heal_evidence);
+        if let Some(late) = &late {
+            (report.bit, report.bit_evidence) = (true, self.fault(index).effect_summary(late, None));
+        }
+        if let Err(error) = self.ledger.log_step(&report, step, late.as_ref(), Some(&text)) {
+            // The report keeps the result. An unwritable store ends the run when the history fails.
+            report.heal_evidence = format!("{} ({error})", report.heal_evidence);
+        }
+        self.ledger.reports.insert(index, report);
+    }
+}

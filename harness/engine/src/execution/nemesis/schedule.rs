@@ -1,0 +1,159 @@
+//! Takes the steps of the faults at their planned times.
+
+use hearsay_faults::HarnessResult;
+use hearsay_faults::internal::Fault;
+use hearsay_support::internal::NS_PER_MS;
+use hearsay_workloads::stream;
+use rand::Rng;
+
+use super::ledger::Obstacle;
+use super::waits::TOLERANCE_MAX;
+use super::{Nemesis, ScheduleEnd};
+use crate::execution::client::pace::Pace;
+use crate::execution::environment::unless_ended;
+use crate::schedule::timeline::{FaultStep, timeline};
+
+impl Nemesis<'_> {
+    /// Takes all steps in order.
+    pub(super) async fn follow_schedule(&mut self) -> HarnessResult<ScheduleEnd> {
+        let (environment, steps) = (self.environment, timeline(&self.plan.faults));
+        if let Some(first_write_ms) = self.first_write_ms()
+            && (!self.make_backups(first_write_ms).await?
+                || unless_ended(environment, self.await_first_write(first_write_ms)).await.is_none())
+        {
+            return Ok(ScheduleEnd::Interrupted);
+        }
+
+        for (position, &(at_ms, step, index)) in steps.iter().enumerate() {
+            let upcoming = &steps[position..];
+            if !self.make_backups(at_ms).await? {
+                return Ok(ScheduleEnd::Interrupted);
+            }
+            if step == FaultStep::Inject && self.is_too_late(index) {
+                self.disarm();
+                self.ledger.skip_for(index, Obstacle::Late)?;
+            }
+            if self.ledger.obstacles.contains_key(&index) {
+                continue;
+            }
+
+            if unless_ended(environment, self.record_verifications_until(self.due(upcoming[0]))).await.is_none() {
+                return Ok(ScheduleEnd::Interrupted);
+            }
+            let gap_ms = steps[..position].last().map_or(0, |(previous_ms, ..)| at_ms - previous_ms);
+            match step {
+                FaultStep::Inject => self.await_writes(index, gap_ms).await,
+                FaultStep::Heal => self.hold_partition(index).await,
+            }
+            let safety = if step == FaultStep::Inject { self.await_copies(upcoming).await? } else { Ok(()) };
+            if step == FaultStep::Inject && safety.is_ok() {
+                self.await_transfers(index).await;
+                self.await_second_copies(index, gap_ms).await;
+            }
+            if unless_ended(environment, std::future::ready(())).await.is_none() {
+                return Ok(ScheduleEnd::Interrupted);
+            }
+            if let Err(obstacle) = safety {
+                // The clients follow the planned members, so the run cannot go on without a change of them.
+                if self.fault(index).changes_ring() {
+                    self.skip_all(upcoming, &obstacle)?;
+                    return Ok(ScheduleEnd::Abandoned);
+                }
+                self.ledger.skip_for(index, obstacle)?;
+                continue;
+            }
+
+            if !self.take_planned_step(upcoming).await? {
+                self.skip_all(&upcoming[1..], &Obstacle::NoProgress)?;
+                break;
+            }
+            // A trigger aims at the recovery, and a paced plan has its own waits.
+            let next_ms = upcoming.get(1).map_or(self.plan.phases.load_ms(), |(next_ms, ..)| *next_ms);
+            let gap_ms = next_ms.saturating_sub(at_ms);
+            let aims_at_transfer = upcoming.len() > 1 && self.aims_at_transfer(gap_ms);
+            let is_aimed = if step == FaultStep::Heal { aims_at_transfer } else { self.triggers.has(index) };
+            if !self.triggers.is_armed() && !self.plan.is_paced() && !is_aimed {
+                self.await_service(gap_ms).await;
+            }
+        }
+        self.repeat_idle_faults().await?;
+        self.await_last_writes().await;
+        Ok(ScheduleEnd::Complete)
+    }
+
+    /// Takes the first of the `upcoming` steps, and delays the others if it was slow. Returns `false` if
+    /// the cluster then makes no progress.
+    async fn take_planned_step(&mut self, upcoming: &[(u64, FaultStep, usize)]) -> HarnessResult<bool> {
+        let (environment, (_, step, index)) = (self.environment, upcoming[0]);
+        // The workload must continue while the heal waits for the names.
+        if let (FaultStep::Heal, &Fault::AddressChange { dns_delay_ms, .. }) = (step, self.fault(index)) {
+            self.extend_to(self.waits.extension + dns_delay_ms * NS_PER_MS);
+        }
+        self.take_step(step, index, upcoming).await?;
+        if step == FaultStep::Inject {
+            self.disarm();
+        }
+        if self.triggers.exist && unless_ended(environment, self.await_progress(step, index)).await == Some(false) {
+            return Ok(false);
+        }
+
+        let mut took = self.now().saturating_sub(self.due(upcoming[0]));
+        if step == FaultStep::Inject && self.fault(index).is_procedure() {
+            // A procedure is over once it is injected. It is late only by what exceeds its reserved time.
+            self.take_step(FaultStep::Heal, index, &[]).await?;
+            took = took.saturating_sub(self.plan.faults[index].duration_ms * NS_PER_MS);
+        }
+        let has_used_up_fault = step == FaultStep::Inject && took > self.plan.faults[index].duration_ms * NS_PER_MS;
+        if self.triggers.exist {
+            self.waits.trigger_delay += took;
+        } else if (has_used_up_fault || !environment.primitives().nodes_tell()) && took > TOLERANCE_MAX {
+            // A system may take seconds to stop or to remove a member. Its fault would otherwise be healed
+            // right after the injection.
+            self.extend_to(self.waits.extension + took);
+        }
+        Ok(true)
+    }
+
+    /// Returns the nanoseconds by which the schedule is late.
+    pub(super) fn delay(&self) -> u64 {
+        self.waits.extension + self.waits.trigger_delay
+    }
+
+    fn due(&self, (at_ms, step, index): (u64, FaultStep, usize)) -> u64 {
+        at_ms * NS_PER_MS + self.offset_ns(step, index) + self.delay()
+    }
+
+    /// Returns the time by which every fault must end, in nanoseconds.
+    pub(crate) fn faults_end(&self) -> u64 {
+        if self.plan.is_scenario() {
+            return u64::MAX;
+        }
+        self.plan.phases.faults_until_ms() * NS_PER_MS + self.environment.pace().map_or(0, Pace::extension)
+    }
+
+    /// Returns whether a fault no longer fits in the fault phase. A change of the members is never skipped.
+    fn is_too_late(&self, index: usize) -> bool {
+        let extension = self.environment.pace().map_or(0, Pace::extension);
+        let end = self.plan.faults[index].until_ms() * NS_PER_MS + self.delay();
+        self.delay() > extension && end > self.faults_end() && !self.fault(index).changes_ring()
+    }
+
+    fn skip_all(&mut self, steps: &[(u64, FaultStep, usize)], obstacle: &Obstacle) -> HarnessResult<()> {
+        let mut injections = steps.iter().filter(|(_, step, _)| *step == FaultStep::Inject);
+        injections.try_for_each(|(.., index)| self.ledger.skip_for(*index, obstacle.clone()))
+    }
+
+    /// Returns a step's random offset within its millisecond, in nanoseconds.
+    ///
+    /// Operations start on whole milliseconds, so without an offset faults would always interrupt
+    /// them at the same points. The offset is derived from the fault's id, so that it stays the
+    /// same when another fault is removed from the plan.
+    fn offset_ns(&self, step: FaultStep, index: usize) -> u64 {
+        let name =
+            self.plan.faults[index].id.bytes().fold(0_u64, |name, byte| name << 8 ^ name >> 56 ^ u64::from(byte));
+        match step {
+            FaultStep::Inject => stream(self.plan.seed, "fault-moment", name).next_u64() % NS_PER_MS,
+            FaultStep::Heal => 0,
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! Compares the data of the nodes for the step `wait: converged`.
+
+use futures::future::join_all;
+use hearsay_checkers::gossip::Item;
+use hearsay_core::NodeId;
+use hearsay_plan::internal::steps::{IntendedOutcome, Operation, is_read};
+use hearsay_plan::internal::{Plan, topology_at};
+use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
+
+use crate::execution::Context;
+use crate::execution::client::steps::{Copies, NO_VALUE};
+use crate::execution::deadline::{Deadline, Pauses};
+use crate::execution::observer::view_of_own_node;
+use crate::execution::probe::convergence::{format_entry, undelivered_hints};
+use crate::record::observation::Reply;
+use crate::record::seconds;
+use crate::schedule::load::keys_of;
+use crate::schedule::polls::Topic;
+use crate::schedule::{list, tombstones_collected};
+
+/// The time for which a subject's nodes may all lack an acknowledged change, before the change counts as lost.
+const VISIBLE_WITHIN: u64 = 5_000 * NS_PER_MS;
+
+/// The changes of the steps so far.
+#[derive(Default)]
+pub(super) struct Agreement {
+    /// The keys that a step has changed since the latest agreement.
+    changed: SortedSet<String>,
+    /// The values of that agreement.
+    values: Copies,
+}
+
+impl Agreement {
+    /// Notes the keys that an operation changes.
+    pub(super) fn expect_change(&mut self, plan: &Plan, operation: &Operation) {
+        for key in plan.workload.keys(&operation.action).filter(|_| !is_read(&operation.verb, &operation.action)) {
+            self.changed.extend((operation.outcome == IntendedOutcome::Ok).then(|| key.to_owned()));
+        }
+    }
+
+    /// Waits for at most `limit` nanoseconds until two polls in a row find the same data on all of `nodes`. Both
+    /// results are a description.
+    pub(super) async fn await_next(
+        &mut self,
+        context @ Context { plan, environment, probe }: Context<'_>,
+        nodes: &[NodeId],
+        planned_ms: u64,
+        limit: u64,
+    ) -> Result<String, String> {
+        let present = || Vec::from_iter(probe.present().into_iter().filter(|node| plan.serves_clients(*node)));
+        let nodes = if nodes.is_empty() { present() } else { nodes.to_vec() };
+        if nodes.len() < plan.cluster.members.len().min(2) && Topic::from_plan(plan) != Some(Topic::Views) {
+            return Err("fewer than two nodes could be compared".to_owned());
+        }
+        let is_unscanned = !plan.abilities().lists_entries;
+        let deadline = Deadline::after(environment, limit);
+        let mut previous = None;
+        let round = async |is_late| {
+            let waited = deadline.elapsed();
+            let values = poll(context, &nodes, planned_ms).await.and_then(|copies| common_values(&nodes, copies));
+            let is_confirmed = values.as_ref().is_ok_and(|values| {
+                let is_old = |key: &String| value_in(values, key) == value_in(&self.values, key);
+                let may_be_early = is_unscanned && waited < VISIBLE_WITHIN && self.changed.iter().any(is_old);
+                previous.as_ref() == Some(values) && !may_be_early
+            });
+            previous = values.as_ref().ok().cloned();
+            (is_late || is_confirmed)
+                .then(|| values.map_err(|difference| format!("after {}, {difference}", seconds(waited))))
+        };
+        self.values = deadline.poll(Pauses::Every(environment.look_interval()), round).await?;
+        self.changed = SortedSet::new();
+
+        let is_indirect = is_unscanned && !plan.has_local_reads() && Topic::from_plan(plan).is_none();
+        Ok(format!("{}{} agreed", if is_indirect { "reads through " } else { "" }, list(nodes.iter())))
+    }
+}
+
+/// Returns the data of each node.
+async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result<Vec<Copies>, String> {
+    let Context { plan, environment, .. } = context;
+    // The keys of a running workload never rest.
+    let pace = environment.pace().filter(|_| plan.runs_workload());
+    let only_steps = pace.is_some_and(|pace| !pace.is_held());
+    let operations = plan.steps.iter().filter_map(|step| step.operation()).filter(|it| it.verb != "scan");
+    let step_keys: SortedSet<&str> = operations.flat_map(|it| plan.workload.keys(&it.action)).collect();
+    if let Some(topic @ (Topic::Views | Topic::Deliveries)) = Topic::from_plan(plan) {
+        return join_all(nodes.iter().map(|node| items(context, topic, *node, nodes))).await.into_iter().collect();
+    }
+    if environment.primitives().nodes_tell() {
+        let mut copies = scan(context, nodes, planned_ms).await?;
+        copies.iter_mut().for_each(|copies| copies.retain(|key, _| !only_steps || step_keys.contains(&key.as_str())));
+        return Ok(copies);
+    }
+
+    let of_workload = pace.filter(|it| !only_steps && it.successes() > 0).map(|it| keys_of(&it.executed(plan)));
+    let keys: SortedSet<&str> = step_keys.into_iter().chain(of_workload.iter().flatten().map(String::as_str)).collect();
+    let keys = &Vec::from_iter(keys);
+    let read = |node: NodeId| async move {
+        environment.read_copies(node, keys).await.map_err(|reason| format!("{node} could not be read: {reason}"))
+    };
+    join_all(nodes.iter().copied().map(read)).await.into_iter().collect()
+}
+
+fn value_in<'a>(values: &'a Copies, key: &String) -> &'a str {
+    values.get(key).map_or(NO_VALUE, String::as_str)
+}
+
+/// Returns the value of each key, or describes the first difference.
+fn common_values(nodes: &[NodeId], copies: Vec<Copies>) -> Result<Copies, String> {
+    let mut first: SortedMap<String, (NodeId, String)> = SortedMap::new();
+    for (node, copies) in nodes.iter().zip(copies) {
+        for (key, value) in copies {
+            match first.get(&key) {
+                Some((other, expected)) if *expected != value => {
+                    return Err(format!("{other} had {expected} and {node} had {value} for {key}"));
+                }
+                Some(_) => {}
+                None => drop(first.insert(key, (*node, value))),
+            }
+        }
+    }
+    Ok(first.into_iter().map(|(key, (_, value))| (key, value)).collect())
+}
+
+/// Returns the messages that a node has delivered. A view is returned only if it has exactly the given `nodes`.
+async fn items(context: Context<'_>, topic: Topic, node: NodeId, nodes: &[NodeId]) -> Result<Copies, String> {
+    let Context { plan, environment, .. } = context;
+    let timeout = std::time::Duration::from_millis(plan.workload.client_timeout_ms());
+    let items = match environment.primitives().nodes_tell() {
+        true => view_of_own_node(plan, environment.primitives(), node).await,
+        false => match environment.inspect(node, topic, &[], timeout).await {
+            Reply::Items(items) => Ok(items),
+            Reply::Silent(reason) | Reply::Invalid(reason) => Err(reason),
+        },
+    };
+    let items = items.map_err(|reason| format!("{node} could not be read: {reason}"))?;
+    let number = |item: Item| if let Item::Number(number) = item { Some(number) } else { None };
+    let mut numbers: SortedSet<u64> = items.into_iter().filter_map(number).collect();
+    if topic == Topic::Views {
+        numbers.insert(node.0.into());
+        if numbers != nodes.iter().map(|node| u64::from(node.0)).collect() {
+            let view = Vec::from_iter(numbers.iter().map(|number| format!("n{number}"))).join(", ");
+            return Err(format!("the view of {node} was {view}"));
+        }
+    }
+    Ok([("the messages".to_owned(), format!("{:?}", Vec::from_iter(numbers)))].into_iter().collect())
+}
+
+/// Returns the data of Hearsay's own nodes. Each node has an entry for every key of which it is a replica.
+async fn scan(
+    Context { plan, environment, probe }: Context<'_>,
+    nodes: &[NodeId],
+    planned_ms: u64,
+) -> Result<Vec<Copies>, String> {
+    let kind = plan.workload.kind();
+    let is_whole = probe.injector.in_force().is_empty() && nodes.len() == probe.members().len();
+    if is_whole && plan.cluster.stores_hints() {
+        let hints = undelivered_hints(&probe.statuses(nodes.iter().copied()).await);
+        hints.first().map_or(Ok(()), |sentence| Err(sentence.trim_end_matches('.').to_owned()))?;
+    }
+
+    let is_collected = tombstones_collected(plan, environment.now());
+    let mut by_key: SortedMap<_, SortedMap<NodeId, String>> = SortedMap::new();
+    for (node, entries) in probe.scans(nodes.iter().copied(), kind).await {
+        let entries = entries.map_err(|reason| format!("{node} could not be read: {reason}"))?;
+        for entry in entries.into_iter().filter(|entry| !is_collected || entry.value.is_some()) {
+            let text = format_entry(&entry);
+            by_key.entry(entry.key).or_default().insert(node, text);
+        }
+    }
+
+    let topology = topology_at(plan, planned_ms);
+    let copies_of = |node: &NodeId| {
+        let stored =
+            by_key.iter().filter(|(key, _)| kind.is_fully_replicated() || topology.natural().is_replica(*node, key));
+        let text =
+            |copies: &SortedMap<NodeId, String>| copies.get(node).cloned().unwrap_or_else(|| NO_VALUE.to_owned());
+        stored.map(|(key, copies)| (key.0.escape_ascii().to_string(), text(copies))).collect()
+    };
+    Ok(nodes.iter().map(copies_of).collect())
+}

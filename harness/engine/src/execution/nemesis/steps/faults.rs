@@ -1,0 +1,139 @@
+//! The steps that inject and heal faults.
+
+use hearsay_faults::HarnessResult;
+use hearsay_plan::internal::steps::{NodeChoice, Step, Task, conflict, ends_at_once};
+use hearsay_plan::internal::{Plan, PlannedFault};
+use hearsay_support::internal::{NS_PER_MS, SortedMap};
+
+use super::{Effect, nodes};
+use crate::execution::nemesis::Nemesis;
+use crate::facts::{StepReport, StepStatus};
+use crate::record::outcome::FaultReport;
+use crate::schedule::timeline::FaultStep;
+
+/// The longest wait for a recovery while other faults are active, which may prevent it.
+const OVERLAPPED_RECOVERY: u64 = 10_000 * NS_PER_MS;
+/// The gap that makes the nemesis wait until a healed node serves.
+const SERVICE_GAP_MS: u64 = 1_000;
+
+impl Nemesis<'_> {
+    pub(super) fn index_of(&self, id: &str) -> usize {
+        self.plan.faults.iter().position(|planned| planned.id == id).expect("a valid step names a fault of its plan")
+    }
+
+    /// Arms the trigger of a fault if no step from `position` up to that fault waits. The trigger then sees all
+    /// events of those steps. The inner error is the reason why the fault has no target.
+    pub(super) async fn arm_coming_trigger(&mut self, position: usize) -> HarnessResult<Result<(), String>> {
+        let is_injection = |step: &Step| matches!(step.task, Task::Inject { .. });
+        let next = self.plan.steps[position..].iter().find(|step| step.waits || is_injection(step));
+        let Some(step @ Step { task: Task::Inject { fault, target }, .. }) = next else { return Ok(Ok(())) };
+        let index = self.index_of(fault);
+        if !self.triggers.has(index) || self.triggers.is_armed() {
+            return Ok(Ok(()));
+        }
+        if let Err(reason) = self.aim(step, index, target.as_ref()).await {
+            return Ok(Err(reason));
+        }
+        self.arm_next(&[(self.plan.faults[index].at_ms, FaultStep::Inject, index)]).await.map(Ok)
+    }
+
+    /// Moves a fault to the node that has the chosen part now.
+    async fn aim(&mut self, step: &Step, index: usize, target: Option<&NodeChoice>) -> Result<(), String> {
+        let Some(choice) = target.map(|choice| self.with_known_target(choice)) else { return Ok(()) };
+        let found = nodes::find(&choice, self.context(), self.limit_of(step));
+        let node = self.wait_for(self.begin_wait(0), found).await.ok_or("the run ended")??;
+        if let Some(&planned) = self.fault(index).aimed_nodes().first() {
+            self.exchange(index, planned, node);
+        }
+        Ok(())
+    }
+
+    pub(super) async fn inject_step(
+        &mut self,
+        step: &Step,
+        id: &str,
+        target: Option<&NodeChoice>,
+    ) -> HarnessResult<Effect> {
+        let index = self.index_of(id);
+        if !self.triggers.has(index)
+            && let Err(reason) = self.aim(step, index, target).await
+        {
+            return Ok(Effect::Missed(reason));
+        }
+        let aimed =
+            |index: usize| PlannedFault::new(self.plan.faults[index].id.clone(), 0, 0, self.fault(index).clone());
+        if let Some(reason) = self.ledger.injected.keys().find_map(|other| conflict(&aimed(*other), &aimed(index))) {
+            return Ok(Effect::Missed(reason));
+        }
+
+        self.take_step(FaultStep::Inject, index, &[]).await?;
+        self.disarm();
+        let Some(report) = self.ledger.reports.get(&index) else { return Ok(Effect::Open) };
+        if report.left_out || self.ledger.injected.get(&index).is_some_and(|evidence| evidence.bit == Some(false)) {
+            return Ok(Effect::Missed(without_effect(report)));
+        }
+        let description = format!("{id} on {}", report.nodes);
+        if !ends_at_once(self.fault(index), self.plan.subject.as_ref()) {
+            return Ok(Effect::Done(description));
+        }
+        Ok(match self.heal_faults(step, &[index]).await? {
+            Effect::Done(_) => Effect::Done(description),
+            other => other,
+        })
+    }
+
+    pub(super) async fn heal_step(&mut self, step: &Step, ids: &[String]) -> HarnessResult<Effect> {
+        self.heal_faults(step, &Vec::from_iter(ids.iter().map(|id| self.index_of(id)))).await
+    }
+
+    async fn heal_faults(&mut self, step: &Step, indexes: &[usize]) -> HarnessResult<Effect> {
+        for &index in indexes {
+            self.take_step(FaultStep::Heal, index, &[]).await?;
+        }
+        let description = Vec::from_iter(indexes.iter().map(|index| self.plan.faults[*index].id.as_str())).join(", ");
+        if !step.waits {
+            return Ok(Effect::Done(description));
+        }
+
+        let is_verified = |nemesis: &Self| nemesis.verifications.is_empty();
+        if !self.ledger.obstructing().is_empty() {
+            if self.environment.primitives().nodes_tell() {
+                self.wait_until(self.begin_wait(0), OVERLAPPED_RECOVERY, is_verified).await;
+            } else {
+                self.await_service(SERVICE_GAP_MS).await;
+            }
+            return Ok(Effect::Done(description));
+        }
+
+        // Each verification has its own limit.
+        self.wait_until(self.begin_wait(0), u64::from(u32::MAX) * NS_PER_MS, is_verified).await;
+        let unhealed = indexes.iter().filter_map(|index| self.ledger.reports.get(index)).find(|report| !report.healed);
+        Ok(unhealed.map_or(Effect::Done(description), |report| {
+            Effect::Missed(format!("{}: {}", report.id, report.heal_evidence.trim_end_matches('.')))
+        }))
+    }
+
+    pub(super) async fn heal_remaining_faults(&mut self) -> HarnessResult<()> {
+        for index in Vec::from_iter(self.ledger.injected.keys().copied()) {
+            self.take_step(FaultStep::Heal, index, &[]).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Marks the injections whose faults turned out to have no effect. For most faults, that is known only after the heal.
+pub(crate) fn add_fault_effects(steps: &mut [StepReport], plan: &Plan, faults: &[FaultReport]) {
+    let ineffective = faults.iter().filter(|fault| fault.left_out || !fault.bit);
+    let ineffective: SortedMap<&String, &FaultReport> = ineffective.map(|fault| (&fault.id, fault)).collect();
+    for (step, report) in plan.steps.iter().zip(steps).filter(|(_, report)| report.status == StepStatus::Done) {
+        if let Task::Inject { fault, .. } = &step.task
+            && let Some(fault) = ineffective.get(&fault)
+        {
+            (report.status, report.result) = (StepStatus::Missed, without_effect(fault));
+        }
+    }
+}
+
+fn without_effect(fault: &FaultReport) -> String {
+    format!("{} did not take effect: {}", fault.id, fault.bit_evidence.trim_end_matches('.'))
+}

@@ -1,0 +1,190 @@
+//! Takes the steps of a scenario in their order.
+//!
+//! ```text
+//! faults.rs      injects and heals faults, with the rest of the nemesis
+//! requests.rs    the operations and commands, which may continue while later steps run
+//! nodes.rs       finds the leader and the other nodes that steps name
+//! conditions.rs  the waits
+//! agreement.rs   compares the nodes for `wait: converged`
+//! ```
+//!
+//! Invariants:
+//! - A step begins when the previous step has had its effect, unless that step does not wait.
+//! - A step that misses its effect ends the scenario, because the later steps would test something else.
+//! - Every wait has a limit.
+
+mod agreement;
+mod conditions;
+mod faults;
+mod nodes;
+mod requests;
+
+use std::cell::RefCell;
+use std::pin::pin;
+
+use futures::future::{Either, select};
+use hearsay_core::NodeId;
+use hearsay_faults::{Endpoint, HarnessResult};
+use hearsay_plan::internal::steps::{Step, Task};
+use hearsay_support::internal::NS_PER_MS;
+
+use super::backups::repair;
+use super::{Nemesis, ScheduleEnd};
+use crate::execution::environment::unless_ended;
+use crate::facts::{StepReport, StepStatus};
+use crate::schedule::list;
+use agreement::Agreement;
+use requests::Requests;
+
+pub(crate) use faults::add_fault_effects;
+
+/// The end of a step, with a description for the report.
+#[derive(Clone, Debug)]
+enum Effect {
+    Done(String),
+    Missed(String),
+    Violated(String),
+    /// The step has not ended yet, or the run ended first.
+    Open,
+}
+
+/// The state of a scenario that its steps share.
+struct Script<'a> {
+    reports: RefCell<Vec<StepReport>>,
+    requests: Requests<'a>,
+    agreement: RefCell<Agreement>,
+}
+
+/// The position of a step.
+#[derive(Clone, Copy, Default)]
+struct Position {
+    index: usize,
+    /// The time of the step in the plan.
+    planned_ms: u64,
+    /// The start of the latest step that was not a wait, in nanoseconds.
+    last_action: u64,
+}
+
+impl Script<'_> {
+    fn record(&self, index: usize, effect: Effect, now: u64) {
+        let (status, result) = match effect {
+            Effect::Done(result) => (StepStatus::Done, result),
+            Effect::Missed(result) => (StepStatus::Missed, result),
+            Effect::Violated(result) => (StepStatus::Violated, result),
+            Effect::Open => return,
+        };
+        if status == StepStatus::Missed {
+            self.requests.give_up();
+        }
+        let report = &mut self.reports.borrow_mut()[index];
+        (report.status, report.to) = (status, Some(now));
+        report.result = result;
+    }
+}
+
+impl<'a> Nemesis<'a> {
+    /// Takes the steps until all are done, one misses its effect, or the run ends early.
+    pub(super) async fn follow_steps(&mut self) -> HarnessResult<ScheduleEnd> {
+        let plan = self.plan;
+        let environment = self.environment;
+        let unreached = |(index, (step, text)): (usize, (&Step, String))| StepReport {
+            number: index + 1,
+            line: step.line,
+            step: text,
+            status: StepStatus::NotReached,
+            from: None,
+            to: None,
+            result: String::new(),
+        };
+        let script = Script {
+            reports: RefCell::new(plan.steps.iter().zip(plan.step_texts()).enumerate().map(unreached).collect()),
+            requests: Requests::new(self.context()),
+            agreement: RefCell::default(),
+        };
+
+        environment.phase("steps", None);
+        let end = match select(pin!(self.take_steps(&script)), pin!(script.follow_requests(environment))).await {
+            Either::Left((end, _)) => end,
+            Either::Right((error, _)) => Err(error),
+        };
+        environment.facts().steps = script.reports.take();
+        end
+    }
+
+    async fn take_steps(&mut self, script: &Script<'a>) -> HarnessResult<ScheduleEnd> {
+        let steps = &self.plan.steps;
+        let environment = self.environment;
+        let mut position = Position::default();
+        while let Some(step) = steps.get(position.index).filter(|_| !script.requests.has_given_up()) {
+            environment.progress(position.index as u64, steps.len() as u64);
+            script.reports.borrow_mut()[position.index].from = Some(self.now());
+            if !matches!(step.task, Task::Await { .. } | Task::Sleep { .. }) {
+                position.last_action = self.now();
+            }
+
+            let effect = match self.arm_coming_trigger(position.index).await? {
+                Ok(()) => self.take(script, step, position).await?,
+                Err(reason) => Effect::Missed(reason),
+            };
+            if unless_ended(environment, std::future::ready(())).await.is_none() {
+                return Ok(ScheduleEnd::Interrupted);
+            }
+            script.record(position.index, effect, self.now());
+            position.index += 1;
+            position.planned_ms += step.nominal_ms();
+            environment.pace().inspect(|pace| pace.reach_step(position.planned_ms));
+        }
+
+        // An open operation may depend on the end of a fault.
+        self.disarm();
+        self.heal_remaining_faults().await?;
+        if self.wait_for(self.begin_wait(0), script.requests.all_ended()).await.is_none() {
+            return Ok(ScheduleEnd::Interrupted);
+        }
+        let is_unreached = |index: &usize| !self.ledger.reports.contains_key(index);
+        let lacks_change =
+            (0..self.plan.faults.len()).filter(is_unreached).any(|index| self.fault(index).changes_ring());
+        Ok(if lacks_change { ScheduleEnd::Incomplete } else { ScheduleEnd::Complete })
+    }
+
+    async fn take(&mut self, script: &Script<'a>, step: &'a Step, position: Position) -> HarnessResult<Effect> {
+        let primitives = self.environment.primitives();
+        let wait = self.begin_wait(0);
+        Ok(match &step.task {
+            Task::Operation(_) | Task::Command(_) => self.request(script, step, position.index).await,
+            Task::Inject { fault, target } => self.inject_step(step, fault, target.as_ref()).await?,
+            Task::Heal { faults } => self.heal_step(step, faults).await?,
+            Task::Backup { fault } => self.back_up(self.index_of(fault)).await.map(|()| Effect::Done(String::new()))?,
+            Task::Repair { node } => self.repair_step(step, *node).await,
+            Task::Workload { runs } => self.switch_workload(step, *runs).await,
+            Task::Sleep { ms } => {
+                self.wait_for(wait, primitives.sleep_until(self.now() + ms * NS_PER_MS)).await;
+                Effect::Done(String::new())
+            }
+            Task::Await { condition } => self.await_condition(script, step, condition, position).await,
+        })
+    }
+
+    /// Repairs a node with each peer that the active faults let it reach.
+    async fn repair_step(&mut self, step: &Step, node: NodeId) -> Effect {
+        let active = self.probe.active();
+        let is_away =
+            |peer: &NodeId| active.absent.contains(peer) || active.cuts(Endpoint::Node(node), Endpoint::Node(*peer));
+        let (away, reachable): (Vec<_>, Vec<_>) =
+            self.probe.members().into_iter().filter(|it| *it != node).partition(is_away);
+        if reachable.is_empty() {
+            return Effect::Missed(format!("{node} could reach no peer"));
+        }
+        let repaired = repair(self.environment.primitives(), node, &away, self.limit_of(step));
+        match self.wait_for(self.begin_wait(0), repaired).await {
+            Some(true) if away.is_empty() => Effect::Done(String::new()),
+            Some(true) => Effect::Done(format!("without {}", list(away.iter()))),
+            _ => Effect::Missed(format!("{node} did not complete its repair with {}", list(reachable.iter()))),
+        }
+    }
+
+    /// Returns the nanoseconds for which a step may wait for the cluster.
+    fn limit_of(&self, step: &Step) -> u64 {
+        step.within_ms.map_or(self.waits.limit.as_nanos() as u64, |within_ms| within_ms * NS_PER_MS)
+    }
+}

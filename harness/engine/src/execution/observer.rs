@@ -1,0 +1,334 @@
+//! Polls the nodes for their local state while the workload runs, and afterward until they agree.
+
+use std::cell::{Cell, Ref, RefCell};
+use std::convert::Infallible;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::rc::Rc;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures::future::{Either, join_all, select, try_join, try_join_all};
+use hearsay_checkers::Case;
+use hearsay_checkers::gossip::{CONVERGENCE, Changes, Facts, Item, Node, State, broadcast, membership, replicas};
+use hearsay_core::metadata::MemberState;
+use hearsay_core::{ClientRequest, ClientResponse, NodeId};
+use hearsay_faults::{Endpoint, HarnessResult, Primitives};
+use hearsay_plan::internal::Plan;
+use hearsay_support::internal::NS_PER_MS;
+use hearsay_workloads::internal::WorkloadSpec;
+
+use super::Context;
+use super::deadline::{Deadline, Pauses};
+use super::environment::Environment;
+use super::polled_keys::PolledKeys;
+use super::probe::ClusterProbe;
+use crate::execution::probe::convergence::watch_time;
+use crate::record::Records;
+use crate::record::observation::{Faults, Observation, Reply};
+use crate::record::semantics::derive_semantics;
+use crate::record::semantics::replicas::facts_of;
+use crate::schedule::polls::{OPAQUE_FAULTS, Topic, polled_nodes, setup};
+
+/// The pause between two polls of a node, unless the workload sets it.
+const INTERVAL: Duration = Duration::from_millis(200);
+/// The extra time that a node gets to answer after the workload. A client program may have to start.
+const FINAL_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
+/// The number of rounds after the deadline, as long as a node does not answer.
+const LATE_ROUNDS_MAX: u32 = 2;
+/// The nanoseconds that a failure detector is assumed to need at most.
+const DETECTION_TIME: u64 = 30_000 * NS_PER_MS;
+/// During the workload, a poll that would take longer than this is replaced by a short one.
+const POLL_MAX: u64 = 2_500 * NS_PER_MS;
+/// The duration of a short poll, which has to fit in a fault.
+const SHORT_POLL: u64 = 1_000 * NS_PER_MS;
+
+/// Polls the nodes of a run and stores their answers.
+pub(crate) struct Observer<'a> {
+    plan: &'a Plan,
+    environment: &'a dyn Environment,
+    probe: &'a ClusterProbe<'a>,
+    topic: Topic,
+    interval: Duration,
+    keys: RefCell<PolledKeys>,
+    /// The number of operations after the planned end that `keys` includes.
+    added_operations: Cell<usize>,
+    state: RefCell<State>,
+}
+
+/// The progress of the wait for an agreement.
+#[derive(Default)]
+struct Watch {
+    silent_rounds: u32,
+    agreed_since: Option<u64>,
+    was_agreed: bool,
+    /// Whether the nodes have agreed after the deadline.
+    is_final: bool,
+    has_relapsed: bool,
+}
+
+impl<'a> Observer<'a> {
+    /// Creates an observer, or returns `None` if the plan needs no polls.
+    pub(crate) fn new(Context { plan, environment, probe }: Context<'a>) -> Option<Observer<'a>> {
+        let topic = Topic::from_plan(plan)?;
+        let interval = match &plan.workload {
+            WorkloadSpec::Membership(membership) => Duration::from_millis(membership.interval_ms.clamp(1, 60_000)),
+            _ => INTERVAL,
+        };
+        let keys = RefCell::<PolledKeys>::default();
+        keys.borrow_mut().add_steps(&plan.steps);
+        keys.borrow_mut().add(&plan.operations);
+        let state = State::new(setup(plan)).into();
+        Some(Observer { plan, environment, probe, topic, interval, keys, added_operations: Cell::new(0), state })
+    }
+
+    fn keys(&self) -> Ref<'_, PolledKeys> {
+        if let Some(pace) = self.environment.pace() {
+            pace.read_added(|added| self.keys.borrow_mut().add(&added[self.added_operations.replace(added.len())..]));
+        }
+        self.keys.borrow()
+    }
+
+    fn primitives(&self) -> &dyn Primitives {
+        self.environment.primitives()
+    }
+
+    fn record(&self, observation: &Observation) -> HarnessResult<()> {
+        self.state.borrow_mut().apply(&observation.for_checkers());
+        self.environment.keep_observation(observation)
+    }
+
+    /// Polls the nodes until `work` is complete, and returns its result. A failure to store an
+    /// observation ends only the polls, so that `work` still heals its faults.
+    pub(crate) async fn during<T>(&self, work: impl Future<Output = T>) -> (T, HarnessResult<()>) {
+        let polls = try_join_all(polled_nodes(self.plan).into_iter().map(|node| self.keep_polling(node)));
+        match select(pin!(work), pin!(try_join(self.track_faults(), polls))).await {
+            Either::Left((result, _)) => (result, self.record_faults()),
+            Either::Right((Err(error), work)) => (work.await, Err(error)),
+        }
+    }
+
+    /// Records every change in the effects of the faults.
+    ///
+    /// The faults are injected by the task that polls this future, so each of their steps is
+    /// followed by a poll. A timer could miss a short fault.
+    async fn track_faults(&self) -> HarnessResult<Infallible> {
+        poll_fn(|_| match self.record_faults() {
+            Ok(()) => Poll::Pending,
+            Err(error) => Poll::Ready(Err(error)),
+        })
+        .await
+    }
+
+    fn record_faults(&self) -> HarnessResult<()> {
+        let active = self.probe.injector.active_with(|filter| filter.blocks_all());
+        let ids = self.probe.injector.in_force();
+        let mut planned = self.plan.faults.iter().filter(|planned| ids.contains(&planned.id));
+        let between_nodes = |pair: &(Endpoint, Endpoint)| match *pair {
+            (Endpoint::Node(from), Endpoint::Node(to)) => Some((from, to)),
+            _ => None,
+        };
+        let faults = Faults {
+            down: self.probe.members().into_iter().filter(|node| !self.environment.runs(*node)).collect(),
+            outside: self.probe.non_members.borrow().nodes().clone(),
+            blocked: active.blocked.iter().filter_map(between_nodes).collect(),
+            restarting: active.down,
+            paused: active.paused,
+            other: planned
+                .any(|planned| OPAQUE_FAULTS.contains(&planned.fault.kind()) || planned.fault.may_separate_nodes()),
+        };
+        if faults.for_checkers() == *self.state.borrow().faults() {
+            return Ok(());
+        }
+        self.record(&Observation::Faults { time: self.environment.now(), faults })
+    }
+
+    /// Polls one node whenever it is up. Each node has its own loop, so that a node that does not
+    /// answer delays no other.
+    async fn keep_polling(&self, node: NodeId) -> HarnessResult<Infallible> {
+        let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms());
+        let (mut previous, mut cursor) = (0, 0);
+        // The least of these times per key counts, so that one fault or stall does not make the node slow.
+        let mut latest_times = [0; 3];
+        loop {
+            let began = self.environment.now();
+            let is_up = self.state.borrow().faults().is_up(Node(node.0));
+            // A restart can change any key.
+            let is_serving = is_up && self.state.borrow().is_serving(Node(node.0));
+            let size = |scope: &Option<Vec<_>>| scope.as_ref().map_or_else(|| self.keys().count(began), Vec::len);
+            let mut scope = is_serving.then(|| self.keys().some(previous, began, &mut cursor)).flatten();
+            let time_per_key = latest_times.into_iter().min().unwrap_or(0);
+            if time_per_key * size(&scope) as u64 > POLL_MAX {
+                let few = self.keys().newest_cold(began, SHORT_POLL.div_ceil(time_per_key) as usize);
+                scope = Some(few).filter(|few| !few.is_empty()).or(scope);
+            }
+
+            let count = size(&scope) as u64;
+            let has_answered = is_up && self.poll(node, timeout, began, scope).await?;
+            if has_answered {
+                previous = began;
+                let time = self.environment.now().saturating_sub(began).checked_div(count);
+                if let Some(time) = time.filter(|_| self.topic == Topic::Replicas) {
+                    let [_, older, newer] = latest_times.map(|known| if known == 0 { time } else { known });
+                    latest_times = [older, newer, time];
+                }
+            }
+
+            // A large answer is slow, and the node must have time for its clients.
+            let took = Duration::from_nanos(self.environment.now().saturating_sub(began));
+            self.primitives().sleep(if has_answered { self.interval.max(took) } else { self.interval }).await;
+        }
+    }
+
+    /// Polls a node once and returns whether it answered. It reads the registers in the sorted `scope`, or
+    /// else all that the plan changes until `horizon`.
+    async fn poll(
+        &self,
+        node: NodeId,
+        timeout: Duration,
+        horizon: u64,
+        scope: Option<Vec<Rc<str>>>,
+    ) -> HarnessResult<bool> {
+        let asked = self.environment.now();
+        let was_serving = self.state.borrow().is_serving(Node(node.0));
+        let reply = if self.primitives().nodes_tell() {
+            view_of_own_node(self.plan, self.primitives(), node).await.map_or_else(Reply::Silent, Reply::Items)
+        } else {
+            let keys = scope.clone().unwrap_or_else(|| self.keys().all(horizon));
+            self.environment.inspect(node, self.topic, &Vec::from_iter(keys.iter().map(|key| &**key)), timeout).await
+        };
+        let time = self.environment.now();
+        let observation = match reply {
+            Reply::Items(_) if scope.is_some() && was_serving && !self.state.borrow().is_serving(Node(node.0)) => {
+                return Ok(false);
+            }
+            Reply::Items(items) => {
+                let (added, removed) = match &scope {
+                    Some(keys) => {
+                        let names = Vec::from_iter(keys.iter().map(|key| &**key));
+                        self.state.borrow().difference_in(Node(node.0), &names, items)
+                    }
+                    None => self.state.borrow().difference(Node(node.0), items),
+                };
+                if let Some(keys) = scope {
+                    let keys = keys.iter().map(ToString::to_string).collect();
+                    self.record(&Observation::Scope { time, node, keys })?;
+                }
+                Observation::Answer { time, asked, node, added, removed }
+            }
+            Reply::Silent(reason) => Observation::Silent { time, node, reason },
+            Reply::Invalid(reason) => Observation::Invalid { time, node, reason },
+        };
+        self.record(&observation).map(|()| matches!(observation, Observation::Answer { .. }))
+    }
+
+    /// Polls all nodes in rounds until their agreement has lasted, or until they disagree after the deadline.
+    pub(crate) async fn await_agreement(&self) -> HarnessResult<()> {
+        let began = self.environment.now();
+        let deadline = Deadline::of_convergence(self.environment, self.plan);
+        self.environment.phase("waiting for the nodes to agree", Some(Duration::from_nanos(deadline.limit)));
+
+        let (case, versions) = match self.topic {
+            Topic::Views => (Case::default(), Default::default()),
+            _ => (self.environment.history().await?, self.environment.versions()?),
+        };
+        let records = Records { versions, ..Records::default() };
+        let semantics = derive_semantics(self.plan, &case, &records);
+        let changes = Changes::of(&case);
+        let facts = facts_of(self.plan, &case, &records, &semantics);
+        let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms()) + FINAL_TIMEOUT_MARGIN;
+        let mut nodes = polled_nodes(self.plan);
+        nodes.retain(|node| !self.state.borrow().faults().outside.contains(&Node(node.0)));
+
+        let mut watch = Watch::default();
+        let round = async |is_late: bool| {
+            let round = self.environment.now();
+            let answers = join_all(nodes.iter().map(|node| self.poll(*node, timeout, began, None)));
+            // A slow round that began in time would postpone the round that decides.
+            let answers = if self.topic == Topic::Replicas && !watch.was_agreed && !watch.is_final && !is_late {
+                let cut = self.environment.sleep_until(deadline.end() + SHORT_POLL);
+                let Either::Left((answers, _)) = select(answers, cut).await else { return Ok(None) };
+                answers
+            } else {
+                answers.await
+            };
+
+            let all_answered = !answers.into_iter().collect::<HarnessResult<Vec<bool>>>()?.contains(&false);
+            let is_late = is_late || watch.is_final;
+            let has_changed = self.state.borrow().last_change() >= round;
+            watch.has_relapsed |= (watch.was_agreed && has_changed) || self.state.borrow().has_relapsed();
+            let agree = all_answered && ((watch.was_agreed && !has_changed) || self.agree(&changes, &facts));
+            watch.was_agreed = agree;
+            // After the deadline, a change that matters ends the agreement for good.
+            watch.agreed_since.take_if(|_| has_changed && !watch.is_final);
+            watch.silent_rounds = if is_late && !all_answered { watch.silent_rounds + 1 } else { 0 };
+            let has_failed = is_late && (all_answered || watch.silent_rounds > LATE_ROUNDS_MAX);
+            let is_over = if agree { self.has_lasted(&watch, round, is_late) } else { has_failed };
+            if is_over || self.state.borrow().has_invalid_answer() {
+                return Ok(Some(round.saturating_sub(began)));
+            }
+
+            let now = self.environment.now();
+            watch.agreed_since = watch.agreed_since.or(agree.then_some(now));
+            if agree && is_late && !std::mem::replace(&mut watch.is_final, true) {
+                self.record(&Observation::Deadline { time: now })?;
+            }
+            HarnessResult::Ok(None)
+        };
+        let waited = deadline.try_poll(Pauses::UpToDeadline(self.interval), round).await?;
+        self.record(&Observation::End { time: self.environment.now(), waited })
+    }
+
+    /// Returns whether an agreement has lasted until the start of a `round`. The nodes are not polled at the same
+    /// instant, and an indeterminate write may still be in flight, so at least one more round must confirm it.
+    fn has_lasted(&self, watch: &Watch, round: u64, is_late: bool) -> bool {
+        let has_lasted = |length: u64| watch.agreed_since.is_some_and(|since| round >= since + length);
+        match self.topic {
+            // A view stays complete until its failure detector notices that a former address is silent.
+            Topic::Views if self.plan.changes_addresses() => {
+                is_late || has_lasted(setup(self.plan).detect_within.unwrap_or(0).max(DETECTION_TIME))
+            }
+            Topic::Views => true,
+            Topic::Deliveries => is_late || watch.agreed_since.is_some(),
+            Topic::Replicas => has_lasted(watch_time(self.plan, watch.has_relapsed)),
+        }
+    }
+
+    /// Returns whether the latest answers satisfy every checker that the plan runs.
+    fn agree(&self, changes: &Changes, facts: &Facts<'_>) -> bool {
+        let state = self.state.borrow();
+        let runs = |checker: &str| self.plan.expect.contains_key(checker);
+        match self.topic {
+            Topic::Views => membership::has_converged(&state),
+            Topic::Replicas => replicas::has_converged_with(&state, changes, facts),
+            // `broadcast` is always awaited, because `hearsay check` may ask for it later.
+            Topic::Deliveries => {
+                broadcast::is_delivered(&state, changes)
+                    && (!runs(CONVERGENCE) || broadcast::has_converged(&state, changes))
+            }
+        }
+    }
+}
+
+/// Returns the members that one of Hearsay's nodes considers alive. With gossip, these are the
+/// members that no node has marked down. Otherwise its own failure detector decides.
+pub(crate) async fn view_of_own_node(
+    plan: &Plan,
+    primitives: &dyn Primitives,
+    node: NodeId,
+) -> Result<Vec<Item>, String> {
+    let response = match plan.cluster.dissemination {
+        Some(_) => primitives.ask(node, ClientRequest::Members { after: None, limit: u16::MAX.into() }).await,
+        None => primitives.brief_status(node).await,
+    };
+    let alive: Vec<NodeId> = match response? {
+        ClientResponse::Status(status) => status.peers.iter().filter(|peer| peer.alive).map(|peer| peer.peer).collect(),
+        ClientResponse::Members { members, more: false } => {
+            let alive = members.iter().filter(|known| known.down.is_none() && known.member.state != MemberState::Left);
+            alive.map(|known| known.member.node).collect()
+        }
+        ClientResponse::Failed(error) => return Err(error.message),
+        _ => return Err("it sent an incomplete response, or a response of the wrong type".to_owned()),
+    };
+    Ok(alive.into_iter().map(|peer| Item::Number(peer.0.into())).collect())
+}

@@ -1,0 +1,141 @@
+//! Fills a cluster before its workload, changes a few of those keys during the faults, and checks all of them.
+//!
+//! ```text
+//! data.rs     the value that each key must have
+//! writes.rs   writes and changes the keys
+//! reads.rs    scans or reads the replicas until they are right, or the deadline passes
+//! survey.rs   compares the copies of one round of reads with the data
+//! ```
+//!
+//! A key changes at most once, and only after its first write has certainly ended. Its correct final state
+//! therefore needs no history.
+
+mod data;
+mod reads;
+mod survey;
+#[cfg(test)]
+mod tests;
+mod writes;
+
+use std::cell::RefCell;
+
+use hearsay_core::NodeId;
+use hearsay_plan::internal::{Plan, Preload};
+use hearsay_plan::subject::WriteOrder;
+
+use super::Context;
+use super::deadline::Deadline;
+use super::environment::Environment;
+use super::probe::ClusterProbe;
+use crate::execution::client::preload::{NodeClient, PreloadClient};
+use crate::facts::PreloadFacts;
+use crate::schedule::load::{ClientSettings, Load};
+use data::{Change, Data};
+use survey::Survey;
+
+pub(crate) use writes::FillError;
+
+/// The preload of a run in progress.
+pub(crate) struct Preloader<'a> {
+    plan: &'a Plan,
+    settings: Preload,
+    client_settings: ClientSettings,
+    environment: &'a dyn Environment,
+    probe: &'a ClusterProbe<'a>,
+    data: RefCell<Data>,
+    /// The wrong results of ordinary reads that the subject's promises forbid, even if later reads are right.
+    wrong_reads: RefCell<Survey>,
+    facts: RefCell<PreloadFacts>,
+}
+
+impl<'a> Preloader<'a> {
+    /// Returns `None` if the plan has no preload.
+    pub(crate) fn new(Context { plan, environment, probe }: Context<'a>) -> Option<Self> {
+        let settings = plan.preload.filter(|preload| preload.keys > 0)?;
+        let value_bytes = settings.value_bytes as usize;
+        let client_settings = ClientSettings { value_bytes, ..Load::from_plan(plan).settings() };
+        let allows_siblings = plan.subject.as_ref().is_some_and(|it| it.write_order() != WriteOrder::RealTime);
+        let data = Data::new(plan.seed, allows_siblings);
+        Some(Preloader {
+            plan,
+            settings,
+            client_settings,
+            environment,
+            probe,
+            wrong_reads: RefCell::new(Survey::new(&data, false)),
+            data: RefCell::new(data),
+            facts: RefCell::default(),
+        })
+    }
+
+    /// Records that a fault began while a node was copying data.
+    pub(crate) fn note_fault_during_transfer(&self, id: &str) {
+        self.facts.borrow_mut().faults_during_transfers.push(id.to_owned());
+    }
+
+    /// Records that a node has lost the changes that were acknowledged from the time `since`. Unless a subject
+    /// promises otherwise, that node may have had the only copy of any such change that has not settled.
+    pub(crate) fn note_lost_disk(&self, since: u64) {
+        if self.is_eventual() {
+            self.data.borrow_mut().allow_loss_of_changes(since);
+        }
+    }
+
+    /// Records that the cluster has been healthy from the time `since`. A change that it has had for all of
+    /// `converge_within` must have reached every replica.
+    pub(crate) fn note_calm(&self, since: u64) {
+        let deadline = Deadline::of_convergence(self.environment, self.plan);
+        let Data { changes, settled, .. } = &mut *self.data.borrow_mut();
+        let is_due =
+            |change: &Change| change.is_required && deadline.count_from(since.max(change.acknowledged)).has_passed();
+        settled
+            .extend(changes.iter().filter(|(_, change)| self.is_eventual() && is_due(change)).map(|(index, _)| *index));
+    }
+
+    /// Stores the results.
+    pub(crate) fn finish(self) {
+        let mut facts = self.facts.into_inner();
+        facts.optional_overwrites = facts.overwrites - self.data.borrow().count_required(false);
+        facts.optional_deletes = facts.deletes - self.data.borrow().count_required(true);
+        self.environment.facts().preload = Some(facts);
+    }
+
+    fn is_eventual(&self) -> bool {
+        !self.plan.abilities().lists_entries && !Preload::is_strict(&self.plan.expect)
+    }
+
+    /// Records the result of an ordinary read, if the subject promises that such reads are never stale.
+    fn note_read(&self, index: u32, node: NodeId, values: &[u64]) {
+        // The promises of a lock or a queue do not cover the registers next to it.
+        let workload = &self.plan.workload;
+        let is_covered = matches!(workload.name(), "register" | "cas") || Preload::follows(workload);
+        if !self.plan.abilities().lists_entries && !self.is_eventual() && is_covered {
+            self.wrong_reads.borrow_mut().examine_alone(&self.data.borrow(), index, node, values);
+        }
+    }
+
+    pub(crate) fn client(&self) -> Box<dyn PreloadClient + 'a> {
+        let primitives = self.environment.primitives();
+        let own = NodeClient { primitives, settings: self.client_settings, context: Vec::new() };
+        self.environment.preload_client().unwrap_or_else(|| Box::new(own))
+    }
+
+    /// Returns the number of requests in flight. Each request to a client program needs a process.
+    fn concurrency(&self) -> usize {
+        let default = match &self.plan.subject {
+            None => self.plan.cluster.requests_max.min(512),
+            Some(subject) if subject.client.built_in().is_some() => 32,
+            Some(_) => 6,
+        };
+        self.settings.clients.unwrap_or(default) as usize
+    }
+
+    /// Returns the members that serve clients.
+    fn servers(&self) -> Vec<NodeId> {
+        self.probe.members().into_iter().filter(|node| self.plan.serves_clients(*node)).collect()
+    }
+
+    fn now(&self) -> u64 {
+        self.environment.now()
+    }
+}

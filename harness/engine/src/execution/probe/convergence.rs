@@ -1,0 +1,261 @@
+//! Compares the local scans of all nodes to decide whether the replicas have converged.
+//!
+//! Like [`super::proof`], this module does no I/O.
+
+use std::collections::BTreeMap;
+
+use hearsay_checkers::FinalEntry;
+use hearsay_checkers::internal::encode_siblings;
+use hearsay_core::{Key, LocalEntry, NodeId, StatusReport, Value};
+use hearsay_plan::internal::Plan;
+use hearsay_support::counted;
+use hearsay_support::internal::SortedMap;
+use hearsay_workloads::DataKind;
+
+use super::proof::Statuses;
+use crate::client::{FOREIGN_VALUE, decode_value};
+
+#[allow(deprecated)]
+#[cfg(not(without_legacy))]
+pub use crate::legacy::names::{keeps, kept};
+
+#[cfg(not(without_legacy))]
+pub use crate::legacy::queries::stores_hints;
+
+/// The local entries of each node, or the reason why the scan failed.
+pub type Scans = BTreeMap<NodeId, Result<Vec<LocalEntry>, String>>;
+
+/// The longest time for which an agreement is watched, unless a replica has relapsed.
+const WATCH_MAX_MS: u64 = 6_000;
+/// The shortest watch of a subject after a scenario, whose planned times say little about its length.
+const SCENARIO_WATCH_MS: u64 = 3_000;
+/// The factor by which a relapse extends the watch.
+const RELAPSE_FACTOR: u64 = 3;
+
+/// Returns the nanoseconds for which equal replicas must stay unchanged. A short run gets a short
+/// watch. A subject gets a larger share of its run, because the periods of its timers are unknown.
+pub(crate) fn watch_time(plan: &Plan, has_relapsed: bool) -> u64 {
+    let share_ms = match plan.abilities().has_known_protocol {
+        true => plan.phases.load_ms() / 5,
+        false => (plan.phases.load_ms() / 2).max(if plan.is_scenario() { SCENARIO_WATCH_MS } else { 0 }),
+    };
+    share_ms.min(WATCH_MAX_MS) * 1_000_000 * if has_relapsed { RELAPSE_FACTOR } else { 1 }
+}
+
+/// Returns a message for each key whose replicas differ and each node that could not be scanned.
+///
+/// The result is empty if every key has `replication` equal copies. If `tombstones_collected` is
+/// true, a deleted key may be absent from any number of nodes.
+pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) -> Vec<String> {
+    let mut differing = Vec::new();
+    let mut by_key: SortedMap<&Key, Vec<(NodeId, &LocalEntry)>> = SortedMap::new();
+    for (&node, scan) in scans {
+        match scan {
+            Ok(entries) => entries.iter().for_each(|entry| by_key.entry(&entry.key).or_default().push((node, entry))),
+            Err(reason) => differing.push(format!("{node} could not be scanned ({reason})")),
+        }
+    }
+
+    for (key, copies) in by_key {
+        let name = key.0.escape_ascii();
+        let (first_node, first) = copies[0];
+        let all_deleted = copies.iter().all(|(_, entry)| entry.value.is_none());
+        if tombstones_collected && all_deleted {
+            continue;
+        }
+
+        if let Some((node, other)) =
+            copies.iter().find(|(_, entry)| (entry.stamp, &entry.value) != (first.stamp, &first.value))
+        {
+            differing.push(format!(
+                "{name}: {first_node} holds {}, {node} holds {}",
+                format_entry(first),
+                format_entry(other)
+            ));
+        } else if copies.len() != replication {
+            let nodes = copies.iter().map(|(node, _)| node.to_string()).collect::<Vec<_>>().join(" ");
+            let held = counted(copies.len() as u64, "node");
+            differing
+                .push(format!("{name}: {} is stored on {held} ({nodes}), expected {replication}", format_entry(first)));
+        }
+    }
+    differing
+}
+
+/// Returns a message for each node that has undelivered hints or did not report its status.
+pub fn undelivered_hints(statuses: &Statuses) -> Vec<String> {
+    let messages = |(node, status): (&NodeId, &Result<StatusReport, String>)| match status {
+        Ok(status) => match status.counters.get("hints_pending") {
+            None | Some(0) => None,
+            Some(records) => Some(format!("{node} still has {} to deliver to other nodes.", counted(*records, "hint"))),
+        },
+        Err(reason) => Some(format!("{node} did not report its pending hints: {reason}.")),
+    };
+    statuses.iter().filter_map(messages).collect()
+}
+
+/// Converts the scans into checker input. Also returns the nodes that could not be scanned.
+pub fn final_entries(scans: &Scans, kind: DataKind) -> (Vec<FinalEntry>, Vec<String>) {
+    let mut entries = Vec::new();
+    let mut unreachable = Vec::new();
+    for (node, scan) in scans {
+        match scan {
+            Ok(scan) => entries.extend(scan.iter().map(|entry| FinalEntry {
+                node: node.to_string(),
+                key: String::from_utf8_lossy(&entry.key.0).into_owned(),
+                value: entry.value.as_ref().map(|value| match kind {
+                    DataKind::Register => decode_siblings(value),
+                    DataKind::Set | DataKind::Counter | DataKind::Broadcast | DataKind::Options => hash_value(value),
+                }),
+                stamp: entry.stamp.0,
+                content: entry.value.as_ref().filter(|_| kind != DataKind::Register).map(format_siblings),
+            })),
+            Err(reason) => unreachable.push(format!("{node}: {reason}")),
+        }
+    }
+    (entries, unreachable)
+}
+
+/// Records all siblings of each register in the entries that [`final_entries`] made from `scans`.
+pub(crate) fn add_siblings(entries: &mut [FinalEntry], scans: &Scans) {
+    for (entry, stored) in entries.iter_mut().zip(scans.values().flatten().flatten()) {
+        let lines = stored.value.iter().flat_map(|value| value.0.split(|byte| *byte == b'\n'));
+        let siblings: Vec<u64> =
+            lines.map(|line| decode_value(&Value(line.to_vec())).unwrap_or(FOREIGN_VALUE)).collect();
+        entry.content = Some(encode_siblings(&siblings));
+    }
+}
+
+/// Decodes siblings, which are stored one per line. As in a client's read, the result is the
+/// largest sibling, which was generated last.
+fn decode_siblings(value: &Value) -> u64 {
+    let lines = value.0.split(|byte| *byte == b'\n').map(|line| decode_value(&Value(line.to_vec())));
+    lines
+        .collect::<Result<Vec<u64>, String>>()
+        .ok()
+        .and_then(|numbers| numbers.into_iter().max())
+        .unwrap_or(FOREIGN_VALUE)
+}
+
+/// Returns the FNV-1a hash of a value, by which sets and counters are compared.
+fn hash_value(value: &Value) -> u64 {
+    value.0.iter().fold(0xcbf2_9ce4_8422_2325, |digest, byte| (digest ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))
+}
+
+/// Formats a value with its siblings separated by bars.
+fn format_siblings(value: &Value) -> String {
+    String::from_utf8_lossy(&value.0).replace('\n', " | ")
+}
+
+pub(crate) fn format_entry(entry: &LocalEntry) -> String {
+    let stamp = entry.stamp.0;
+    match &entry.value {
+        Some(value) => {
+            let start = value.0.get(..20).unwrap_or(&value.0);
+            format!("{} (stamp {stamp})", start.escape_ascii())
+        }
+        None => format!("a tombstone (stamp {stamp})"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hearsay_core::WallTime;
+
+    use super::*;
+
+    fn entry(key: &str, stamp: u64, value: Option<&str>) -> LocalEntry {
+        LocalEntry {
+            key: Key(key.as_bytes().to_vec()),
+            stamp: WallTime(stamp),
+            value: value.map(|text| Value(text.as_bytes().to_vec())),
+        }
+    }
+    fn scans(nodes: [&[&LocalEntry]; 3]) -> Scans {
+        let copied = |entries: &[&LocalEntry]| Ok(entries.iter().map(|&entry| entry.clone()).collect());
+        (1..).map(NodeId).zip(nodes.map(copied)).collect()
+    }
+
+    #[test]
+    fn equal_copies_on_all_replicas_have_converged() {
+        let (x, gone) = (entry("x", 5, Some("7")), entry("y", 6, None));
+        let all = scans([&[&x, &gone], &[&x, &gone], &[]]);
+        assert_eq!(differing(&all, 2, false), [""; 0]);
+        let (entries, unreachable) = final_entries(&all, DataKind::Register);
+        assert_eq!((entries.len(), unreachable.len()), (4, 0));
+        assert_eq!((entries[0].value, entries[1].value, entries[1].stamp), (Some(7), None, 6));
+    }
+
+    #[test]
+    fn differences_are_reported() {
+        let (new, old) = (entry("x", 5, Some("7")), entry("x", 4, Some("6")));
+        let all = scans([&[&new], &[&old], &[]]);
+        assert_eq!(differing(&all, 2, false), ["x: n1 holds 7 (stamp 5), n2 holds 6 (stamp 4)"]);
+        let all = scans([&[&new], &[], &[]]);
+        assert_eq!(differing(&all, 2, false), ["x: 7 (stamp 5) is stored on 1 node (n1), expected 2"]);
+        let all = scans([&[&new], &[&new], &[&new]]);
+        assert_eq!(differing(&all, 2, false), ["x: 7 (stamp 5) is stored on 3 nodes (n1 n2 n3), expected 2"]);
+        // Equal values with different stamps are different versions.
+        let all = scans([&[&entry("x", 5, Some("7"))], &[&entry("x", 4, Some("7"))], &[]]);
+        assert_eq!(differing(&all, 2, false).len(), 1);
+    }
+
+    #[test]
+    fn the_largest_sibling_represents_a_register() {
+        let all = scans([&[&entry("x", 5, Some("7\n12\n9"))], &[&entry("y", 5, Some("7\nz"))], &[]]);
+        let values: Vec<Option<u64>> =
+            final_entries(&all, DataKind::Register).0.into_iter().map(|entry| entry.value).collect();
+        assert_eq!(values, [Some(12), Some(FOREIGN_VALUE)]);
+    }
+
+    #[test]
+    fn sets_and_counters_are_compared_by_their_bytes() {
+        let all = scans([&[&entry("x", 5, Some("7,9\n12"))], &[&entry("x", 5, Some("7,9\n13"))], &[]]);
+        let entries = final_entries(&all, DataKind::Set).0;
+        assert_ne!(entries[0].value, entries[1].value);
+        assert_eq!(entries[0].content.as_deref(), Some("7,9 | 12"));
+    }
+
+    #[test]
+    fn a_failed_scan_prevents_convergence() {
+        let mut all = scans([&[], &[], &[]]);
+        all.insert(NodeId(2), Err("timed out".to_owned()));
+        assert_eq!(differing(&all, 2, false), ["n2 could not be scanned (timed out)"]);
+        assert_eq!(final_entries(&all, DataKind::Register).1, ["n2: timed out"]);
+    }
+
+    #[test]
+    fn undelivered_hints_are_reported() {
+        let status = |pending: Option<u64>| {
+            Ok(StatusReport {
+                node: NodeId(1),
+                incarnation: 1,
+                wall: WallTime(0),
+                ready: true,
+                catching_up_from: Vec::new(),
+                peers: Vec::new(),
+                keys: 0,
+                state_digest: [0; 32],
+                merkle_roots: Vec::new(),
+                counters: pending.map(|records| ("hints_pending".to_owned(), records)).into_iter().collect(),
+                overlay: None,
+            })
+        };
+        let mut statuses: Statuses = [(NodeId(1), status(Some(0))), (NodeId(2), status(None))].into_iter().collect();
+        assert_eq!(undelivered_hints(&statuses), [""; 0]);
+        statuses.insert(NodeId(2), status(Some(3)));
+        statuses.insert(NodeId(3), Err("timed out".to_owned()));
+        let messages = undelivered_hints(&statuses);
+        assert_eq!(messages[0], "n2 still has 3 hints to deliver to other nodes.");
+        assert_eq!((messages.len(), messages[1].contains("timed out")), (2, true));
+    }
+
+    #[test]
+    fn collected_tombstones_are_equal_to_tombstones() {
+        let all = scans([&[&entry("y", 6, None)], &[], &[]]);
+        assert_eq!(differing(&all, 2, false).len(), 1);
+        assert_eq!(differing(&all, 2, true), [""; 0]);
+        let back = scans([&[&entry("y", 6, None)], &[&entry("y", 5, Some("7"))], &[]]);
+        assert_eq!(differing(&back, 2, true).len(), 1, "a deleted value that is back is a difference");
+    }
+}

@@ -1,0 +1,54 @@
+//! Checks the models that rest on the polls of the nodes.
+
+use hearsay_checkers::gossip::{CONVERGENCE, Changes, Setup, State, broadcast, membership, replicas};
+use hearsay_checkers::internal::Properties;
+use hearsay_checkers::{Semantics, Verdict};
+use hearsay_plan::internal::Plan;
+
+use crate::judgment::run::Run;
+use crate::record::Records;
+use crate::record::observation::Observation;
+use crate::record::semantics::replicas::facts_of;
+use crate::schedule::polls::{Topic, setup};
+
+pub(super) const MEMBERSHIP_PROPERTIES: Properties = Properties {
+    checks_values: false,
+    counts: &[("failures", "undetected-failure"), ("heals", "incomplete-view")],
+    ..Properties::DEFAULT
+};
+
+/// Returns the verdict of a model, unless the run has no polls for it.
+pub(crate) fn check(run: &Run<'_>, model: &str, semantics: &Semantics) -> Option<Verdict> {
+    let plan = run.plan?;
+    let topic = Topic::from_plan(plan).filter(|topic| topic.checkers().contains(&model))?;
+    if topic == Topic::Views {
+        let updates = run.records.observations.iter().map(Observation::for_checkers);
+        return Some(membership::check(delayed_setup(plan, run.records), updates));
+    }
+
+    let state = polled_state(plan, run.records);
+    let changes = Changes::of(run.case);
+    match topic {
+        Topic::Replicas => {
+            Some(replicas::check_with(&state, &changes, &facts_of(plan, run.case, run.records, semantics)))
+        }
+        // A run waits for the nodes to have the same messages only if its plan checks that.
+        _ if model == CONVERGENCE => {
+            plan.expect.contains_key(model).then(|| broadcast::check_convergence(&state, &changes))
+        }
+        _ => Some(broadcast::check_delivery(&state, &changes)),
+    }
+}
+
+fn delayed_setup(plan: &Plan, records: &Records) -> Setup {
+    let mut setup = setup(plan);
+    setup.delays = Some(Box::new(records.delays.clone()));
+    setup
+}
+
+/// Returns the state of the nodes after all polls of a run.
+pub(crate) fn polled_state(plan: &Plan, records: &Records) -> State {
+    let mut state = State::new(delayed_setup(plan, records));
+    records.observations.iter().for_each(|observation| state.apply(&observation.for_checkers()));
+    state
+}

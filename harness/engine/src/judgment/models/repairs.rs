@@ -1,0 +1,185 @@
+//! Finds the sets and counters that show that a subject repairs its replicas by itself.
+//!
+//! No run polls the replicas of a collection, so only the final reads show a repair. A key is a *witness*
+//! if its last operation was an acknowledged add during a partition, and no node started afterward. A read
+//! may trigger a repair, so a witness counts only if its first read through each node reflects that add.
+
+use hearsay_checkers::record::{Datum, RecordedOperation};
+use hearsay_checkers::{Case, FaultWindow, Judgement, Outcome, Verdict};
+use hearsay_core::NodeId;
+use hearsay_faults::Endpoint;
+use hearsay_plan::internal::{Fault, Plan, separates_nodes};
+use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap};
+use hearsay_workloads::internal::{Setting, WorkloadSpec};
+
+use crate::record::spans::final_reads_from;
+use crate::schedule::final_reads::ATTEMPTS_MAX;
+use crate::schedule::load::Load;
+
+/// The time after an add in which its replication may be in flight.
+const REPLICATION_LAG: u64 = 200 * NS_PER_MS;
+/// The number of witnesses of a run. They are read one at a time.
+const WITNESSES_MAX: usize = 12;
+
+/// A key that only anti-entropy can have repaired, until it is read.
+#[derive(Debug)]
+pub struct Witness {
+    /// The name of the set or the counter.
+    pub key: String,
+    /// The nodes in the order of their reads. A read through a current node could repair the others, so
+    /// the nodes that missed the add come first.
+    pub nodes: Vec<NodeId>,
+    expected: Expected,
+}
+
+#[derive(Debug)]
+enum Expected {
+    Element(Datum),
+    Sum(i64),
+}
+
+impl Witness {
+    /// Returns whether the result of a read reflects the last add.
+    pub fn is_repaired_in(&self, result: &Datum) -> bool {
+        match &self.expected {
+            Expected::Element(element) => result.items().is_some_and(|elements| elements.contains(element)),
+            Expected::Sum(sum) => result.as_int() == Some(*sum),
+        }
+    }
+
+    fn was_repaired_before(&self, final_reads: &[RecordedOperation<'_>]) -> bool {
+        let reads = Vec::from_iter(final_reads.iter().filter(|read| key_of(read) == self.key));
+        let is_in_order = reads.first().zip(self.nodes.first()).is_some_and(|(read, node)| is_through(read, *node));
+        is_in_order
+            && self.nodes.iter().all(|node| {
+                let mut attempts = reads.iter().filter(|read| is_through(read, *node)).take(ATTEMPTS_MAX);
+                attempts.find(|read| read.is_ok()).is_some_and(|read| self.is_repaired_in(read.value()))
+            })
+    }
+}
+
+/// Returns whether a run of the plan can have witnesses.
+pub fn needs_witnesses(plan: &Plan) -> bool {
+    let has_partitions = plan.faults.iter().any(|planned| separates_nodes(&planned.fault));
+    !plan.abilities().lists_entries && is_collection(plan) && plan.expect.contains_key("eventual") && has_partitions
+}
+
+/// Returns the witnesses of a run whose workload has ended, the oldest first.
+pub fn witnesses(plan: &Plan, case: &Case) -> Vec<Witness> {
+    CollectionRun::of(plan, case).map(|run| run.witnesses()).unwrap_or_default()
+}
+
+/// Adds the numbers of repaired keys to a pass of `eventual`.
+pub(super) fn count_repairs(plan: &Plan, case: &Case, verdict: &mut Verdict) {
+    let is_pass = verdict.checker == "eventual" && verdict.judgement == Judgement::Holds && !case.faults.is_empty();
+    let Some(run) = is_pass.then(|| CollectionRun::of(plan, case)).flatten() else { return };
+    let repaired = run.witnesses().iter().filter(|witness| witness.was_repaired_before(&run.final_reads)).count();
+    verdict.evidence.insert("keys_repaired".to_owned(), repaired as f64);
+    verdict.evidence.insert("keys_caught_up".to_owned(), run.count_caught_up() as f64);
+}
+
+/// Returns whether an add to a collection was acknowledged during a partition.
+pub(crate) fn has_partitioned_add(plan: &Plan, case: &Case) -> bool {
+    CollectionRun::of(plan, case)
+        .is_some_and(|run| run.uses.values().flatten().any(|add| run.fault_around(add, separates_nodes).is_some()))
+}
+
+/// The operations and the faults of a run.
+struct CollectionRun<'a> {
+    plan: &'a Plan,
+    faults: Vec<(&'a FaultWindow, &'a Fault)>,
+    /// The workload's operations on each key, in the order of invocation.
+    uses: SortedMap<&'a str, Vec<RecordedOperation<'a>>>,
+    final_reads: Vec<RecordedOperation<'a>>,
+}
+
+impl<'a> CollectionRun<'a> {
+    fn of(plan: &'a Plan, case: &'a Case) -> Option<CollectionRun<'a>> {
+        let planned: SortedMap<&String, &Fault> = plan.faults.iter().map(|it| (&it.id, &it.fault)).collect();
+        let faults = case.faults.iter().filter_map(|window| Some((window, *planned.get(&&window.id)?))).collect();
+        let mut run = CollectionRun { plan, faults, uses: SortedMap::new(), final_reads: Vec::new() };
+
+        let load_ended = final_reads_from(case).unwrap_or(u64::MAX);
+        for operation in case.recording.as_ref().filter(|_| is_collection(plan))?.operations().ok()?.all {
+            if operation.invoked_at() < Some(load_ended) {
+                run.uses.entry(key_of(&operation)).or_default().push(operation);
+            } else {
+                run.final_reads.push(operation);
+            }
+        }
+        Some(run)
+    }
+
+    /// If the operation is an acknowledged add, returns a selected fault that outlasted its replication.
+    fn fault_around(&self, add: &RecordedOperation<'_>, selects: fn(&Fault) -> bool) -> Option<&'a Fault> {
+        let began = add.invoked_at().filter(|_| add.f() == "add" && add.is_ok())?;
+        let replicated = add.ended_at()? + REPLICATION_LAG;
+        let around = self.faults.iter().filter(|(window, _)| window.from <= began && replicated <= window.to);
+        around.map(|(_, fault)| *fault).find(|fault| selects(fault))
+    }
+
+    fn precedes_start(&self, add: &RecordedOperation<'_>) -> bool {
+        self.faults.iter().any(|(window, fault)| starts_nodes(fault) && Some(window.to) >= add.invoked_at())
+    }
+
+    /// Counts the keys that show only that the nodes catch up when they start.
+    fn count_caught_up(&self) -> usize {
+        let withholds = |fault: &Fault| separates_nodes(fault) || starts_nodes(fault);
+        let last_uses = self.uses.values().filter_map(|uses| uses.last());
+        last_uses.filter(|add| self.fault_around(add, withholds).is_some() && self.precedes_start(add)).count()
+    }
+
+    fn witnesses(&self) -> Vec<Witness> {
+        // This setting lets reads repair every key.
+        if self.plan.workload.load().settings.get(Setting::ColdKeys) == Some(0) {
+            return Vec::new();
+        }
+
+        let readers = Vec::from_iter(Load::from_plan(self.plan).readers().map(|(node, _)| node));
+        let mut keys = Vec::from_iter(self.uses.values());
+        keys.order_by_key(|uses| uses.last().map(|last| last.began));
+
+        let newest = keys.into_iter().rev().filter_map(|uses| self.witness(uses, &readers));
+        let mut witnesses = Vec::from_iter(newest.take(WITNESSES_MAX));
+        witnesses.reverse();
+        witnesses
+    }
+
+    fn witness(&self, uses: &[RecordedOperation<'_>], readers: &[NodeId]) -> Option<Witness> {
+        let add = uses.last().filter(|add| !self.precedes_start(add))?;
+        let Fault::Partition { blocked, .. } = self.fault_around(add, separates_nodes)? else { return None };
+        let expected = match self.plan.workload {
+            WorkloadSpec::Counter(_) => Expected::Sum(certain_sum(uses)?),
+            _ => Expected::Element(add.argument().clone()),
+        };
+
+        let mut nodes = readers.to_vec();
+        if let Some(&source) = readers.iter().find(|node| is_through(add, **node)) {
+            let is_reached = |node: NodeId| !blocked.contains(&(Endpoint::Node(source), Endpoint::Node(node)));
+            nodes.order_by_key(|node| (is_reached(*node), *node == source));
+        }
+        Some(Witness { key: key_of(add).to_owned(), nodes, expected })
+    }
+}
+
+/// Returns the value of a counter, unless an add is indeterminate.
+fn certain_sum(uses: &[RecordedOperation<'_>]) -> Option<i64> {
+    let mut adds = uses.iter().filter(|add| add.f() == "add" && add.outcome != Outcome::Fail);
+    adds.try_fold(0_i64, |sum, add| sum.checked_add(add.argument().as_int().filter(|_| add.is_ok())?))
+}
+
+fn is_collection(plan: &Plan) -> bool {
+    matches!(plan.workload, WorkloadSpec::Set(_) | WorkloadSpec::Counter(_))
+}
+
+fn starts_nodes(fault: &Fault) -> bool {
+    fault.restarts() || fault.changes_ring()
+}
+
+fn key_of<'a>(operation: &RecordedOperation<'a>) -> &'a str {
+    operation.key().and_then(Datum::as_name).unwrap_or_default()
+}
+
+fn is_through(operation: &RecordedOperation<'_>, node: NodeId) -> bool {
+    operation.invocation.node.as_deref() == Some(node.to_string().as_str())
+}

@@ -1,0 +1,154 @@
+//! The rules that attribute a failure to the harness or to the machine.
+//!
+//! Invariants:
+//! - A failure belongs to the system unless a cause can explain it. The failure then becomes unknown, never a pass.
+//! - A cause explains only a part of a run. The model is checked again without that part, and a violation in the rest
+//!   remains.
+
+use hearsay_checkers::{Judgement, Reason, Verdict};
+use hearsay_plan::internal::steps::STEPS;
+use hearsay_workloads::{Expectation, RESTARTS};
+
+use super::delays::{delays_explain, undelayed_violation};
+use super::failure::Failure;
+use super::parts::{check_again, record_before};
+use super::programs::written_violation_before;
+use crate::exit::Outcome;
+use crate::facts::{Incident, StepStatus};
+use crate::judgment::models::forbidden_logs::first_match_time;
+use crate::judgment::models::properties;
+use crate::judgment::run::{Findings, Run};
+use crate::record::facts::incidents::Cause;
+use crate::record::facts::runtimes::Severity;
+use crate::record::overload::NOTE_PREFIX;
+use crate::record::problem::{Problem, ProblemKind};
+use crate::record::seconds;
+
+/// Withdraws the failures that a cause explains.
+pub(super) fn withdraw_failures(run: &Run<'_>, findings: &mut Findings, cause: Cause) {
+    let incidents = || run.facts.incidents.iter().filter(|incident| incident.cause == cause);
+    let reason = match cause {
+        Cause::Interrupted if run.record.outcome.interrupted => Some("the run was interrupted"),
+        Cause::Interrupted => {
+            findings.problems.iter().any(|it| it.kind == ProblemKind::Harness).then_some("the harness failed")
+        }
+        Cause::Delayed => (!run.records.delays.is_empty()).then_some(NOTE_PREFIX),
+        _ => incidents().next().map(|incident| incident.problem.message.as_str()),
+    };
+    let Some(reason) = reason else { return };
+    if cause.loses_data() {
+        findings.trusted_until = incidents().map(|it| onset(run, it)).fold(findings.trusted_until, u64::min);
+    }
+
+    let mut is_blamed = false;
+    for judged in &mut findings.verdicts {
+        // Only lost data can cause a violation that the campaign expects.
+        let is_expected = judged.expectation == Expectation::Violated && judged.outcome == Outcome::AsExpected;
+        let failure = Failure::of_verdict(run, judged).filter(|_| !is_expected || cause.loses_data());
+        let Some(failure) = failure.filter(|it| explains(run, cause, *it, Some(&judged.verdict))) else { continue };
+        let remainder = match cause {
+            Cause::Delayed => undelayed_violation(run, failure, &judged.verdict, findings.trusted_until),
+            _ if cause.loses_data() => violation_before(run, &judged.verdict, findings.trusted_until),
+            _ => None,
+        };
+        is_blamed |= remainder.is_none() && judged.expectation != Expectation::Any;
+        judged.verdict = remainder.unwrap_or_else(|| withdrawn(&judged.verdict, cause, reason));
+    }
+
+    let is_explained =
+        |problem: &Problem| Failure::of_problem(run, problem).is_some_and(|it| explains(run, cause, it, None));
+    for Problem { message, .. } in Vec::from_iter(findings.problems.extract_if(.., |problem| is_explained(problem))) {
+        let message = format!("possibly because {}: {message}", reason.split(':').next().unwrap_or(reason));
+        let kind = if cause == Cause::SyncNotHonored { ProblemKind::SyncNotHonored } else { ProblemKind::DidNotEnd };
+        findings.add(Problem { kind, message });
+        is_blamed = true;
+    }
+
+    findings.is_delayed |= is_blamed && cause == Cause::Delayed;
+    for incident in incidents().filter(|_| is_blamed && cause.loses_data()).rev() {
+        findings.problems.insert(0, incident.problem.clone());
+        findings.derived.push(incident.problem.clone());
+    }
+}
+
+/// Returns whether a cause can produce this kind of failure in a correct system.
+fn explains(run: &Run<'_>, cause: Cause, failure: Failure, verdict: Option<&Verdict>) -> bool {
+    use Failure::{Lease, MissingData, NotReady, NothingRan, ViolationNotFound, WrongResult};
+    match cause {
+        _ if matches!(failure, Failure::Exit(Severity::Bug)) => false,
+        Cause::SyncNotHonored | Cause::KilledAtStop | Cause::RefusedWriteExposed => {
+            !matches!(failure, NotReady | NothingRan | ViolationNotFound)
+        }
+        Cause::HarnessFailed => !matches!(failure, WrongResult | MissingData | Lease | NotReady | NothingRan),
+        Cause::Interrupted => matches!(failure, NothingRan | ViolationNotFound),
+        Cause::Delayed => run.plan.is_some_and(|plan| delays_explain(run, plan, failure, verdict)),
+    }
+}
+
+/// Returns the time from which an incident can have harmed the nodes. Data is lost only when a node stops, but a disk
+/// can overflow at any time.
+fn onset(run: &Run<'_>, incident: &Incident) -> u64 {
+    let planned = |id: &str| run.plan?.faults.iter().find(|planned| planned.id == id);
+    let stops = run.case.faults.iter().filter(|window| planned(&window.id).is_none_or(|it| it.fault.pairs().is_none()));
+    let first_stop = stops.map(|window| window.from).min().filter(|_| incident.cause != Cause::RefusedWriteExposed);
+    incident.time.or(first_stop).unwrap_or(0)
+}
+
+/// Returns a violation of the same model that had occurred before `end`.
+fn violation_before(run: &Run<'_>, verdict: &Verdict, end: u64) -> Option<Verdict> {
+    let wrong_step =
+        run.facts.steps.iter().find(|step| step.status == StepStatus::Violated && verdict.checker == STEPS);
+    if let Some(time) = first_match_time(verdict).or(wrong_step.and_then(|step| step.to)) {
+        return (time < end).then(|| verdict.clone());
+    }
+
+    let mut earlier = match run.written_history().filter(|_| properties(&verdict.checker).checks_values) {
+        Some(history) => written_violation_before(run, &verdict.checker, history.start?.saturating_add(end)),
+        None => check_again(run, record_before(run, end), &verdict.checker, run.options(&verdict.checker)),
+    }?;
+    earlier
+        .explanation
+        .push(format!("This occurred before {}, so no data that Hearsay lost can explain it.", seconds(end)));
+    Some(earlier)
+}
+
+fn withdrawn(verdict: &Verdict, cause: Cause, reason: &str) -> Verdict {
+    // A table shows only the last paragraph of an unknown verdict.
+    let sentence = match (verdict.judgement, cause) {
+        (Judgement::Holds, _) => format!("The expected violation may be missing because {reason}."),
+        (_, Cause::Delayed) => format!("This failure depends on timing, and {reason}."),
+        _ => format!("This failure may have occurred because {reason}."),
+    };
+    let explanation = [&["The following may not be the system's fault.".to_owned()], &verdict.explanation[..]].concat();
+    Verdict { explanation, violations: 0, liveness: false, kinds: Vec::new(), ..verdict.clone() }
+        .unknown(Reason::NotObserved, sentence)
+}
+
+/// Turns the exits of a run whose workload never began into errors of its setup. For a Maelstrom node, the start is
+/// the first request of the test.
+pub(super) fn failed_start(run: &Run<'_>, findings: &mut Findings) {
+    let has_begun = run.record.case.is_some() || !run.record.outcome.phases.is_empty();
+    let is_setup = !has_begun && run.plan.is_some_and(|plan| plan.workload.name() != "maelstrom");
+    for exit in Vec::from_iter(findings.problems.extract_if(.., |it| is_setup && it.kind == ProblemKind::NodeDied)) {
+        let message = format!("the cluster did not start, so nothing was tested: {}", exit.message);
+        findings.add(Problem { kind: ProblemKind::Cluster, message });
+    }
+}
+
+/// Lets the verdict `restarts` stand for the exits. A dead node can neither be faulted nor recover, so those problems
+/// are only consequences.
+pub(super) fn judged_exit(_: &Run<'_>, findings: &mut Findings) {
+    use ProblemKind::{FaultDidNotBite, HealNotProven, NodeDied};
+    if findings.verdicts.iter().any(|it| it.verdict.checker == RESTARTS && it.verdict.judgement == Judgement::Violated)
+    {
+        findings.problems.retain(|problem| !matches!(problem.kind, NodeDied | FaultDidNotBite | HealNotProven));
+    }
+}
+
+/// Turns the refused operations into notes. A counterexample is valid however many other operations failed.
+pub(super) fn refusals_beside_violation(_: &Run<'_>, findings: &mut Findings) {
+    let has_violation = findings.has_violation();
+    let refusals =
+        findings.problems.extract_if(.., |it| has_violation && it.kind == ProblemKind::OperationNeverSucceeded);
+    findings.notes.extend(refusals.map(|problem| problem.message));
+}

@@ -1,0 +1,148 @@
+//! Decides whether the delays of the machine overlap a failure and are long enough to explain it.
+
+use std::ops::Range;
+
+use hearsay_checkers::{Case, CheckOptions, EventType, Outcome, Verdict};
+use hearsay_plan::internal::Plan;
+use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
+use hearsay_workloads::LIMITS;
+use hearsay_workloads::internal::Setting;
+
+use super::failure::Failure;
+use super::parts::{check_again, record_before};
+use crate::judgment::keys::check_each_key;
+use crate::judgment::models::forbidden_logs::{MATCH_SUFFIX, first_match_time};
+use crate::judgment::prevented::prevented_operations;
+use crate::judgment::run::Run;
+use crate::record::delays::{BACKLOG_MAX, REACTION_MAX, SECOND, TIMER_MIN};
+use crate::record::facts::runtimes::Severity;
+use crate::record::spans::{Span, load_end};
+use crate::schedule::load::availability;
+
+/// Returns whether the delays can cause this failure in a correct system. A problem has no `verdict`.
+pub(super) fn delays_explain(run: &Run<'_>, plan: &Plan, failure: Failure, verdict: Option<&Verdict>) -> bool {
+    let delays = &run.records.delays;
+    let workload = 0..Some(load_end(run.case)).filter(|end| *end > 0).unwrap_or(delays.ended);
+    match failure {
+        Failure::WrongResult | Failure::Exit(Severity::Abort | Severity::Bug) => false,
+        Failure::Exit(_) => plan.abilities().exits_on_timeouts && delays.may_have_triggered(delays.ended),
+        Failure::LogLine => verdict.is_some_and(|verdict| {
+            let mut times_ms = verdict.evidence.iter().filter(|(name, _)| name.ends_with(MATCH_SUFFIX));
+            first_match_time(verdict).is_some()
+                && times_ms.all(|(_, time_ms)| delays.may_have_triggered((time_ms * 1e6) as u64))
+        }),
+        Failure::MissingData if delays.lacks_times() => delays.overload.is_some_and(|it| it.final_wait_starved),
+        _ if delays.lacks_times() => true,
+        // These deadlines were already extended by the lost time.
+        Failure::Undetected => false,
+        Failure::MissingData | Failure::NotConverged => delays.extension_exhausted,
+        Failure::Unavailable => explains_failed_operations(run, plan),
+        Failure::Lease => verdict.is_some_and(|verdict| explains_expiry(run, plan, verdict)),
+        // One expired timer can change a count by any amount.
+        Failure::Count | Failure::Lag => delays.lost(0..delays.ended) >= TIMER_MIN,
+        Failure::NotReady => delays.covers(0..delays.ended, 50),
+        Failure::NothingRan => delays.covers(workload, 50),
+        Failure::ViolationNotFound => delays.covers(workload, 10),
+    }
+}
+
+/// Returns a violation of the same model that the delays cannot explain, among the operations before `end`.
+pub(super) fn undelayed_violation(run: &Run<'_>, failure: Failure, verdict: &Verdict, end: u64) -> Option<Verdict> {
+    let plan = run.plan.filter(|_| !run.records.delays.lacks_times())?;
+    let model = verdict.checker.as_str();
+    let mut remaining = match failure {
+        Failure::Lag => undelayed_lag(run, model, end, true).or_else(|| undelayed_lag(run, model, end, false)),
+        Failure::Lease => {
+            let record = record_before(run, end);
+            let verdicts = check_each_key(plan, &Run::new(run.plan, &record), model, &run.options(model));
+            verdicts.into_iter().map(|(_, verdict)| verdict).find(|verdict| !explains_expiry(run, plan, verdict))
+        }
+        Failure::Count if model == LIMITS => {
+            let counts = &run.record.undelayed_counts;
+            plan.limits.iter().any(|(name, (_, max))| counts.get(name) > Some(max)).then(|| verdict.clone())
+        }
+        _ => None,
+    }?;
+    remaining.explanation.push("The machine delayed the run, but those delays cannot explain this.".to_owned());
+    Some(remaining)
+}
+
+/// Checks the bounds on staleness without the reads that may lack a delayed write. With `is_strict`, any delay counts.
+/// Otherwise only a long delay does, and the bound on the age grows by the short ones.
+fn undelayed_lag(run: &Run<'_>, model: &str, end: u64, is_strict: bool) -> Option<Verdict> {
+    let delays = &run.records.delays;
+    let options = run.options(model);
+    let bound = options.staleness_ms_max.map_or(SECOND, |bound_ms| (bound_ms * 1e6) as u64);
+    let mut slack = 0;
+    // For each key, the periods in which a read may lack a delayed write. A later write ends such a period.
+    let mut doubtful: SortedMap<_, Vec<Range<u64>>> = SortedMap::new();
+    for write in run.spans().iter().filter(|span| span.f != "read" && span.outcome != Outcome::Fail) {
+        let due = write.time.start..write.time.end + bound;
+        let lost = delays.lost(due.start.saturating_sub(BACKLOG_MAX)..due.end);
+        let periods = doubtful.entry(write.key).or_default();
+        let open = periods.last_mut().filter(|period| period.end == u64::MAX);
+        match (delays.disturb(&due) || delays.may_have_triggered(due.start) || (is_strict && lost > 0), open) {
+            (true, None) => periods.push(due.start..u64::MAX),
+            (false, Some(period)) if write.is_ok() => period.end = due.end,
+            _ => {}
+        }
+        slack = slack.max(if periods.last().is_some_and(|it| it.end == u64::MAX) { 0 } else { lost });
+    }
+
+    let is_doubtful = |read: &&Span<'_>| {
+        let periods = doubtful.get(&read.key).map_or(&[][..], Vec::as_slice);
+        let begun = periods.partition_point(|period| period.start <= read.time.end);
+        periods[..begun].last().is_some_and(|period| read.time.start <= period.end)
+    };
+    let omitted: SortedSet<_> =
+        run.spans().iter().filter(|it| it.f == "read").filter(is_doubtful).map(|it| it.index).collect();
+    let mut record = record_before(run, end);
+    let Case { history, recording, .. } = record.case.as_mut()?.to_mut();
+    history.operations.retain(|operation| !omitted.contains(&operation.index));
+    if let Some(recording) = recording {
+        let reads = recording.operations().ok()?.all.into_iter().filter(|read| omitted.contains(&read.index()));
+        for position in Vec::from_iter(reads.filter_map(|read| read.ended)) {
+            recording.records[position as usize].kind = EventType::Fail;
+        }
+    }
+
+    let staleness_ms_max = options.staleness_ms_max.map(|bound_ms| bound_ms + (slack / NS_PER_MS) as f64);
+    let verdict = check_again(run, record, model, CheckOptions { staleness_ms_max, ..options })?;
+    (is_strict || verdict.kinds.iter().any(|found| found.kind == "too-stale")).then_some(verdict)
+}
+
+/// Returns whether every phase has its required success rate if the delayed operations count as
+/// successful.
+fn explains_failed_operations(run: &Run<'_>, plan: &Plan) -> bool {
+    let bounds = availability(plan);
+    let prevented = prevented_operations(run);
+    let delays = &run.records.delays;
+    run.case.phases.iter().all(|phase| {
+        let required = match phase.name.as_str() {
+            "faults" => bounds.success_share_faults_min.unwrap_or(0.0),
+            _ => bounds.success_share_calm_min,
+        };
+        let in_phase = || run.spans().iter().filter(|operation| (phase.from..phase.to).contains(&operation.time.start));
+        let prevented = || prevented.iter().filter(|prevented| (phase.from..phase.to).contains(&prevented.due));
+        let all = in_phase().count() + prevented().count();
+        let good = in_phase().filter(|span| span.is_ok() || delays.disturb(&span.time)).count()
+            + prevented().filter(|prevented| delays.disturb(&prevented.blocker)).count();
+        (all as u64) < bounds.operations_min || good as f64 >= required * all as f64
+    })
+}
+
+/// Returns whether a lease or a session can have expired shortly before or during the operations
+/// of a counterexample.
+fn explains_expiry(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> bool {
+    let delays = &run.records.delays;
+    let involved = Vec::from_iter(run.spans().iter().filter(|operation| verdict.operations.contains(&operation.index)));
+    let from = involved.iter().map(|operation| operation.time.start).min().unwrap_or(0);
+    let to = involved.iter().map(|operation| operation.time.end).max().unwrap_or(delays.ended);
+
+    // The requests of the holder use a part of the lease too, so half of its margin is enough.
+    let settings = &plan.workload.load().settings;
+    let margin_ms =
+        settings.get(Setting::Lease).map(|lease| lease.saturating_sub(settings.get(Setting::Hold).unwrap_or(0)));
+    let needed = margin_ms.map_or(TIMER_MIN, |margin_ms| margin_ms * NS_PER_MS / 2);
+    delays.lost(from.saturating_sub(REACTION_MAX)..to) > needed
+}

@@ -1,0 +1,122 @@
+//! The rules that require evidence for a pass, and the exemption for a scenario that has too little.
+
+use hearsay_checkers::{Case, Function, Judgement, Opportunity, Reason, Verdict, judge_with_semantics, opportunities};
+use hearsay_plan::internal::PRELOAD;
+use hearsay_plan::internal::steps::STEPS;
+use hearsay_plan::subject::WriteOrder;
+use hearsay_workloads::Expectation;
+use hearsay_workloads::internal::Setting;
+
+use crate::exit::Outcome;
+use crate::judgment::models::repairs::{has_partitioned_add, witnesses};
+use crate::judgment::models::steps::{due_steps, has_had_effect};
+use crate::judgment::models::{OPPORTUNITIES_PREFIX, is_vacuous, uses_write_order};
+use crate::judgment::notes::has_fallen_back;
+use crate::judgment::run::{Findings, Run};
+use crate::report::types::JudgedVerdict;
+use crate::schedule::load::spread;
+
+/// The number of reads that [`single_version`] tries.
+const CHANGED_READS_MAX: usize = 32;
+
+const NO_WITNESS: &str = "A later add, read or restart can explain every repair, so the run did not test \
+    anti-entropy. Lengthen the partitions, or raise `cold_keys` in the workload.";
+const ONLY_AFTER_READS: &str = "The replicas showed the adds that they had missed only after a client had read those \
+    keys, so the run did not show any anti-entropy. If the system needs longer, raise `phases.converge_within`. If it \
+    relies on read repair alone, set `cold_keys: 0` in the workload.";
+
+/// Refuses the pass of a collection if the run was planned to show a repair after a partition, and shows none.
+pub(super) fn no_repair(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
+    let lacks_repair = verdict.judgement == Judgement::Holds && verdict.evidence.get("keys_repaired") == Some(&0.0);
+    let plan =
+        run.plan.filter(|plan| lacks_repair && !plan.abilities().lists_entries && plan.pass_criteria().coverage)?;
+    // Earlier releases planned no cold keys for collections.
+    let has_cold_keys = plan.workload.load().settings.get(Setting::ColdKeys) > Some(0);
+    let reason = || if witnesses(plan, run.case).is_empty() { NO_WITNESS } else { ONLY_AFTER_READS };
+    (has_cold_keys && has_partitioned_add(plan, run.case)).then(|| verdict.clone().unknown(Reason::TooLittle, reason()))
+}
+
+/// Refuses the pass of a model that could not have failed.
+pub(super) fn no_opportunity(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
+    let is_missing = |(name, count): (&String, &f64)| name.starts_with(OPPORTUNITIES_PREFIX) && *count == 0.0;
+    let is_open = verdict.judgement == Judgement::Holds || is_vacuous(verdict);
+    let plan = run
+        .plan
+        .filter(|plan| is_open && plan.pass_criteria().opportunities && verdict.evidence.iter().any(is_missing))?;
+    let counts = opportunities(run.case, &verdict.checker)?.counts;
+    if counts.iter().any(|found| found.is_essential && found.count > 0) || has_fallen_back(plan, run.case) {
+        return None;
+    }
+
+    let Opportunity { needs, help, .. } = counts.first()?;
+    let mut revised = verdict.clone();
+    revised.explanation.retain(|_| verdict.judgement == Judgement::Unknown);
+    let sentence = format!("The run did not test this model, which needs {needs}. In the workload, {help}.");
+    Some(revised.unknown(verdict.reason().unwrap_or(Reason::TooLittle), sentence))
+}
+
+/// Refuses a pass that needs the versions of the writes.
+pub(super) fn missing_versions(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
+    let plan = run.plan_with_clients().filter(|plan| uses_write_order(plan, &verdict.checker))?;
+    let lacks_versions = plan.subject.as_ref()?.write_order() == WriteOrder::Version && run.records.versions.is_empty();
+    let reason = "The subject has `write_order: version`, but its client reported no version. Add `version` \
+        to the client's responses, or remove `write_order`.";
+    (lacks_versions && verdict.judgement == Judgement::Holds)
+        .then(|| Verdict { explanation: Vec::new(), ..verdict.clone() }.unknown(Reason::NotObserved, reason))
+}
+
+/// Turns a register model without evidence into a pass if a read that had found no value would violate it.
+///
+/// The checkers count only the reads that could have returned an overwritten value. A scenario often writes a key only
+/// once, for example because a correct system refuses the second write.
+pub(super) fn single_version(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
+    let Case { history, phases, .. } = run.case;
+    let is_chosen = !run.plan_with_clients()?.pass_criteria().coverage;
+    if !is_chosen || verdict.reason() != Some(Reason::NothingToJudge) || history.has_collections {
+        return None;
+    }
+
+    let is_read = |at: &usize| history.operations[*at].f == Function::Read && history.operations[*at].value.is_some();
+    let matters = |at: usize| {
+        let mut changed = Case { history: history.clone(), phases: phases.clone(), ..Case::default() };
+        changed.history.operations[at].value = None;
+        judge_with_semantics(&changed, &verdict.checker, &run.options(&verdict.checker), run.semantics())
+            .is_ok_and(|it| it.judgement == Judgement::Violated)
+    };
+    spread(&Vec::from_iter((0..history.operations.len()).filter(is_read)), CHANGED_READS_MAX)
+        .into_iter()
+        .find(|at| matters(*at))?;
+    let explanation = vec!["No read missed a value that it had to return.".to_owned()];
+    let mut pass = Verdict { judgement: Judgement::Holds, explanation, ..verdict.clone() };
+    pass.evidence.remove(Reason::NothingToJudge.name());
+    Some(pass)
+}
+
+/// A scenario that has not taken place is never a pass, and it does not show that an expected violation is gone.
+pub(super) fn missed_step(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
+    let steps = due_steps(run);
+    if verdicts.iter().all(|it| it.verdict.checker != STEPS) || (!steps.is_empty() && steps.iter().all(has_had_effect))
+    {
+        return;
+    }
+    for JudgedVerdict { expectation, outcome, verdict } in verdicts {
+        if verdict.checker == STEPS {
+            *outcome = Outcome::Unknown.max(*outcome);
+        } else if *expectation == Expectation::Violated && verdict.judgement == Judgement::Holds {
+            let sentence = "The model held, but not all steps had their intended effects.";
+            *verdict = Verdict::new(&verdict.checker).unknown(Reason::NotObserved, sentence);
+        }
+    }
+}
+
+/// Names the exemption that the final check of a preload has granted.
+pub(super) fn unsettled_change(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
+    let facts = run.facts.preload.as_ref().filter(|facts| verdict.checker == PRELOAD && facts.check.is_some())?;
+    (facts.optional_overwrites + facts.optional_deletes > 0).then(|| verdict.clone())
+}
+
+pub(super) fn unavailable_faults(run: &Run<'_>, _: &Findings) -> Vec<String> {
+    let kinds =
+        run.record.unavailable.kinds.iter().filter(|_| run.plan.is_some_and(|plan| plan.pass_criteria().every_fault));
+    kinds.map(|fault| fault.explanation.clone()).collect()
+}

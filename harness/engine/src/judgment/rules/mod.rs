@@ -1,0 +1,122 @@
+//! Applies the [`RULES`], which are the only way in which a verdict can change after its model was checked.
+
+mod blame;
+mod delays;
+mod evidence;
+mod failure;
+pub(crate) mod final_reads;
+mod late_nodes;
+pub(crate) mod missing_plan;
+mod parts;
+mod programs;
+mod replies;
+mod table;
+mod traffic;
+pub(crate) mod unexercised;
+
+use hearsay_checkers::Verdict;
+
+use super::run::{Findings, Run};
+use crate::record::facts::incidents::Cause;
+use crate::record::problem::{Problem, ProblemKind};
+use crate::report::expectations::required_outcome;
+use crate::report::types::{AppliedRule, JudgedVerdict, RuleEffect};
+
+pub use table::RULES;
+
+/// A rule that can change the verdict of a run.
+#[derive(Debug)]
+pub struct Rule {
+    /// The name in reports.
+    pub name: &'static str,
+    /// The way in which the rule changes a verdict.
+    pub effect: RuleEffect,
+    /// The condition, as the manual states it.
+    pub condition: &'static str,
+    action: Action,
+}
+
+/// The implementation of a rule.
+#[derive(Clone, Copy, Debug)]
+enum Action {
+    /// Returns the new verdict of a model, if the rule applies to it.
+    Revise(fn(&Run<'_>, &Verdict) -> Option<Verdict>),
+    /// Changes verdicts that depend on each other.
+    ReviseAll(fn(&Run<'_>, &mut [JudgedVerdict])),
+    /// Returns the reasons why the entire run cannot pass. Each becomes a problem of this kind.
+    Refuse(ProblemKind, fn(&Run<'_>, &Findings) -> Vec<String>),
+    /// Withdraws the failures that this cause explains.
+    Blame(Cause),
+    /// Changes the problems.
+    Change(fn(&Run<'_>, &mut Findings)),
+    /// Applies if execution has recorded a problem of this kind.
+    Recorded(ProblemKind),
+}
+
+impl Rule {
+    /// Returns whether the rule needs only the verdicts of models.
+    pub(crate) fn revises_models(&self) -> bool {
+        matches!(self.action, Action::Revise(_) | Action::ReviseAll(_))
+    }
+
+    #[cfg_attr(without_legacy, allow(dead_code, reason = "only released functions call it"))]
+    pub(crate) fn assigns_blame(&self) -> bool {
+        matches!(self.action, Action::Blame(_))
+    }
+}
+
+/// Applies the selected rules in the order of the table, and names each rule that changes a finding.
+pub(crate) fn apply(run: &Run<'_>, findings: &mut Findings, selects: fn(&Rule) -> bool) {
+    let state = |it: &JudgedVerdict| (it.verdict.judgement, it.verdict.liveness, it.verdict.kinds.clone(), it.outcome);
+    for rule in RULES.iter().filter(|rule| selects(rule)) {
+        let old_verdicts = Vec::from_iter(findings.verdicts.iter().map(state));
+        let old_problems = (findings.problems.len(), findings.derived.len());
+        let mut models = Vec::new();
+        match rule.action {
+            Action::Revise(revise) => {
+                for judged in &mut findings.verdicts {
+                    let Some(verdict) = revise(run, &judged.verdict) else { continue };
+                    models.push(Some(verdict.checker.clone()));
+                    judged.verdict = verdict;
+                }
+            }
+            Action::ReviseAll(revise) => revise(run, &mut findings.verdicts),
+            Action::Refuse(kind, reasons) if run.is_entire => {
+                reasons(run, findings).into_iter().for_each(|message| findings.add(Problem { kind, message }));
+            }
+            Action::Refuse(..) => {}
+            Action::Blame(cause) => blame::withdraw_failures(run, findings, cause),
+            Action::Change(change) => change(run, findings),
+            Action::Recorded(kind) => {
+                let is_recorded = |problem: &Problem| problem.kind == kind && !findings.derived.contains(problem);
+                models.extend(findings.problems.iter().any(is_recorded).then_some(None));
+            }
+        }
+
+        for (judged, old) in
+            findings.verdicts.iter_mut().zip(old_verdicts).filter(|(judged, old)| state(judged) != *old)
+        {
+            if judged.outcome == old.3 {
+                judged.outcome = required_outcome(judged.expectation, &judged.verdict);
+            }
+            models.extend(Some(Some(judged.verdict.checker.clone())).filter(|model| !models.contains(model)));
+        }
+        if models.is_empty() && old_problems != (findings.problems.len(), findings.derived.len()) {
+            models.push(None);
+        }
+        findings.rules.extend(models.into_iter().map(|model| AppliedRule {
+            rule: rule.name.to_owned(),
+            effect: rule.effect,
+            model,
+        }));
+    }
+}
+
+#[cfg(test)]
+mod blame_tests;
+#[cfg(test)]
+pub(crate) mod fixture;
+#[cfg(test)]
+mod program_tests;
+#[cfg(test)]
+mod tests;

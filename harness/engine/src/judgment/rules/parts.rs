@@ -1,0 +1,48 @@
+//! Checks a model again on a part of a run.
+
+use std::borrow::Cow;
+
+use hearsay_checkers::internal::Needs;
+use hearsay_checkers::{CheckOptions, Judgement, Operation, Outcome, Verdict};
+use hearsay_workloads::Expectation;
+
+use super::Rule;
+use crate::facts::Facts;
+use crate::judgment::models::{check_all, properties};
+use crate::judgment::run::{Findings, Run};
+use crate::record::RunRecord;
+use crate::schedule::final_reads::PHASE;
+
+/// Returns the record that the run would have left if it had crashed at `end`.
+pub(super) fn record_before(run: &Run<'_>, end: u64) -> RunRecord<'static> {
+    let mut case = run.case.clone();
+    let mut records = run.records.clone();
+    records.facts = records.facts.map(|facts| Facts { steps: facts.steps, ..Facts::default() });
+    if end < u64::MAX {
+        case.history.operations.retain(|operation| operation.invoked < end);
+        for open in case.history.operations.iter_mut().filter(|operation| operation.completed >= Some(end)) {
+            *open = Operation { completed: None, outcome: Outcome::Info, error: None, ..open.clone() };
+        }
+        case.recording.iter_mut().for_each(|it| it.records.retain(|record| record.time < Some(end)));
+        case.final_state = None;
+        records.observations.retain(|observation| observation.time() < end);
+
+        // The success rate of a part of a phase says nothing, and an open operation has not failed.
+        let first_open = run.spans().iter().find(|span| span.time.end >= end).map_or(end, |span| span.time.start);
+        case.phases.retain(|phase| phase.from <= end && phase.name != PHASE);
+        for phase in &mut case.phases {
+            phase.to = if phase.to <= end { phase.to.min(first_open).max(phase.from) } else { phase.from };
+        }
+    }
+    RunRecord { case: Some(Cow::Owned(case)), records: Cow::Owned(records), ..RunRecord::default() }
+}
+
+/// Returns the violation of a model in another record of the run, if it stands under the rules about single models.
+pub(super) fn check_again(run: &Run<'_>, record: RunRecord<'_>, model: &str, options: CheckOptions) -> Option<Verdict> {
+    let expect = [(model.to_owned(), Expectation::Holds)].into();
+    let part = Run::new(run.plan, &record).with_options(&expect, Some(&|_| options.clone()));
+    let mut findings = Findings::new(&part, check_all(&part, &expect), &[]);
+    super::apply(&part, &mut findings, Rule::revises_models);
+    let verdict = findings.verdicts.pop()?.verdict;
+    (verdict.judgement == Judgement::Violated && properties(model).needs != Needs::Records).then_some(verdict)
+}

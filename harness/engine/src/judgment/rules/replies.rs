@@ -1,0 +1,115 @@
+//! Derives verdicts from the operations whose reply could not be used.
+//!
+//! A *corrupt reply* is a successful reply with a value that no client can have written. It fails the run,
+//! even if no model examines that operation. The models that it does not affect keep their own results.
+//! A *malformed result* lacks the form that its operation requires. The client may be at fault, so it
+//! only prevents a pass.
+
+use hearsay_checkers::gossip::CORRUPT_KIND;
+use hearsay_checkers::{Judgement, KindCount, OpIndex, Reason, Verdict};
+use hearsay_plan::internal::steps::STEPS;
+use hearsay_workloads::Expectation;
+
+use crate::judgment::models::properties;
+use crate::judgment::run::Run;
+use crate::record::reply_error::{CORRUPT_AT_NODE, ReplyError};
+use crate::record::spans::Span;
+use crate::report::types::JudgedVerdict;
+
+/// Makes the models violated that a corrupt reply affects, and at least one model.
+pub(super) fn corrupt_replies(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
+    let Some(plan) = run.plan_with_clients() else { return };
+    let is_old = plan.abilities().has_known_protocol;
+    let decode = |error| {
+        ReplyError::CorruptReply.decode(error).or_else(|| error.strip_prefix(CORRUPT_AT_NODE).filter(|_| is_old))
+    };
+    let Some(corrupt) = Marked::find(run, decode) else { return };
+    // The client of a subject discards the rest of a corrupt collection, which a model would report as lost.
+    let discards_data =
+        plan.subject.is_some() && (run.case.history.operations.is_empty() || run.case.history.has_collections);
+
+    let mut verdicts = affected(verdicts);
+    for JudgedVerdict { expectation, verdict, .. } in verdicts.iter_mut().map(|judged| &mut **judged) {
+        let is_replaced = match verdict.judgement {
+            Judgement::Violated => discards_data || verdict.operations.iter().any(|it| corrupt.all.contains(it)),
+            _ => *expectation == Expectation::Violated,
+        };
+        if is_replaced {
+            *verdict = corrupt.violation(&verdict.checker);
+        }
+    }
+
+    // One model that must hold has to fail the run, and to name the reply.
+    if verdicts.iter().any(|judged| judged.expectation == Expectation::Holds) {
+        verdicts.retain(|judged| judged.expectation == Expectation::Holds);
+    }
+    let is_named = verdicts.iter().any(|judged| judged.verdict.kinds.iter().any(|found| found.kind == CORRUPT_KIND));
+    let is_violated = |verdict: &Verdict| verdict.judgement == Judgement::Violated;
+    if let Some(verdict) =
+        verdicts.into_iter().map(|judged| &mut judged.verdict).min_by_key(|it| is_violated(it)).filter(|_| !is_named)
+    {
+        let mut violation = corrupt.violation(&verdict.checker);
+        if is_violated(verdict) {
+            violation.explanation.append(&mut verdict.explanation);
+            violation.kinds.append(&mut verdict.kinds);
+        }
+        *verdict = violation;
+    }
+}
+
+/// Refuses the passes of a run with a malformed result.
+pub(super) fn malformed_results(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
+    let malformed =
+        run.plan_with_clients().and_then(|_| Marked::find(run, |error| ReplyError::MalformedResult.decode(error)));
+    let Some(Marked { all, name, detail }) = malformed else { return };
+    let sentence = format!(
+        "{name} has a malformed result ({} in total): {detail}. See docs/reference/client-protocol.md.",
+        all.len()
+    );
+    for JudgedVerdict { verdict, .. } in
+        affected(verdicts).into_iter().filter(|it| it.verdict.judgement != Judgement::Violated)
+    {
+        *verdict = Verdict { operations: vec![all[0]], ..Verdict::new(&verdict.checker) }
+            .unknown(Reason::Malformed, &sentence);
+    }
+}
+
+/// Returns the verdicts on values. The steps stand in if a scenario has no such model.
+fn affected(verdicts: &mut [JudgedVerdict]) -> Vec<&mut JudgedVerdict> {
+    let checks_values = |judged: &JudgedVerdict| properties(&judged.verdict.checker).checks_values;
+    let needs_steps = !verdicts.iter().any(checks_values);
+    let stands_in =
+        |it: &JudgedVerdict| needs_steps && it.verdict.checker == STEPS && it.verdict.judgement != Judgement::Violated;
+    verdicts.iter_mut().filter(|judged| checks_values(judged) || stands_in(judged)).collect()
+}
+
+/// The operations with one kind of error.
+struct Marked<'a> {
+    all: Vec<OpIndex>,
+    /// The first operation, as the subject of a sentence.
+    name: String,
+    /// The text of the first operation's error.
+    detail: &'a str,
+}
+
+impl<'a> Marked<'a> {
+    fn find(run: &Run<'a>, decode: impl Fn(&'a str) -> Option<&'a str>) -> Option<Marked<'a>> {
+        let marked = run.spans().iter().filter_map(|span| Some((span, decode(span.error?)?)));
+        let (Span { f, key, node, index, .. }, detail) = marked.clone().next()?;
+        let key = key.map(|key| format!(" of {key}")).unwrap_or_default();
+        let name = format!("The `{f}`{key} at {} ({index})", node.unwrap_or("a node"));
+        Some(Marked { all: marked.map(|(span, _)| span.index).collect(), name, detail })
+    }
+
+    fn violation(&self, model: &str) -> Verdict {
+        let count = self.all.len() as u64;
+        Verdict {
+            judgement: Judgement::Violated,
+            explanation: vec![format!("{} got a successful reply with a corrupt value: {}.", self.name, self.detail)],
+            operations: vec![self.all[0]],
+            violations: count,
+            kinds: vec![KindCount { kind: CORRUPT_KIND.to_owned(), count }],
+            ..Verdict::new(model)
+        }
+    }
+}

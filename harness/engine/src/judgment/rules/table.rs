@@ -1,0 +1,108 @@
+//! The table of all rules. `docs/reference/rules.md` is generated from it.
+
+use hearsay_checkers::Judgement;
+
+use super::Action::{self, Blame, Change, Recorded, Refuse, Revise, ReviseAll};
+use super::{Rule, blame, evidence, final_reads, late_nodes, missing_plan, programs, replies, unexercised};
+use crate::record::facts::incidents::Cause;
+use crate::record::problem::ProblemKind::{
+    DidNotEnd, FaultDidNotBite, HealNotProven, MarksNotHit, NothingRan, OperationNeverSucceeded, ProtocolError,
+    SidecarFailed,
+};
+use crate::report::results::UNAVAILABLE_FAULT;
+use crate::report::types::RuleEffect::{self, AddsFailure, Exempts, RefusesPass, WithdrawsFailure};
+
+const fn rule(name: &'static str, effect: RuleEffect, action: Action, condition: &'static str) -> Rule {
+    Rule { name, effect, condition, action }
+}
+
+/// The rules, in the order in which they apply. Each sees the findings that the earlier rules have left.
+#[rustfmt::skip]
+pub const RULES: &[Rule] = &[
+    rule("broken-program", WithdrawsFailure, Revise(|run, verdict| programs::weigh_exits(run, verdict, Judgement::Violated)),
+        "A program of the `command` workload failed before the first fault, no driver reached a node, or a check \
+        failed after a driver had not done its part."),
+    rule("untested-program", RefusesPass, Revise(|run, verdict| programs::weigh_exits(run, verdict, Judgement::Holds)),
+        "A program did not finish, the drivers sent no load during or after the faults, or nothing examined the \
+        result."),
+    rule("incomplete-history", WithdrawsFailure, Revise(programs::incomplete_history),
+        "A killed program may not have recorded the operations that would refute a violation. A violation in the \
+        complete part of the history remains."),
+    rule("single-version", Exempts, Revise(evidence::single_version),
+        "A scenario wrote each key only once, and a read without a value would have violated the model."),
+    rule("missing-plan", RefusesPass, ReviseAll(missing_plan::missing_plan),
+        "The run has no `plan.yaml`, the model depends on sessions or on the order of writes, and the history is \
+        not linearizable."),
+    rule("missing-versions", RefusesPass, Revise(evidence::missing_versions),
+        "The subject has `write_order: version`, and its client reported no version."),
+    rule("no-final-reads", WithdrawsFailure, Revise(final_reads::no_final_reads),
+        "Data is missing, but no final read succeeded."),
+    rule("unread-key", RefusesPass, Revise(final_reads::unread_key),
+        "The model needs a final read of every key, and one key has none."),
+    rule("lagging-node", AddsFailure, Revise(final_reads::lagging_node),
+        "The final read of a set at one node lacks an acknowledged element."),
+    rule("lost-commit", AddsFailure, Revise(final_reads::lost_commit),
+        "The final reads lack an acknowledged transaction, message or event."),
+    rule("no-opportunity", RefusesPass, Revise(evidence::no_opportunity),
+        "A subject had no opportunity for any anomaly that characterizes the model."),
+    rule("no-repair", RefusesPass, Revise(evidence::no_repair),
+        "A set or a counter was changed during a partition, and no key shows a repair."),
+    rule("late-node", Exempts, Revise(late_nodes::exempt_late_nodes),
+        "A restarted or new node of Hearsay lacks an earlier broadcast, and the cluster has no periodic exchange."),
+    rule("unsettled-change", Exempts, Revise(evidence::unsettled_change),
+        "A preloaded key was changed shortly before a node lost its data, or while a clock was wrong. The \
+        replicas then only have to agree."),
+    rule("corrupt-reply", AddsFailure, ReviseAll(replies::corrupt_replies),
+        "A successful reply had a value that no client can have written."),
+    rule("malformed-result", RefusesPass, ReviseAll(replies::malformed_results),
+        "A client returned a result without the form that its operation requires."),
+    rule("missed-step", WithdrawsFailure, ReviseAll(evidence::missed_step),
+        "A step did not have its intended effect, so the scenario does not show that an expected violation is \
+        gone."),
+    rule("judged-exit", Exempts, Change(blame::judged_exit),
+        "The campaign names `restarts`, whose verdict stands for the exits and for the faults that they spoiled."),
+    rule("violation-first", Exempts, Change(blame::refusals_beside_violation),
+        "A wait for writes reached its limit, but the run found a violation."),
+    rule("nothing-ran", RefusesPass, Refuse(NothingRan, unexercised::nothing_ran),
+        "No operation succeeded."),
+    rule("untested-operation", RefusesPass, Refuse(OperationNeverSucceeded, unexercised::untested_operations),
+        "One kind of operation never succeeded, or too few operations did."),
+    rule("untested-upgrade", RefusesPass, Refuse(OperationNeverSucceeded, unexercised::untested_upgrades),
+        "No write succeeded after an upgrade, or an operation that had always succeeded never did again."),
+    rule("stalled-writes", RefusesPass, Change(unexercised::refuse_stall),
+        "Writes succeeded only before the first fault, and still failed after the last. In an exploration, one \
+        such node is enough."),
+    rule("unsynced-data", WithdrawsFailure, Blame(Cause::SyncNotHonored),
+        "Hearsay could not execute a node's `sync` or `syncfs` call. A violation before the first fault that \
+        stops a node remains."),
+    rule("forced-kill", WithdrawsFailure, Blame(Cause::KilledAtStop),
+        "A fault killed a node after `stop_timeout`. A violation before that kill remains."),
+    rule("disk-overflow", WithdrawsFailure, Blame(Cause::RefusedWriteExposed),
+        "A full disk refused a write whose bytes were already readable. A violation before that write remains."),
+    rule("harness-failure", WithdrawsFailure, Blame(Cause::HarnessFailed),
+        "The store was full, or a node's program never ran. Wrong results and missing data remain."),
+    rule("interruption", WithdrawsFailure, Blame(Cause::Interrupted),
+        "The run was interrupted before an operation succeeded, or before it found an expected violation."),
+    rule("delay", WithdrawsFailure, Blame(Cause::Delayed),
+        "The machine delayed the run at the time of the failure, and for long enough to explain it."),
+    rule("failed-start", WithdrawsFailure, Change(blame::failed_start),
+        "A node other than Maelstrom's exited before the workload began. The outcome is `harness-failed`."),
+    rule(UNAVAILABLE_FAULT, RefusesPass, Refuse(FaultDidNotBite, evidence::unavailable_faults),
+        "The machine cannot inject a kind of fault, and the run is a scenario or has `--require-faults`."),
+    rule("ineffective-fault", RefusesPass, Recorded(FaultDidNotBite),
+        "A fault did not take effect, or every fault of one kind was skipped."),
+    rule("unverified-recovery", RefusesPass, Recorded(HealNotProven),
+        "The recovery from a fault was not verified within its limit, or a change of the members did not happen."),
+    rule("refused-writes", RefusesPass, Recorded(OperationNeverSucceeded),
+        "A fault began after a wait for writes had reached its limit."),
+    rule("failed-sidecar", RefusesPass, Recorded(SidecarFailed),
+        "A sidecar of a node exited with an error."),
+    rule("protocol-error", RefusesPass, Recorded(ProtocolError),
+        "A Maelstrom node broke Maelstrom's protocol."),
+    rule("missed-probe", RefusesPass, Recorded(MarksNotHit),
+        "The run has `--require-marks`, and did not hit a coverage probe."),
+    rule("unfinished-run", RefusesPass, Recorded(DidNotEnd),
+        "The run was interrupted or crashed."),
+    rule("early-end", RefusesPass, Refuse(DidNotEnd, unexercised::unfinished_phases),
+        "An exit that `restarts` allows ended the run, and a model must hold or no violation is expected."),
+];

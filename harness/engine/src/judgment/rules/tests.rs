@@ -1,0 +1,295 @@
+//! Tests each rule on both sides of its boundary.
+
+use std::time::Duration;
+
+use hearsay_checkers::ReportedVersions;
+use hearsay_core::NodeId;
+use hearsay_faults::internal::Fault;
+use hearsay_plan::internal::PlannedFault;
+
+use super::RULES;
+use super::fixture::{Fixture, exit, history_file, stall};
+use crate::exit::Outcome::{self, AsExpected, HarnessFailed, NotConverged, NothingRan, Unknown, Violation};
+use crate::facts::Ending::{Exited, Stopped};
+use crate::facts::{PreloadCheck, PreloadFacts, StepStatus};
+use crate::record::facts::incidents::Fact;
+use crate::record::problem::ProblemKind;
+use crate::record::reply_error::ReplyError;
+use crate::record::unavailable::UnavailableFault;
+
+/// Two runs that differ in one respect.
+struct Boundary {
+    rule: &'static str,
+    /// The outcome of the run to which the rule applies, and the outcome of the other run.
+    outcomes: [Outcome; 2],
+    /// Returns the run to which the rule applies, or the other run.
+    run: fn(bool) -> Fixture,
+}
+
+const fn boundary(rule: &'static str, outcomes: [Outcome; 2], run: fn(bool) -> Fixture) -> Boundary {
+    Boundary { rule, outcomes, run }
+}
+
+fn either<T>(applies: bool, inside: T, outside: T) -> T {
+    if applies { inside } else { outside }
+}
+
+const PHASES: &str = "phase warmup [0..1000]\nphase faults [1000..3000]\nphase healed [3000..19000]\n\
+    fault f1 [1000..2000]\nphase final-reads [19000..20000]\n";
+/// A correct history with an overwritten value.
+const CORRECT: &str = "p0 w x=1 [0..10]\np0 w x=2 [20..30]\np1 r x=2 [40..50]\np1 r x=2 [19100..19110]\n";
+
+/// Returns a run of Hearsay's node with a register workload.
+fn own(expect: &str, history: &str) -> Fixture {
+    let campaign =
+        format!("cluster: {{nodes: 3}}\nworkload: {{register: {{}}}}\nphases: {{warmup: 1s}}\nexpect: {{{expect}}}");
+    Fixture::new(&campaign, &format!("{history}\n{PHASES}"))
+}
+
+fn correct() -> Fixture {
+    own("linearizable: holds", CORRECT)
+}
+
+/// Returns a run of a subject that plans about as few operations as the history has.
+fn subject(workload: &str, model: &str, history: &str) -> Fixture {
+    let workload = format!("workload: {{{workload}: {{rate: 2}}}}");
+    Fixture::new(
+        &format!("subject: etcd\n{workload}\nphases: {{warmup: 1s}}\nexpect: {{{model}: holds}}"),
+        &format!("{history}\n{PHASES}"),
+    )
+}
+
+fn scenario(expect: &str, history: &str, status: StepStatus) -> Fixture {
+    let campaign = format!("cluster: {{nodes: 3}}\nsteps: [write: x, read: x]\nexpect: {{{expect}}}");
+    Fixture::new(&campaign, &format!("{history}\n{PHASES}")).with_steps(status)
+}
+
+/// Returns an operation in EDN. It takes a millisecond, and its `fields` follow `:f`.
+fn edn(time_ms: u64, result: &str, fields: &str) -> String {
+    let line = |time_ms: u64, kind| format!("{{:process 0, :time {time_ms}000000, :type :{kind}, :f {fields}}}\n");
+    line(time_ms, "invoke") + &line(time_ms + 1, result)
+}
+
+/// Returns a history of a set with one element, and with these final reads at n1 and n2.
+fn set_history(result: &str, elements: [&str; 2]) -> String {
+    let read = |time_ms, node, elements| edn(time_ms, result, &format!(":read, :node \"{node}\", :value {elements}"));
+    let earlier = edn(10, "ok", ":add, :value 1") + &edn(20, "ok", ":read, :value []");
+    earlier + &read(19_100, "n1", elements[0]) + &read(19_200, "n2", elements[1])
+}
+
+/// Returns a run with a stale read at 5 s, and an incident just before or just after it.
+fn stale_read(fact: Fact, is_earlier: bool) -> Fixture {
+    own("linearizable: holds", &format!("{CORRECT}p2 r x=1 [5000..5010]"))
+        .with_incident(fact, either(is_earlier, 4_900, 5_100))
+}
+
+fn with_error(error: Option<ReplyError>) -> Fixture {
+    own("linearizable: holds", &format!("{CORRECT}p2 r x [60..70] fail")).with(|it| {
+        let operations = &mut it.record.case.as_mut().unwrap().to_mut().history.operations;
+        let failed = operations.iter_mut().find(|operation| operation.invoked == 60_000_000).unwrap();
+        failed.error = Some(error.map_or("an error".to_owned(), |error| error.encode("an error")).into());
+    })
+}
+
+fn recorded(kind: ProblemKind, applies: bool) -> Fixture {
+    if applies { correct().with_problem(kind) } else { correct() }
+}
+
+fn programs(driver: crate::facts::Ending, time: u64) -> Fixture {
+    Fixture::of_programs(0, "command").with_facts(|facts| facts.programs = vec![exit("driver", driver, time, "")])
+}
+
+/// Returns failed writes after the last fault.
+fn failed_writes(count: u64) -> String {
+    String::from_iter(
+        (0..count).map(|at| format!("p3 w x={} [{}..{}] fail\n", 10 + at, 4_000 + 10 * at, 4_005 + 10 * at)),
+    )
+}
+
+const BOUNDARIES: &[Boundary] = &[
+    boundary("broken-program", [Unknown, Violation], |applies| programs(Exited(1), either(applies, 9, 11))),
+    boundary("untested-program", [Unknown, AsExpected], |applies| programs(Exited(0), either(applies, 19, 30))),
+    boundary("incomplete-history", [Unknown, Violation], |applies| {
+        const NOW: u64 = 1_700_000_000_000_000_000;
+        let exits = vec![exit("first", either(applies, Stopped, Exited(0)), 60, "")];
+        let files = vec![history_file("first", &[(NOW, "write", 1)]), history_file("second", &[(NOW + 50, "read", 3)])];
+        let fixture = Fixture::of_programs(0, "linearizable").with_facts(|facts| facts.programs = exits);
+        fixture.with(|it| it.record.records.to_mut().histories = files)
+    }),
+    boundary("single-version", [AsExpected, Unknown], |applies| {
+        let history = format!("p0 w x=1 [0..10]\np1 r x=1 [{}..30]", either(applies, 20, 5));
+        scenario("regular: holds", &history, StepStatus::Done)
+    }),
+    boundary("missing-plan", [Unknown, AsExpected], |applies| {
+        let stale = either(applies, "p2 r x=1 [60..70]", "");
+        own("monotonic-reads: holds", &format!("p1 r x=1 [12..14]\n{CORRECT}{stale}")).with(|it| it.has_plan = false)
+    }),
+    boundary("missing-versions", [Unknown, AsExpected], |applies| {
+        let text = r#"{"subject": "s", "start": ["s"], "client": {"program": ["c"]}, "write_order": "version"}"#;
+        let fixture = own("monotonic-reads: holds", CORRECT).given("monotonic-reads", "");
+        let lines = [(0, "invoke"), (1, "ok")].map(|(index, kind)| {
+            format!(r#"{{"index":{index},"time":0,"type":"{kind}","process":0,"f":"write","key":"x","value":1,"reported_version":1}}"#)
+        });
+        let versions =
+            ReportedVersions::read(&mut either(applies, String::new(), lines.join("\n")).as_bytes()).unwrap();
+        let fixture = fixture.with_plan(|plan| plan.subject = Some(serde_json::from_str(text).unwrap()));
+        fixture.with(|it| it.record.records.to_mut().versions = versions)
+    }),
+    boundary("no-final-reads", [Unknown, Violation], |applies| {
+        subject("set", "set", &set_history(either(applies, "fail", "ok"), ["[]", "[]"]))
+    }),
+    boundary("unread-key", [Unknown, AsExpected], |applies| {
+        let other = edn(19_300, either(applies, "fail", "ok"), ":read, :key \"b\", :value []");
+        subject("set", "set", &(set_history("ok", ["[1]", "[1]"]) + &other)).given("set", "")
+    }),
+    boundary("lagging-node", [NotConverged, AsExpected], |applies| {
+        subject("set", "set", &set_history("ok", [either(applies, "[]", "[1]"), "[1]"])).given("set", "")
+    }),
+    boundary("lost-commit", [Violation, AsExpected], |applies| {
+        let read = format!(":txn, :value [[:r 1 {}]]", either(applies, "[]", "[1]"));
+        let history = edn(10, "ok", ":txn, :value [[:append 1 1]]") + &edn(19_100, "ok", &read);
+        let fixture = subject("list-append", "read-committed", &history).given("read-committed", "");
+        fixture
+            .with_plan(|plan| plan.steps = scenario("regular: any", "", StepStatus::Done).plan.steps)
+            .with_steps(StepStatus::Done)
+    }),
+    boundary("no-opportunity", [Unknown, AsExpected], |applies| {
+        let history = either(applies, "p0 r x=null [0..5]\np0 w x=1 [19000..19100]\np1 r x=1 [19050..19110]", CORRECT);
+        subject("register", "regular", history).given("regular", "")
+    }),
+    boundary("no-repair", [Unknown, AsExpected], |applies| {
+        let campaign = "subject: etcd\nworkload: {set: {rate: 2, cold_keys: 1}}\nphases: {warmup: 1s, faults: 2s}\n\
+            faults: {between: 100ms, kinds: [partition: {for: 1s}]}\nexpect: {eventual: holds}";
+        let read = |time_ms, node| edn(time_ms, "ok", &format!(":read, :node \"{node}\", :value [1]"));
+        let history =
+            edn(either(applies, 1_100, 100), "ok", ":add, :value 1") + &read(4_000, "n1") + &read(19_100, "n2");
+        Fixture::new(campaign, &(history + PHASES)).given("eventual", "")
+    }),
+    boundary("late-node", [AsExpected, Violation], |applies| {
+        let campaign = format!(
+            "cluster: {{nodes: 2, dissemination: {{exchange_interval: {}}}}}\nworkload: {{broadcast: {{rate: 2}}}}\nphases: {{warmup: 1s}}\n\
+             expect: {{broadcast: holds}}",
+            either(applies, "0s", "1s")
+        );
+        let history = set_history("ok", ["[]", "[1]"]).replace(":add,", ":broadcast, :node \"n2\",");
+        let crash = PlannedFault::new("f1".to_owned(), 1_000, 1_000, Fault::Crash { nodes: vec![NodeId(1)] });
+        Fixture::new(&campaign, &(history + PHASES)).with_plan(|plan| plan.faults = vec![crash])
+    }),
+    boundary("unsettled-change", [AsExpected, AsExpected], |applies| {
+        let check = Some(PreloadCheck { keys: 9, ..PreloadCheck::default() });
+        let preload = PreloadFacts {
+            keys: 9,
+            overwrites: 2,
+            optional_overwrites: applies.into(),
+            check,
+            ..PreloadFacts::default()
+        };
+        let fixture = correct()
+            .with_plan(|plan| plan.expect.extend([("preload".to_owned(), hearsay_workloads::Expectation::Holds)]));
+        fixture.with_facts(|facts| facts.preload = Some(preload))
+    }),
+    boundary("corrupt-reply", [Violation, AsExpected], |applies| {
+        with_error(applies.then_some(ReplyError::CorruptReply))
+    }),
+    boundary("malformed-result", [Unknown, AsExpected], |applies| {
+        with_error(applies.then_some(ReplyError::MalformedResult))
+    }),
+    boundary("missed-step", [Unknown, Violation], |applies| {
+        scenario("linearizable: violated", CORRECT, either(applies, StepStatus::Missed, StepStatus::Done))
+    }),
+    boundary("judged-exit", [AsExpected, Violation], |applies| {
+        own(either(applies, "restarts: violated", "linearizable: holds"), CORRECT).with_problem(ProblemKind::NodeDied)
+    }),
+    boundary("violation-first", [AsExpected, Unknown], |applies| {
+        let fixture = own(either(applies, "linearizable: violated", "linearizable: holds"), CORRECT);
+        fixture
+            .given("linearizable", either(applies, "stale-read", ""))
+            .with_problem(ProblemKind::OperationNeverSucceeded)
+    }),
+    boundary("nothing-ran", [NothingRan, AsExpected], |applies| {
+        own("regular: any", either(applies, "p0 w x=1 [0..10] fail", "p0 w x=1 [0..10]"))
+    }),
+    boundary("untested-operation", [Unknown, AsExpected], |applies| {
+        own("linearizable: holds", &format!("{CORRECT}p2 d y [60..70] {}", either(applies, "fail", "ok")))
+    }),
+    boundary("untested-upgrade", [Unknown, AsExpected], |applies| {
+        let upgrade = Fault::Upgrade { nodes: vec![NodeId(1)], gap_ms: 0, recover_within_ms: 1_000 };
+        let write = either(applies, "p2 w y=1 [1900..1910]", "p2 w y=1 [2100..2110]");
+        let fixture = own("linearizable: holds", &format!("{CORRECT}{write}"));
+        fixture.with_plan(|plan| plan.faults = vec![PlannedFault::new("f1".to_owned(), 1_000, 1_000, upgrade)])
+    }),
+    boundary("stalled-writes", [Unknown, AsExpected], |applies| {
+        own("linearizable: holds", &format!("{CORRECT}{}", failed_writes(either(applies, 10, 9))))
+    }),
+    boundary("unsynced-data", [Unknown, Violation], |applies| {
+        stale_read(Fact::SyncNotHonored("no".to_owned()), applies)
+    }),
+    boundary("forced-kill", [Unknown, Violation], |applies| {
+        stale_read(Fact::KilledAtStop(NodeId(1), Duration::ZERO), applies)
+    }),
+    boundary("disk-overflow", [Unknown, Violation], |applies| {
+        stale_read(Fact::RefusedWriteExposed(NodeId(1)), applies)
+    }),
+    boundary("harness-failure", [HarnessFailed, Violation], |applies| {
+        let model = either(applies, "availability", "linearizable");
+        own(&format!("{model}: holds"), CORRECT)
+            .given(model, "wrong")
+            .with_incident(Fact::StoreFull("full".to_owned()), 0)
+    }),
+    boundary("interruption", [Unknown, Violation], |applies| {
+        own("linearizable: violated", CORRECT).with(|it| it.record.outcome.interrupted = applies)
+    }),
+    boundary("delay", [Unknown, Violation], |applies| {
+        let campaign = "cluster: {nodes: 3}\nworkload: {register: {max_staleness: 1s}}\nphases: {warmup: 1s}\nexpect: {staleness: holds}";
+        let history = "p0 w x=1 [0..10]\np0 w x=2 [10000..10010]\np1 r x=1 [12000..12010]\np1 r x=2 [19100..19110]";
+        let delays = stall(either(applies, 10_100, 2_000), 1_500);
+        Fixture::new(campaign, &format!("{history}\n{PHASES}")).with(|it| it.record.records.to_mut().delays = delays)
+    }),
+    boundary("failed-start", [HarnessFailed, Violation], |applies| {
+        correct().with_problem(ProblemKind::NodeDied).with(|it| {
+            it.record.case.take_if(|_| applies);
+            it.record.outcome.phases.retain(|_| !applies);
+        })
+    }),
+    boundary("unavailable-fault", [Unknown, AsExpected], |applies| {
+        let kind = UnavailableFault { kind: "links".to_owned(), count: 1, explanation: "No device.".to_owned() };
+        correct().with(|it| {
+            it.record.unavailable.kinds = vec![kind];
+            it.record.unavailable.are_required = applies;
+        })
+    }),
+    boundary("ineffective-fault", [Unknown, AsExpected], |applies| recorded(ProblemKind::FaultDidNotBite, applies)),
+    boundary("unverified-recovery", [Unknown, AsExpected], |applies| recorded(ProblemKind::HealNotProven, applies)),
+    boundary("refused-writes", [Unknown, AsExpected], |applies| {
+        recorded(ProblemKind::OperationNeverSucceeded, applies)
+    }),
+    boundary("failed-sidecar", [Unknown, AsExpected], |applies| recorded(ProblemKind::SidecarFailed, applies)),
+    boundary("protocol-error", [Unknown, AsExpected], |applies| recorded(ProblemKind::ProtocolError, applies)),
+    boundary("missed-probe", [Unknown, AsExpected], |applies| recorded(ProblemKind::MarksNotHit, applies)),
+    boundary("unfinished-run", [Unknown, AsExpected], |applies| recorded(ProblemKind::DidNotEnd, applies)),
+    boundary("early-end", [Unknown, AsExpected], |applies| {
+        correct().with(|it| it.record.outcome.phases.truncate(either(applies, 3, 4)))
+    }),
+];
+
+#[test]
+fn every_rule_has_a_boundary() {
+    let tested = Vec::from_iter(BOUNDARIES.iter().map(|boundary| boundary.rule));
+    assert_eq!(tested, Vec::from_iter(RULES.iter().map(|rule| rule.name)));
+}
+
+#[test]
+fn each_rule_applies_on_only_one_side_of_its_boundary() {
+    let mut failures = Vec::new();
+    for Boundary { rule, outcomes, run } in BOUNDARIES {
+        for (applies, outcome) in [true, false].into_iter().zip(*outcomes) {
+            let report = run(applies).report();
+            if (report.rules.iter().any(|applied| applied.rule == *rule), report.outcome) != (applies, outcome) {
+                let verdicts = Vec::from_iter(report.verdicts.iter().map(|judged| &judged.verdict.explanation));
+                let found = (report.outcome, report.rules, &report.problems, verdicts);
+                failures.push(format!("{rule}, applies: {applies}, should be {outcome:?}: {found:?}"));
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}

@@ -1,0 +1,404 @@
+//! Finds the kinds of operation that never or hardly ever succeeded in a run.
+//!
+//! A system that rejects every compare-and-set is trivially linearizable. Such a run has not tested
+//! the operation, so it is not a pass. The same holds for a new version that received no write.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use hearsay_checkers::{Case, FaultWindow};
+use hearsay_faults::internal::Fault;
+use hearsay_plan::internal::Plan;
+use hearsay_plan::internal::steps::STEPS;
+use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_workloads::{DataType, Expectation};
+
+use crate::judgment::run::{Findings, Run};
+use crate::record::problem::{Problem, ProblemKind};
+use crate::record::seconds;
+use crate::record::spans::{Span, final_reads_from, spans};
+use crate::report::expectations::outcome_of;
+use crate::schedule::final_reads::PHASE;
+use crate::schedule::load::Load;
+use crate::schedule::polls::Topic;
+
+/// This many successes are always enough.
+const SUFFICIENT_SUCCESSES: u64 = 10;
+/// Fewer successes are enough if they are at least this share of the operations.
+const SUCCESS_PERCENT_MIN: u64 = 5;
+/// The name under which transactions that have a write and another step are counted.
+const MULTI_STEP: &str = "multi-step txn";
+/// This many failures without a success show that an upgrade made a node refuse an operation.
+const REFUSALS_MIN: usize = 4;
+/// A node that refuses writes for this long is not merely rejoining its cluster.
+const STUCK_NS: u64 = 10_000_000_000;
+/// The operations that have no condition, so that a refusal tests nothing.
+const UNCONDITIONAL: [&str; 11] =
+    ["read", "poll", MULTI_STEP, "write", "add", "append", "w", "transfer", "enqueue", "send", "generate"];
+/// The operations of the built-in workloads that change no data.
+const READ_ONLY: [&str; 8] = ["read", "scan", "poll", "assign", "revision", "watch", "final-watch", "leader"];
+
+#[derive(Default)]
+struct Attempts<'a> {
+    count: u64,
+    successes: u64,
+    last_error: Option<&'a str>,
+}
+
+/// Returns the plan and the operations of the workload and the final reads, unless the run already has a result. A
+/// counterexample is valid however many other operations failed. A step may be meant to fail.
+fn workload<'r, 'a>(run: &'r Run<'a>, findings: &Findings) -> Option<(&'a Plan, Vec<&'r Span<'a>>)> {
+    let plan = run
+        .plan
+        .filter(|plan| plan.runs_workload() && !findings.has_violation() && run.spans().iter().any(Span::is_ok))?;
+    let slots = Load::from_plan(plan).slots();
+    let steps = plan.workload_sessions()..plan.sessions();
+    let is_step =
+        |span: &Span<'_>| span.process.is_some_and(|process| !steps.is_empty() && steps.contains(&(process.0 % slots)));
+    Some((plan, run.spans().iter().filter(|span| !is_step(span)).collect()))
+}
+
+pub(super) fn nothing_ran(run: &Run<'_>, _: &Findings) -> Vec<String> {
+    let is_due = run.requires_operations() || (run.plan_with_clients().is_none() && !run.spans().is_empty());
+    let has_failed = run.record.case.is_some() && is_due && !run.spans().iter().any(Span::is_ok);
+    Vec::from_iter(has_failed.then(|| "no operation succeeded, so there is nothing to check".to_owned()))
+}
+
+/// Describes each kind of operation that was attempted and not tested.
+pub(super) fn untested_operations(run: &Run<'_>, findings: &Findings) -> Vec<String> {
+    let Some((plan, mut operations)) = workload(run, findings) else { return Vec::new() };
+    // A correct system refuses to release a lock whose lease has expired.
+    let has_lease = plan.workload.load().settings.get(Setting::Lease).is_some();
+    operations.retain(|span| !has_lease || span.f != "release");
+    let criteria = plan.pass_criteria();
+    let planned = criteria.many_successes.then_some(plan.operations.len() as u64);
+    describe_untested(&operations, final_reads_from(run.case).unwrap_or(u64::MAX), planned, criteria.failures_min)
+}
+
+/// `planned` is the number of planned operations, or `None` if one success of each kind is enough.
+fn describe_untested(
+    operations: &[&Span<'_>],
+    load_ended: u64,
+    planned: Option<u64>,
+    failures_min: u64,
+) -> Vec<String> {
+    // Final reads must not hide that the reads of the workload failed.
+    let mut kinds: BTreeMap<(&str, bool), Attempts<'_>> = BTreeMap::new();
+    for span in operations {
+        // Successful read-only transactions must not hide that every transaction that writes failed.
+        let multi_step = span.first_write().and(Some(MULTI_STEP)).filter(|_| span.steps.len() > 1 && planned.is_some());
+        let is_final = span.time.start >= load_ended && planned.is_some();
+        let own = Some((span.f, is_final)).filter(|_| !is_final || !kinds.contains_key(&(span.f, false)));
+        for kind in own.into_iter().chain(span.first_write().into_iter().chain(multi_step).map(|kind| (kind, false))) {
+            let attempts = kinds.entry(kind).or_default();
+            attempts.count += 1;
+            attempts.successes += u64::from(span.is_ok());
+            attempts.last_error = span.error.or(attempts.last_error);
+        }
+    }
+
+    let mut messages = Vec::new();
+    for ((kind, is_final), Attempts { count, successes, last_error }) in kinds {
+        let error = last_error.map_or_else(String::new, |error| format!("; the last error was: {error}"));
+        if successes == 0 && count >= failures_min {
+            messages.push(format!("no `{kind}` operation succeeded ({count} attempted), so it was not tested{error}"));
+        } else if planned.is_some() && !is_final && UNCONDITIONAL.contains(&kind) && are_too_few(successes, count) {
+            messages.push(format!(
+                "only {successes} of {count} `{kind}` operations succeeded, which is too few for a pass{error}"
+            ));
+        }
+    }
+
+    let successes = operations.iter().filter(|span| span.is_ok() && span.time.start < load_ended).count() as u64;
+    if let Some(planned) = planned.filter(|planned| messages.is_empty() && are_too_few(successes, *planned)) {
+        messages.push(format!(
+            "only {successes} of {planned} planned operations succeeded, which is too few for a pass; lengthen the \
+             `phases` or raise `client_timeout`"
+        ));
+    }
+    messages
+}
+
+fn are_too_few(successes: u64, operations: u64) -> bool {
+    successes < SUFFICIENT_SUCCESSES && successes * 100 < operations * SUCCESS_PERCENT_MIN
+}
+
+/// Describes each upgrade after which the workload had no successful write, or lost a kind of operation. In a
+/// workload without writes, any operation counts.
+pub(super) fn untested_upgrades(run: &Run<'_>, findings: &Findings) -> Vec<String> {
+    // A run that ended early has its own problem.
+    let Some(((plan, mut operations), load_ended)) = workload(run, findings).zip(final_reads_from(run.case)) else {
+        return Vec::new();
+    };
+    operations.retain(|span| span.time.start < load_ended);
+    let has_writes = operations.iter().any(|span| is_write(plan, span));
+    let tests = operations.iter().filter(|span| span.is_ok() && (is_write(plan, span) || !has_writes));
+    let last_test = tests.map(|span| span.time.start).max();
+    let first_fault = run.case.faults.iter().map(|fault| fault.from).min().unwrap_or(0);
+
+    // The last polls of `membership` test every version.
+    let planned = plan
+        .faults
+        .iter()
+        .filter(|it| matches!(it.fault, Fault::Upgrade { .. }) && Topic::from_plan(plan) != Some(Topic::Views));
+    let mut messages = Vec::new();
+    for FaultWindow { id, to, .. } in
+        planned.filter_map(|planned| run.case.faults.iter().find(|it| it.id == planned.id))
+    {
+        if last_test < Some(*to) && plan.pass_criteria().coverage {
+            messages.push(format!(
+                "no {} succeeded after {id} (upgrade) ended at {}, so the new version was not tested; raise its `for` \
+                 and `phases.faults`, or `phases.healed`",
+                if has_writes { "write" } else { "operation" },
+                seconds(*to)
+            ));
+        } else {
+            messages.extend(refused_operations(&operations, first_fault..*to).into_iter().map(|operations| {
+                format!(
+                    "{operations} succeeded before {id} (upgrade) but never after it, so the new version was not tested"
+                )
+            }));
+        }
+    }
+    messages
+}
+
+/// Describes a run that ended before its last phase, as after an exit that the campaign allows. Such a run is complete
+/// only if it has shown an expected violation, and no model is expected to hold.
+pub(super) fn unfinished_phases(run: &Run<'_>, Findings { verdicts, problems, .. }: &Findings) -> Vec<String> {
+    // The steps have their own rule for an early end.
+    let models = verdicts.iter().filter(|judged| judged.verdict.checker != STEPS);
+    let expects = |expectation| models.clone().any(|judged| judged.expectation == expectation);
+    let needs_end = expects(Expectation::Holds) || !expects(Expectation::Violated);
+    let would_pass = outcome_of(verdicts, problems) == crate::exit::Outcome::AsExpected;
+    let last = run.record.outcome.phases.last().filter(|phase| phase.name != PHASE && needs_end && would_pass);
+    let rest = "so the rest of the plan and the final reads were not executed";
+    Vec::from_iter(last.map(|last| format!("the run ended after {}, {rest}", seconds(last.to))))
+}
+
+/// The end of the successful writes, with its description.
+#[derive(Debug)]
+pub struct Stall {
+    /// The time of the last successful write, in nanoseconds.
+    pub last_success: u64,
+    /// The message of the problem.
+    pub message: String,
+}
+
+/// Returns the stall if the cluster or one node stopped accepting writes for good.
+pub fn stalled_writes(plan: &Plan, case: &Case) -> Option<Stall> {
+    let operations = spans(case);
+    let writes = Vec::from_iter(operations.iter().filter(|span| is_write(plan, span)));
+    stalled_cluster(plan, case, &writes).or_else(|| stuck_node(case, &writes))
+}
+
+/// Refuses the pass of a run with a stall. Only a paced plan gives a single node time to recover after each fault.
+pub(super) fn refuse_stall(run: &Run<'_>, findings: &mut Findings) {
+    let Some((plan, mut writes)) = workload(run, findings).filter(|_| run.is_entire) else { return };
+    writes.retain(|span| is_write(plan, span));
+    let mut stuck = stuck_node(run.case, &writes);
+    for Stall { message, .. } in
+        stalled_cluster(plan, run.case, &writes).into_iter().chain(stuck.take_if(|_| plan.is_paced()))
+    {
+        findings.add(Problem { kind: ProblemKind::OperationNeverSucceeded, message });
+    }
+    findings.notes.extend(stuck.map(|stall| stall.message));
+}
+
+/// Finds that writes succeeded only before the first fault, although many came after the last.
+/// A paced plan waits for writes after its last fault, so one of those must succeed.
+fn stalled_cluster(plan: &Plan, case: &Case, writes: &[&Span<'_>]) -> Option<Stall> {
+    let first = case.faults.iter().map(|fault| fault.from).min()?;
+    let last = case.faults.iter().map(|fault| fault.to).max()?;
+    let last_success = writes.iter().filter(|span| span.is_ok()).map(|span| span.time.end).max()?;
+    let failures = writes.iter().filter(|span| span.time.start > last).count() as u64;
+
+    // A lock whose release was lost refuses every acquire.
+    let is_awaited = plan.is_paced() && plan.workload.data_type() != Some(DataType::Lock);
+    let (limit, moment) = if is_awaited { (last, "the last fault ended") } else { (first, "the first fault") };
+    let message = format!(
+        "no write succeeded after {}, which is before {moment}; the history has their errors",
+        seconds(last_success)
+    );
+    (last_success < limit && failures >= SUFFICIENT_SUCCESSES).then_some(Stall { last_success, message })
+}
+
+/// Finds a node that stopped accepting writes for good, although every node accepted them before the
+/// first fault. Reads verify a recovery, so they do not reveal such a node.
+fn stuck_node(case: &Case, writes: &[&Span<'_>]) -> Option<Stall> {
+    let first = case.faults.iter().map(|fault| fault.from).min()?;
+    let healed = case.phases.iter().find(|phase| phase.name == "healed")?;
+    let plain =
+        Vec::from_iter(writes.iter().copied().filter(|span| span.f == "txn" || UNCONDITIONAL.contains(&span.f)));
+    let (node, last_success) = find_stuck_node(&plain, first..healed.from)?;
+    let time = seconds(last_success);
+    let message = format!(
+        "no write through {node} succeeded after {time}, although other nodes accepted writes; the history has the errors"
+    );
+    Some(Stall { last_success, message })
+}
+
+/// Returns a node that still refuses writes after the period of the `faults`, with the time of its last success.
+fn find_stuck_node<'a>(writes: &[&Span<'a>], faults: Range<u64>) -> Option<(&'a str, u64)> {
+    let mut nodes: BTreeMap<&str, Vec<&Span<'_>>> = BTreeMap::new();
+    for span in writes {
+        nodes.entry(span.node?).or_default().push(span);
+    }
+
+    // If only some nodes accept writes, another node may have taken over.
+    let accepted_early = |spans: &Vec<&Span<'_>>| spans.iter().any(|span| span.is_ok() && span.time.end < faults.start);
+    if !nodes.values().all(accepted_early) || !writes.iter().any(|span| span.is_ok() && span.time.start >= faults.end) {
+        return None;
+    }
+
+    nodes.into_iter().find_map(|(node, spans)| {
+        let last_success = spans.iter().filter(|span| span.is_ok()).map(|span| span.time.end).max()?;
+        let refusals = spans.iter().filter(|span| span.time.start >= faults.end.max(last_success + STUCK_NS));
+        (refusals.count() >= REFUSALS_MIN).then_some((node, last_success))
+    })
+}
+
+pub(super) fn is_write(plan: &Plan, span: &Span<'_>) -> bool {
+    match &plan.workload {
+        WorkloadSpec::Command(_) => span.kind() != "get" && !READ_ONLY.contains(&span.kind()),
+        WorkloadSpec::Custom(custom) => custom.operation(span.kind()).is_some_and(|operation| !operation.read_only),
+        _ => !READ_ONLY.contains(&span.kind()),
+    }
+}
+
+/// Describes the operations that always succeeded before `period` and always failed after it.
+fn refused_operations(operations: &[&Span<'_>], period: Range<u64>) -> Vec<String> {
+    let mut kinds: BTreeMap<&str, Vec<&Span<'_>>> = BTreeMap::new();
+    operations.iter().for_each(|span| kinds.entry(span.kind()).or_default().push(span));
+
+    let mut refused = Vec::new();
+    for (kind, all) in kinds {
+        let before: Vec<_> = all.iter().filter(|span| span.time.end < period.start).collect();
+        if before.is_empty() || before.iter().any(|span| !span.is_ok()) {
+            continue;
+        }
+
+        let is_refused = |node: Option<&str>| {
+            let mut after =
+                all.iter().filter(|span| span.time.start >= period.end && (node.is_none() || span.node == node));
+            after.clone().count() >= REFUSALS_MIN && after.all(|span| !span.is_ok())
+        };
+        // If only one node served the operation, another node may have become the leader.
+        let is_leaderless = before.iter().any(|span| span.node != before[0].node)
+            && (kind == "publish" || UNCONDITIONAL.contains(&kind));
+        let nodes: BTreeSet<&str> = all.iter().filter_map(|span| span.node).filter(|_| is_leaderless).collect();
+        if is_refused(None) {
+            refused.push(format!("`{kind}` operations"));
+        } else if let Some(node) = nodes.into_iter().find(|node| is_refused(Some(node))) {
+            refused.push(format!("`{kind}` operations through {node}"));
+        }
+    }
+    refused
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::recording_of;
+
+    fn write(time: u64, node: &str, is_ok: bool) -> Span<'_> {
+        let outcome = if is_ok { hearsay_checkers::Outcome::Ok } else { hearsay_checkers::Outcome::Fail };
+        let index = hearsay_checkers::OpIndex(0);
+        Span {
+            index,
+            f: "write",
+            key: None,
+            time: time..time,
+            node: Some(node),
+            process: None,
+            outcome,
+            error: None,
+            steps: &[],
+        }
+    }
+
+    fn untested(case: &Case, planned: Option<u64>) -> Vec<String> {
+        describe_untested(&Vec::from_iter(&spans(case)), final_reads_from(case).unwrap_or(u64::MAX), planned, 1)
+    }
+
+    #[test]
+    fn an_operation_that_stops_succeeding_is_refused() {
+        let refused = |succeeds: fn(bool, &str) -> bool| {
+            let span = |at: u64| {
+                let node = ["n1", "n2"][at as usize % 2];
+                write(at, node, succeeds(at < 10, node))
+            };
+            refused_operations(&Vec::from_iter(&Vec::from_iter((0..20).map(span))), 10..10).concat()
+        };
+        assert_eq!(refused(|_, _| true), "");
+        assert_eq!(refused(|is_old, node| is_old == (node == "n1")), "", "the leader changed");
+        assert_eq!(refused(|is_old, _| is_old), "`write` operations");
+        assert_eq!(refused(|is_old, node| is_old || node == "n1"), "`write` operations through n2");
+    }
+
+    #[test]
+    fn a_node_is_stuck_only_if_it_alone_refuses_writes_for_a_long_time() {
+        const STEP_NS: u64 = STUCK_NS / 100;
+        let stuck = |succeeds: fn(u64, &str) -> bool| {
+            let span = |step: u64| {
+                let node = ["n1", "n2"][step as usize % 2];
+                write(step * STEP_NS, node, succeeds(step, node))
+            };
+            find_stuck_node(&Vec::from_iter(&Vec::from_iter((0..300).map(span))), 10 * STEP_NS..280 * STEP_NS)
+                .map(|(node, _)| node)
+        };
+
+        assert_eq!(stuck(|step, node| step < 50 || node == "n1"), Some("n2"));
+        assert_eq!(stuck(|step, node| step < 250 || node == "n1"), None, "n2 may still be rejoining");
+        assert_eq!(stuck(|step, node| !(50..295).contains(&step) || node == "n1"), None, "n2 recovered");
+        assert_eq!(stuck(|step, node| (step < 50) == (node == "n1")), None, "the leader changed");
+    }
+
+    #[test]
+    fn read_only_transactions_do_not_count_as_successful_writes() {
+        let history = r#"{"time":0,"type":"invoke","process":0,"f":"txn","value":[["r","a",null]]}
+{"time":1,"type":"ok","process":0,"f":"txn","value":[["r","a",[]]]}
+{"time":2,"type":"invoke","process":0,"f":"txn","value":[["r","a",null],["append","a",1]]}
+{"time":3,"type":"fail","process":0,"f":"txn","value":[["r","a",null],["append","a",1]]}
+"#;
+        let case = Case { recording: Some(recording_of(history.as_bytes()).unwrap()), ..Case::default() };
+        let messages = untested(&case, None);
+        assert_eq!(messages.len(), 1);
+        assert!(messages[0].starts_with("no `append` operation succeeded (1 attempted)"));
+    }
+
+    #[test]
+    fn final_reads_and_single_steps_do_not_hide_failures() {
+        let history = "{:process 0, :time 1, :type :invoke, :f :read}\n{:process 0, :time 2, :type :fail, :f :read}
+            {:process 0, :time 3, :type :invoke, :f :txn, :value [[:w 1 1]]}
+            {:process 0, :time 4, :type :ok, :f :txn, :value [[:w 1 1]]}
+            {:process 0, :time 5, :type :invoke, :f :txn, :value [[:w 1 2] [:w 2 3]]}
+            {:process 0, :time 6, :type :fail, :f :txn, :value [[:w 1 2] [:w 2 3]]}
+            {:process 1, :time 5000000, :type :invoke, :f :read}\n{:process 1, :time 6000000, :type :ok, :f :read}
+            phase final-reads [5..9]";
+        let case = hearsay_checkers::dsl::case(history).unwrap();
+
+        let messages = untested(&case, Some(3)).concat();
+        assert!(messages.contains("no `read` operation") && messages.contains("no `multi-step txn`"), "{messages}");
+        assert_eq!(untested(&case, None), [""; 0]);
+    }
+
+    fn messages(f: &str, successes: u64, attempts: u64, planned: Option<u64>) -> String {
+        let line = |time, kind| format!(r#"{{"time":{time},"type":"{kind}","process":0,"f":"{f}","value":1}}"#) + "\n";
+        let operation = |at| line(2 * at, "invoke") + &line(2 * at + 1, if at < successes { "ok" } else { "fail" });
+        let history: String = (0..attempts).map(operation).collect();
+
+        let case = Case { recording: Some(recording_of(history.as_bytes()).unwrap()), ..Case::default() };
+        untested(&case, planned).concat()
+    }
+
+    #[test]
+    fn a_few_successes_among_many_operations_are_not_enough() {
+        assert!(messages("transfer", 2, 41, Some(41)).starts_with("only 2 of 41 `transfer` operations"));
+        assert!(messages("transfer", 1, 13, Some(403)).starts_with("only 1 of 403 planned operations"));
+
+        assert_eq!(messages("transfer", 2, 40, Some(40)), "");
+        assert_eq!(messages("transfer", 10, 400, Some(4_000)), "");
+        assert_eq!(messages("transfer", 1, 400, None), "");
+    }
+}

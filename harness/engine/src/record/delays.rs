@@ -1,0 +1,146 @@
+//! The periods in which the machine delayed a run, as stored in `delays.json`.
+//!
+//! Times are in nanoseconds since the start of the workload. If the workload never began, they count
+//! from the start of the nodes.
+
+use std::ops::Range;
+use std::path::PathBuf;
+
+use hearsay_checkers::gossip::LostTime;
+use serde::{Deserialize, Serialize};
+
+use super::overload::Overload;
+use crate::store::{RunDirectory, StoreError, load_json, write_json};
+
+pub(crate) const SECOND: u64 = 1_000_000_000;
+/// The shortest timer that a system is assumed to have, unless the plan names a shorter one.
+pub(crate) const TIMER_MIN: u64 = SECOND / 2;
+/// The longest time that a system is assumed to take to react to an expired timer.
+pub(crate) const REACTION_MAX: u64 = 5 * SECOND;
+
+/// The longest time that a system is assumed to need for the work that a short delay has held up.
+pub(crate) const BACKLOG_MAX: u64 = 2 * SECOND;
+
+/// A period in which the run could not use all of the time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Period {
+    from: u64,
+    to: u64,
+    /// The unusable part of the period. A stall loses all of it.
+    lost: u64,
+}
+
+impl Period {
+    fn lost_in(&self, window: &Range<u64>) -> u64 {
+        let overlap = self.to.min(window.end).saturating_sub(self.from.max(window.start));
+        let length = self.to.saturating_sub(self.from).max(1);
+        (u128::from(overlap) * u128::from(self.lost.min(length)) / u128::from(length)) as u64
+    }
+}
+
+/// The delays of a run. The default is a run that was never delayed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Delays {
+    periods: Vec<Period>,
+    /// The time at which the run ended, or at which a node's exit began to end it.
+    pub ended: u64,
+    /// Whether a deadline reached its longest extension before the nodes had their full time.
+    pub extension_exhausted: bool,
+    /// The summary, if the delays were large enough to call the machine overloaded.
+    #[serde(skip)]
+    pub overload: Option<Overload>,
+}
+
+impl Delays {
+    /// Records that `lost` nanoseconds of a period were unusable.
+    pub fn add(&mut self, period: Range<u64>, lost: u64) {
+        if lost > 0 {
+            self.periods.push(Period { from: period.start, to: period.end, lost });
+        }
+    }
+
+    /// Returns the unusable time in a window.
+    pub fn lost(&self, window: Range<u64>) -> u64 {
+        let lost = self.periods.iter().map(|period| period.lost_in(&window)).fold(0, u64::saturating_add);
+        lost.min(window.end.saturating_sub(window.start))
+    }
+
+    /// Makes all times relative to `origin`, and discards the earlier delays.
+    pub fn restart_at(&mut self, origin: u64) {
+        for period in std::mem::take(&mut self.periods) {
+            let lost = period.lost_in(&(origin..u64::MAX));
+            self.add(period.from.saturating_sub(origin)..period.to.saturating_sub(origin), lost);
+        }
+        self.ended = self.ended.saturating_sub(origin);
+    }
+
+    /// Writes the delays and their summary to a run's directory, if there are any.
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be written.
+    pub fn save(&self, run: &RunDirectory) -> Result<(), StoreError> {
+        if self.is_empty() {
+            return Ok(());
+        }
+        write_json(&path(run), self)?;
+        self.overload.iter().try_for_each(|overload| write_json(&Overload::path(run), overload))
+    }
+
+    /// Reads the delays of a stored run.
+    ///
+    /// # Errors
+    /// Returns an error if a file is unreadable or malformed.
+    pub fn load(run: &RunDirectory) -> Result<Delays, StoreError> {
+        let overload: Option<Overload> = load_json(&Overload::path(run))?;
+        Ok(Delays { overload, ..load_json(&path(run))?.unwrap_or_default() })
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.periods.is_empty() && !self.extension_exhausted && self.overload.is_none()
+    }
+
+    /// Returns whether the machine was overloaded at unknown times, as in runs of earlier releases.
+    pub(crate) fn lacks_times(&self) -> bool {
+        self.overload.is_some() && self.ended == 0
+    }
+
+    /// Returns whether at least `percent` of a window was unusable.
+    pub(crate) fn covers(&self, window: Range<u64>, percent: u64) -> bool {
+        !window.is_empty() && self.lost(window.clone()) > (window.end - window.start) / 100 * percent
+    }
+
+    /// Returns the start of the first delay.
+    pub(crate) fn onset(&self) -> u64 {
+        self.periods.iter().map(|period| period.from).min().unwrap_or(0)
+    }
+
+    /// Returns whether the delays can have made a request or a message of this period time out.
+    pub(crate) fn disturb(&self, time: &Range<u64>) -> bool {
+        self.covers(time.clone(), 25)
+            || self.covers(time.start.saturating_sub(BACKLOG_MAX)..time.start, 25)
+            || self.may_have_triggered(time.end)
+    }
+
+    /// Returns whether an event at `time` may be the reaction to a timer that a delay made expire.
+    pub(crate) fn may_have_triggered(&self, time: u64) -> bool {
+        let is_recent_stall = |period: &Period| {
+            let reaction = period.lost.saturating_add(SECOND).min(REACTION_MAX);
+            let window = period.from.saturating_add(TIMER_MIN)..=period.to.saturating_add(reaction);
+            period.lost >= period.to.saturating_sub(period.from).max(TIMER_MIN) && window.contains(&time)
+        };
+        self.periods.iter().any(is_recent_stall)
+            || self.lost(time.saturating_sub(REACTION_MAX)..time) >= REACTION_MAX / 4 * 3
+    }
+}
+
+impl LostTime for Delays {
+    fn lost_in(&self, period: Range<u64>) -> u64 {
+        self.lost(period)
+    }
+}
+
+fn path(run: &RunDirectory) -> PathBuf {
+    run.path().join("delays.json")
+}

@@ -1,0 +1,97 @@
+//! The failures of the harness and its surroundings that an environment reports.
+
+use std::time::Duration;
+
+use hearsay_core::NodeId;
+use serde::{Deserialize, Serialize};
+
+use crate::record::problem::{Problem, ProblemKind};
+
+/// An event for which the system under test is not responsible.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Fact {
+    /// A fault asked this node of a subject to shut down, and Hearsay killed it after this timeout.
+    KilledAtStop(NodeId, Duration),
+    /// The file system of the store had no space while the nodes ran. The text says where, and how
+    /// to fix it.
+    StoreFull(String),
+    /// A node's program never ran, for example because `prepare` failed. The text names the node and
+    /// the error.
+    NotLaunched(String),
+    /// A node's `sync` or `syncfs` calls may have had no effect. The text says why.
+    SyncNotHonored(String),
+    /// The disk of this node refused a write whose bytes were already readable.
+    #[doc(hidden)]
+    RefusedWriteExposed(NodeId),
+}
+
+/// A cause of failures for which the system under test is not responsible.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Cause {
+    SyncNotHonored,
+    KilledAtStop,
+    RefusedWriteExposed,
+    /// The store was full, or a node could not be launched.
+    HarnessFailed,
+    /// A signal or an error of the harness may have ended the run early.
+    Interrupted,
+    Delayed,
+}
+
+impl Cause {
+    /// Returns whether the harness may have damaged data. That can only break a model, so it
+    /// casts doubt on expected violations too, and none on a pass.
+    pub(crate) fn loses_data(self) -> bool {
+        matches!(self, Cause::SyncNotHonored | Cause::KilledAtStop | Cause::RefusedWriteExposed)
+    }
+}
+
+/// The stored form of a [`Fact`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Incident {
+    pub(crate) cause: Cause,
+    /// The nanoseconds from the start of the workload to the incident, if they are known.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time: Option<u64>,
+    /// The problem that reports the incident.
+    pub problem: Problem,
+}
+
+impl From<Fact> for Incident {
+    fn from(fact: Fact) -> Incident {
+        let failed = |message| (Cause::HarnessFailed, ProblemKind::Harness, message);
+        let (cause, kind, message) = match fact {
+            Fact::KilledAtStop(node, timeout) => (
+                Cause::KilledAtStop,
+                ProblemKind::DidNotEnd,
+                format!(
+                    "Hearsay cut a shutdown short: it killed {node} after {:.1} s, which may have lost data; raise \
+                     `stop_timeout` in the subject file",
+                    timeout.as_secs_f64()
+                ),
+            ),
+            Fact::RefusedWriteExposed(node) => (
+                Cause::RefusedWriteExposed,
+                ProblemKind::DidNotEnd,
+                format!(
+                    "the disk of {node} overflowed: a refused write may have stayed readable in the page cache; raise \
+                     the disk's `size`"
+                ),
+            ),
+            Fact::StoreFull(details) => failed(format!("the store is full: {details}")),
+            Fact::NotLaunched(details) => failed(format!("a node could not be launched: {details}")),
+            Fact::SyncNotHonored(details) => (Cause::SyncNotHonored, ProblemKind::SyncNotHonored, details),
+        };
+        Incident { cause, time: None, problem: Problem { kind, message } }
+    }
+}
+
+impl From<Fact> for Problem {
+    fn from(fact: Fact) -> Problem {
+        Incident::from(fact).problem
+    }
+}

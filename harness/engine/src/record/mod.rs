@@ -1,0 +1,159 @@
+//! The second stage: the typed data that a run leaves. Execution writes it, and judgment reads nothing else.
+
+pub(crate) mod delays;
+pub mod facts;
+pub(crate) mod fault_line;
+pub(crate) mod histories;
+pub mod metrics;
+pub(crate) mod observation;
+pub(crate) mod outcome;
+pub mod overload;
+pub(crate) mod problem;
+pub(crate) mod reply_error;
+pub(crate) mod semantics;
+pub mod sightings;
+pub(crate) mod spans;
+pub(crate) mod unavailable;
+pub(crate) mod versions;
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use hearsay_checkers::{Case, ReportedVersions, Verdict};
+use hearsay_plan::internal::Plan;
+
+use crate::facts::Facts;
+use crate::record::delays::Delays;
+use crate::record::histories::ProgramHistory;
+use crate::record::metrics::{counters_before, sampled_counters, sampled_marks};
+use crate::record::observation::{Observation, load_observations};
+use crate::record::outcome::RunOutcome;
+use crate::record::unavailable::UnavailableFaults;
+use crate::store::{RunDirectory, StoreError, load_case, open_lines, plain_or_compressed};
+
+/// The record of a complete or partial run.
+#[derive(Debug, Default)]
+pub struct RunRecord<'a> {
+    /// The history and the final state, unless the workload never started.
+    pub case: Option<Cow<'a, Case>>,
+    /// The other files of the run.
+    pub records: Cow<'a, Records>,
+    /// The results that execution returned.
+    pub outcome: RunOutcome,
+    /// The kinds of faults that the machine could not inject.
+    pub unavailable: UnavailableFaults,
+    /// The verdicts of checkers that ran elsewhere, such as a model program.
+    pub given: Vec<Verdict>,
+    /// The totals of the nodes' counters before the machine first delayed the run.
+    pub undelayed_counts: BTreeMap<String, u64>,
+    /// The location of the files.
+    pub directory: String,
+    /// The command that repeats the run.
+    pub replay: String,
+}
+
+impl<'a> RunRecord<'a> {
+    /// Returns the record of a run in memory. `case` has the error if its history is malformed.
+    pub fn new(
+        case: Option<Result<&'a Case, &String>>,
+        records: &'a Records,
+        mut outcome: RunOutcome,
+    ) -> RunRecord<'a> {
+        let case = case.and_then(|case| outcome.unless_failed(case.map(Cow::Borrowed)));
+        RunRecord { case, records: Cow::Borrowed(records), outcome, ..RunRecord::default() }
+    }
+
+    /// Loads the record of a run. An unreadable file becomes a problem. `options` holds the command-line options that a
+    /// replay needs, each preceded by a space.
+    pub fn load(plan: &Plan, directory: &RunDirectory, options: &str, mut outcome: RunOutcome) -> RunRecord<'a> {
+        let records = outcome.unless_failed(Records::load(directory)).unwrap_or_default();
+        let unavailable = outcome.unless_failed(UnavailableFaults::load(plan, directory)).unwrap_or_default();
+        let has_history = plain_or_compressed(&directory.history()).exists();
+        let case = has_history.then(|| outcome.unless_failed(load_case(directory.path()))).flatten();
+
+        let metrics = || open_lines(&directory.metrics()).ok().filter(|_| !plan.limits.is_empty());
+        outcome.counted = metrics().map(sampled_counters).unwrap_or_default();
+        outcome.marks = sampled_marks(&directory.metrics());
+        RunRecord {
+            undelayed_counts: metrics().map(|file| counters_before(file, records.delays.onset())).unwrap_or_default(),
+            case: case.map(Cow::Owned),
+            records: Cow::Owned(records),
+            outcome,
+            unavailable,
+            given: Vec::new(),
+            directory: directory.path().display().to_string(),
+            replay: format!("hearsay run --plan {}{options}", shell_word(&directory.plan())),
+        }
+    }
+}
+
+/// The polls, delays, versions and facts that a run recorded.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Records {
+    /// The answers of the nodes to polls.
+    pub observations: Vec<Observation>,
+    /// The periods in which the machine delayed the run.
+    pub delays: Delays,
+    /// The versions in the history.
+    pub versions: ReportedVersions,
+    /// The facts, unless the run is from an earlier release or has not finished.
+    pub facts: Option<Facts>,
+    /// The history files of the programs of the `command` workload.
+    pub(crate) histories: Vec<ProgramHistory>,
+    /// Whether the records were loaded from a run. Runs of earlier releases may have none.
+    #[cfg_attr(without_legacy, allow(dead_code, reason = "only released functions read it"))]
+    pub(crate) is_loaded: bool,
+}
+
+impl Records {
+    /// Loads the records of a stored run. A missing file counts as empty.
+    ///
+    /// # Errors
+    /// Returns an error if a file is unreadable or malformed.
+    pub fn load(directory: &RunDirectory) -> Result<Records, StoreError> {
+        let path = directory.history();
+        let versions = match plain_or_compressed(&path).exists() {
+            true => open_lines(&path).and_then(|mut lines| ReportedVersions::read(&mut lines)),
+            false => Ok(ReportedVersions::default()),
+        };
+        let versions = versions.map_err(|source| StoreError::Io { action: "cannot read", path, source })?;
+        Ok(Records {
+            observations: load_observations(directory)?,
+            delays: Delays::load(directory)?,
+            versions,
+            facts: Facts::recorded(directory)?,
+            histories: ProgramHistory::load_all(directory)?,
+            is_loaded: true,
+        })
+    }
+}
+
+/// Quotes a path as a single shell argument.
+pub fn shell_word(path: &Path) -> String {
+    let text = path.display().to_string();
+    let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+=:@%".contains(c);
+    if !text.is_empty() && text.chars().all(plain) { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
+}
+
+/// Replaces the control characters in a program's output with escapes such as `\t` and `\u{1b}`.
+pub fn escape_controls(text: &str) -> String {
+    text.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
+}
+
+/// Formats nanoseconds as seconds.
+pub(crate) fn seconds(nanoseconds: u64) -> String {
+    format!("{:.1} s", nanoseconds as f64 / 1e9)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_is_one_word_for_the_shell() {
+        assert_eq!(shell_word(Path::new("store/a-1/plan.yaml")), "store/a-1/plan.yaml");
+        assert_eq!(shell_word(Path::new("my store/it's")), "'my store/it'\\''s'");
+    }
+}

@@ -1,0 +1,153 @@
+//! The in-memory results of a run, which complement the files in its directory.
+
+use std::collections::BTreeMap;
+
+use hearsay_checkers::{FaultWindow, FinalState, Phase, Verdict};
+use serde::{Deserialize, Serialize};
+
+use super::problem::{Problem, ProblemKind};
+use super::versions::VersionSpan;
+use crate::store::Observed;
+
+/// The results of a run, before its history is checked.
+#[derive(Clone, Debug, Default)]
+pub struct RunOutcome {
+    /// The phases that ran.
+    pub phases: Vec<Phase>,
+    /// The faults that the run reached.
+    pub faults: Vec<FaultReport>,
+    /// The versions that each node ran, if the plan has an upgrade.
+    pub versions: Vec<VersionSpan>,
+    /// The verdict on forbidden log lines, if the environment checked the logs.
+    pub log_verdict: Option<Verdict>,
+    /// The planned operations that never started.
+    pub undone: UnstartedOperations,
+    /// The problems that occurred.
+    pub problems: Vec<Problem>,
+    /// The final contents of the replicas, or `None` if they were not collected.
+    pub final_state: Option<FinalState>,
+    /// The remaining differences and their likely causes, if the cluster did not converge.
+    pub pending: Vec<String>,
+    /// The hit count of each coverage probe, by name.
+    pub marks: BTreeMap<String, u64>,
+    /// The counter totals over all processes of all nodes. They are needed only if the plan has
+    /// limits.
+    pub counted: BTreeMap<String, u64>,
+    /// The details of a simulated run.
+    pub simulation: Option<Simulation>,
+    /// Whether the run was interrupted.
+    pub interrupted: bool,
+    /// Circumstances that weaken the run's evidence.
+    pub notes: Vec<String>,
+}
+
+/// The counts of planned operations that never started.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct UnstartedOperations {
+    /// Operations that were skipped because they were overdue.
+    pub skipped: u64,
+    /// Operations that were still waiting when the workload ended.
+    pub remaining: u64,
+}
+
+/// The details of a simulated run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Simulation {
+    /// A hexadecimal hash of all events. Identical runs have equal hashes.
+    pub run_hash: String,
+    /// The number of simulated events.
+    pub events: u64,
+    /// The elapsed virtual time, in nanoseconds.
+    pub virtual_ns: u64,
+}
+
+/// A fault with its evidence.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FaultReport {
+    /// The fault's id, such as `f3`.
+    pub id: String,
+    /// The fault's title, such as `partition halves`.
+    pub name: String,
+    /// The fault's targets, such as `n1 n4`.
+    pub nodes: String,
+    /// The time of the injection in nanoseconds since the start of the run, if there was one.
+    pub from: Option<u64>,
+    /// The time of the heal in nanoseconds since the start of the run, if there was one.
+    pub to: Option<u64>,
+    /// Whether the fault was skipped, because it could not be injected or had nothing to affect.
+    /// `bit_evidence` gives the reason.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub left_out: bool,
+    /// Whether the fault is proven to have taken effect.
+    pub bit: bool,
+    /// The evidence that the fault took effect, or the reason why there is none.
+    pub bit_evidence: String,
+    /// Whether the environment removed the fault and the cluster's recovery was verified.
+    pub healed: bool,
+    /// The evidence of the recovery, or the reason why there is none.
+    pub heal_evidence: String,
+}
+
+impl RunOutcome {
+    /// Records a problem, which prevents the outcome `as expected`.
+    pub fn problem(&mut self, kind: ProblemKind, message: impl Into<String>) {
+        self.problems.push(Problem { kind, message: message.into() });
+    }
+
+    /// Returns the value of a result, or records its error as a failure of the harness.
+    pub(crate) fn unless_failed<T>(&mut self, result: Result<T, impl std::fmt::Display>) -> Option<T> {
+        result.map_err(|error| self.problem(ProblemKind::Harness, error.to_string())).ok()
+    }
+
+    /// Records a problem for each fault that did not take effect or whose recovery was not
+    /// verified.
+    pub(crate) fn note_faults(&mut self) {
+        for fault in self.faults.clone().into_iter().filter(|fault| !fault.left_out) {
+            let (id, name) = (&fault.id, &fault.name);
+            if !fault.bit {
+                self.problem(
+                    ProblemKind::FaultDidNotBite,
+                    format!("{id} ({name}) did not take effect: {}", fault.bit_evidence),
+                );
+            } else if !fault.healed {
+                let reason = &fault.heal_evidence;
+                self.problem(
+                    ProblemKind::HealNotProven,
+                    format!("could not verify that {id} ({name}) was healed: {reason}"),
+                );
+            }
+        }
+    }
+
+    /// Notes that no operation ran in the healed phase, because the cluster recovered too late.
+    pub(crate) fn note_late_recovery(&mut self, recovered_at: Option<u64>, load_ended: u64) {
+        if let Some(late) = recovered_at.and_then(|at| at.checked_sub(load_ended)) {
+            self.notes.push(format!(
+                "weaker evidence: the cluster recovered {:.1} s after the workload ended, so only the final reads ran \
+                 afterward; raise `phases.healed`",
+                late as f64 / 1e9
+            ));
+        }
+    }
+
+    /// Returns the phases and fault windows for the checkers. Faults that are still active end at
+    /// `now`, in nanoseconds since the start of the run.
+    pub fn observed(&self, now: u64) -> Observed {
+        let windows = self.faults.iter().filter_map(|fault| {
+            let (id, name, from) = (fault.id.clone(), fault.name.clone(), fault.from?);
+            Some(FaultWindow { id, name, from, to: fault.to.unwrap_or(now) })
+        });
+        Observed { phases: self.phases.clone(), faults: windows.collect() }
+    }
+}
+
+/// Returns the actual phases up to `ended`. The healed phase begins when recovery was verified.
+pub(crate) fn phases_until(warmup: u64, healed: Option<u64>, ended: u64) -> Vec<Phase> {
+    let healed = healed.unwrap_or(u64::MAX);
+    let bounds = [("warmup", 0, warmup), ("faults", warmup, healed), ("healed", healed, u64::MAX)];
+    let until_the_end = bounds.into_iter().filter(|&(_, from, _)| from < ended);
+    until_the_end.map(|(name, from, to)| Phase { name: name.to_owned(), from, to: to.min(ended) }).collect()
+}
+
+/// The prefix of coverage probe counters in a node's status.
+pub const MARK_PREFIX: &str = "mark_";

@@ -1,0 +1,63 @@
+//! The problems of a run other than the verdicts of its models.
+
+use serde::{Deserialize, Serialize};
+
+use crate::exit::Outcome;
+
+/// A problem other than a verdict that prevents the outcome `as expected`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problem {
+    /// The machine-readable kind.
+    pub kind: ProblemKind,
+    /// The description for the user.
+    pub message: String,
+}
+
+/// Kinds of problems.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ProblemKind {
+    /// There is no evidence that a planned fault took effect.
+    FaultDidNotBite,
+    /// The recovery from a fault could not be verified.
+    HealNotProven,
+    /// A node exited unexpectedly.
+    NodeDied,
+    /// The cluster did not become ready in time, or could not be queried.
+    Cluster,
+    /// Required coverage probes were not hit.
+    MarksNotHit,
+    /// No operation ever succeeded.
+    NothingRan,
+    /// The harness failed.
+    Harness,
+    /// The harness was terminated before it could check the run.
+    DidNotEnd,
+    /// Every operation of one kind failed or was indeterminate.
+    OperationNeverSucceeded,
+    /// A Maelstrom node printed an invalid message, or did not reply as its protocol requires.
+    ProtocolError,
+    /// A sidecar process of a node exited with an error.
+    SidecarFailed,
+    /// The harness could not execute a node's `sync` or `syncfs` calls, which may explain a failure.
+    SyncNotHonored,
+}
+
+impl ProblemKind {
+    /// Returns the outcome that this kind of problem implies.
+    pub fn outcome(self) -> Outcome {
+        match self {
+            ProblemKind::FaultDidNotBite
+            | ProblemKind::HealNotProven
+            | ProblemKind::DidNotEnd
+            | ProblemKind::OperationNeverSucceeded
+            | ProblemKind::SidecarFailed
+            | ProblemKind::SyncNotHonored
+            | ProblemKind::ProtocolError
+            | ProblemKind::MarksNotHit => Outcome::Unknown,
+            ProblemKind::NodeDied => Outcome::Violation,
+            ProblemKind::NothingRan => Outcome::NothingRan,
+            ProblemKind::Cluster | ProblemKind::Harness => Outcome::HarnessFailed,
+        }
+    }
+}

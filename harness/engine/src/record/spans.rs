@@ -1,0 +1,88 @@
+//! Lists the operations of a run in one form, whichever form its history has.
+
+use std::ops::Range;
+
+use hearsay_checkers::record::{Datum, Process, RecordedOperation};
+use hearsay_checkers::{Case, OpIndex, Operation, Outcome, ProcessId};
+
+use crate::schedule::final_reads::PHASE;
+
+/// One operation.
+pub(crate) struct Span<'a> {
+    pub(crate) index: OpIndex,
+    pub(crate) f: &'a str,
+    /// The key, or the first key of a transaction.
+    pub(crate) key: Option<&'a str>,
+    /// The time from the invocation to the completion. It is empty if there is no completion.
+    pub(crate) time: Range<u64>,
+    pub(crate) node: Option<&'a str>,
+    /// The process of a client.
+    pub(crate) process: Option<ProcessId>,
+    pub(crate) outcome: Outcome,
+    pub(crate) error: Option<&'a str>,
+    /// The steps, if the operation is a transaction.
+    pub(crate) steps: &'a [Datum],
+}
+
+impl<'a> Span<'a> {
+    pub(crate) fn of_register(operation: &'a Operation) -> Span<'a> {
+        Span {
+            index: operation.index,
+            f: operation.f.as_str(),
+            key: Some(&operation.key),
+            time: operation.invoked..operation.completed.unwrap_or(operation.invoked),
+            node: operation.node.as_deref(),
+            process: Some(operation.process),
+            outcome: operation.outcome,
+            error: operation.error.as_deref(),
+            steps: &[],
+        }
+    }
+
+    fn of_records(operation: RecordedOperation<'a>) -> Span<'a> {
+        let steps = operation.argument().items().filter(|_| operation.f() == "txn").unwrap_or_default();
+        let invoked = operation.invoked_at().unwrap_or(0);
+        Span {
+            index: operation.index(),
+            f: operation.f(),
+            key: operation.key().or_else(|| steps.first()?.items()?.get(1)).and_then(Datum::as_name),
+            time: invoked..operation.completion.and_then(|record| record.time).unwrap_or(invoked),
+            node: operation.invocation.node.as_deref(),
+            process: if let Process::Client(number) = operation.process() { Some(ProcessId(*number)) } else { None },
+            outcome: operation.outcome,
+            error: operation.completion.and_then(|record| record.error.as_ref()?.as_name()),
+            steps,
+        }
+    }
+
+    pub(crate) fn is_ok(&self) -> bool {
+        self.outcome == Outcome::Ok
+    }
+
+    /// Returns the function of a transaction's first step that writes.
+    pub(crate) fn first_write(&self) -> Option<&'a str> {
+        self.steps.iter().filter_map(|step| step.items()?.first()?.as_name()).find(|f| *f != "r")
+    }
+
+    /// Returns the function. A transaction that only reads is a `read`.
+    pub(crate) fn kind(&self) -> &'a str {
+        if !self.steps.is_empty() && self.first_write().is_none() { "read" } else { self.f }
+    }
+}
+
+/// Returns the operations of a case in the order of their invocations.
+pub(crate) fn spans(case: &Case) -> Vec<Span<'_>> {
+    let recording = case.recording.as_ref().filter(|_| case.history.operations.is_empty());
+    let recorded = recording.and_then(|recording| recording.operations().ok()).unwrap_or_default().all;
+    case.history.operations.iter().map(Span::of_register).chain(recorded.into_iter().map(Span::of_records)).collect()
+}
+
+/// Returns the start of the final reads, if they ran to completion.
+pub(crate) fn final_reads_from(case: &Case) -> Option<u64> {
+    case.phases.iter().find(|phase| phase.name == PHASE).map(|phase| phase.from)
+}
+
+/// Returns the end of the workload.
+pub(crate) fn load_end(case: &Case) -> u64 {
+    case.phases.iter().filter(|phase| phase.name != PHASE).map(|phase| phase.to).max().unwrap_or(0)
+}

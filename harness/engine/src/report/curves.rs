@@ -1,0 +1,75 @@
+//! Computes how far the nodes were from agreement over the course of a run.
+
+use std::collections::BTreeSet;
+
+use hearsay_checkers::gossip::{Node, State, broadcast, membership, replicas};
+use hearsay_plan::internal::Plan;
+use hearsay_support::internal::NS_PER_MS;
+
+use crate::record::observation::Observation;
+use crate::schedule::polls::{Topic, setup};
+
+/// The maximum number of points of a curve.
+const POINTS_MAX: u64 = 400;
+/// The minimum time between two points.
+const STEP_MIN_NS: u64 = 50 * NS_PER_MS;
+
+/// A count over time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Curve {
+    /// The title.
+    pub name: &'static str,
+    /// The time in nanoseconds since the start of the run, and the count at that time.
+    pub points: Vec<(u64, u64)>,
+}
+
+impl Curve {
+    /// Creates a curve from its title and its points.
+    pub fn new(name: &'static str, points: Vec<(u64, u64)>) -> Curve {
+        Curve { name, points }
+    }
+}
+
+fn names(topic: Topic) -> &'static [&'static str] {
+    match topic {
+        Topic::Views => &[
+            "Failed nodes that are still in a view, summed over all views",
+            "Reachable nodes that are missing from a view, summed over all views",
+        ],
+        Topic::Deliveries => &["Messages that a running node lacks although another has them, summed over all nodes"],
+        Topic::Replicas => &["Keys whose running replicas differ"],
+    }
+}
+
+/// Returns the current value of each curve. `failed` lists the peers that have failed for each node.
+fn counts(topic: Topic, state: &State, failed: &BTreeSet<(Node, Node)>) -> Vec<usize> {
+    match topic {
+        Topic::Views => membership::view_errors(state, failed).into(),
+        Topic::Deliveries => vec![broadcast::messages_missing(state)],
+        Topic::Replicas => vec![replicas::keys_differing(state)],
+    }
+}
+
+/// Returns the curves of a run, or none if its nodes were not polled.
+pub fn curves(plan: &Plan, observations: &[Observation]) -> Vec<Curve> {
+    let Some((topic, end)) = Topic::from_plan(plan).zip(observations.last().map(Observation::time)) else {
+        return Vec::new();
+    };
+    let mut curves: Vec<Curve> = names(topic).iter().map(|name| Curve { name, points: Vec::new() }).collect();
+    let (mut state, mut failed) = (State::new(setup(plan)), BTreeSet::new());
+    let mut remaining = observations.iter().peekable();
+    let step = end.div_ceil(POINTS_MAX).max(STEP_MIN_NS);
+    for time in (1..=end.div_ceil(step).max(1)).map(|point| end.min(point.saturating_mul(step))) {
+        while let Some(observation) = remaining.next_if(|observation| observation.time() <= time) {
+            state.apply(&observation.for_checkers());
+            if topic == Topic::Views && matches!(observation, Observation::Faults { .. }) {
+                failed = membership::failed_pairs(&state);
+            }
+        }
+        for (curve, count) in curves.iter_mut().zip(counts(topic, &state, &failed)) {
+            curve.points.push((time, count as u64));
+        }
+    }
+    curves
+}

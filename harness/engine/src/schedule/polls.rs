@@ -1,0 +1,84 @@
+//! The polls of the nodes that a plan needs, and the facts of the plan that the checkers of those polls use.
+
+use std::collections::BTreeSet;
+
+use hearsay_checkers::gossip::{BROADCAST, CONVERGENCE, Node, Setup};
+use hearsay_core::NodeId;
+use hearsay_faults::ActiveFaults;
+use hearsay_plan::internal::Plan;
+use hearsay_support::internal::NS_PER_MS;
+use hearsay_workloads::MEMBERSHIP;
+use hearsay_workloads::internal::WorkloadSpec;
+
+use super::non_members::{NonMembers, all_nodes};
+
+/// The kinds of fault whose effects on the nodes are not known in advance.
+pub(crate) const OPAQUE_FAULTS: [&str; 2] = ["custom", "upgrade"];
+
+/// The local state for which a run polls its nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Topic {
+    /// The members that a node considers alive.
+    Views,
+    /// The broadcast messages that a node has delivered.
+    Deliveries,
+    /// The values in a node's own replica.
+    Replicas,
+}
+
+impl Topic {
+    /// Returns the topic of a plan, or `None` if its nodes are not polled. Hearsay's own node
+    /// reports its deliveries and replicas through its status and the final state instead.
+    #[doc(hidden)]
+    pub fn from_plan(plan: &Plan) -> Option<Topic> {
+        match &plan.workload {
+            WorkloadSpec::Membership(_) => Some(Topic::Views),
+            _ if plan.abilities().lists_entries => None,
+            WorkloadSpec::Broadcast(_) => Some(Topic::Deliveries),
+            WorkloadSpec::Register(_) if plan.expect.contains_key(CONVERGENCE) => Some(Topic::Replicas),
+            _ => None,
+        }
+    }
+
+    /// Returns the names of the checkers that use the polls of this topic.
+    pub fn checkers(self) -> &'static [&'static str] {
+        match self {
+            Topic::Views => &[MEMBERSHIP],
+            Topic::Deliveries => &[BROADCAST, CONVERGENCE],
+            Topic::Replicas => &[CONVERGENCE],
+        }
+    }
+}
+
+/// Returns the nodes that a run polls, which are those that serve clients.
+pub(crate) fn polled_nodes(plan: &Plan) -> BTreeSet<NodeId> {
+    all_nodes(plan).into_iter().filter(|node| plan.serves_clients(*node)).collect()
+}
+
+/// Returns the facts of a plan that the checkers need.
+pub(crate) fn setup(plan: &Plan) -> Setup {
+    let faults = || plan.faults.iter().map(|planned| &planned.fault);
+    let ring_changes = faults().filter_map(|fault| fault.ring_change());
+    let replaced = ring_changes.filter_map(|change| change.joining_node().and(change.leaving_node()));
+    let upgrade = plan.faults.iter().find(|planned| planned.fault.kind() == "upgrade");
+
+    let mut setup = Setup::default();
+    setup.all = checked_nodes(&all_nodes(plan));
+    setup.polled = checked_nodes(&polled_nodes(plan));
+    setup.outside = checked_nodes(NonMembers::from_plan(plan).nodes());
+    setup.replaced = checked_nodes(&replaced.collect());
+    setup.converge_within = plan.phases.converge_within_ms * NS_PER_MS;
+    setup.upgrade_at = upgrade.map_or(0, |upgrade| upgrade.at_ms * NS_PER_MS);
+    setup.has_faults = !plan.faults.is_empty();
+    setup.has_skew = !ActiveFaults::combined(faults()).skewed.is_empty();
+    if let WorkloadSpec::Membership(membership) = &plan.workload {
+        setup.detect_within = membership.detect_within_ms.map(|limit| limit.min(u64::from(u32::MAX)) * NS_PER_MS);
+    }
+    setup
+}
+
+/// Converts node IDs for the checkers, which share no code with the node.
+pub(crate) fn checked_nodes(nodes: &BTreeSet<NodeId>) -> BTreeSet<Node> {
+    nodes.iter().map(|node| Node(node.0)).collect()
+}
