@@ -99,7 +99,8 @@ impl Verdict {
     }
 
     /// Records a count as evidence.
-    pub(crate) fn count(&mut self, name: impl Into<String>, number: u64) {
+    #[doc(hidden)]
+    pub fn count(&mut self, name: impl Into<String>, number: u64) {
         self.measure(name, number as f64);
     }
 
@@ -109,7 +110,8 @@ impl Verdict {
     }
 
     /// Counts violations of a kind. The explained kind must be counted first.
-    pub(crate) fn found(&mut self, kind: &str, count: u64) {
+    #[doc(hidden)]
+    pub fn found(&mut self, kind: &str, count: u64) {
         match self.kinds.iter_mut().find(|entry| entry.kind == kind) {
             Some(entry) => entry.count += count,
             None => self.kinds.push(KindCount { kind: kind.to_owned(), count }),
@@ -155,7 +157,8 @@ impl Verdict {
     }
 
     /// Completes the verdict with a definite result and an explanation.
-    pub(crate) fn because(mut self, judgement: Judgement, sentence: impl Into<String>) -> Verdict {
+    #[doc(hidden)]
+    pub fn because(mut self, judgement: Judgement, sentence: impl Into<String>) -> Verdict {
         self.judgement = judgement;
         forget_reason(&mut self.evidence);
         self.explanation.push(sentence.into());

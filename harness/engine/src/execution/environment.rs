@@ -13,17 +13,9 @@ use hearsay_faults::{HarnessError, HarnessResult, Primitives};
 use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::Command;
 
-use super::deadline::Clock;
-use crate::client::Failover;
-use crate::execution::client::pace::Pace;
-use crate::execution::client::preload::PreloadClient;
-use crate::execution::client::steps::{CommandEnd, Copies, StepRequest, StepResponse};
-use crate::facts::Facts;
-use crate::record::fault_line::FaultLine;
-use crate::record::metrics::Sample;
-use crate::record::observation::{Observation, Reply};
-use crate::record::outcome::UnstartedOperations;
-use crate::schedule::polls::Topic;
+use super::{Clock, CommandEnd, Copies, Failover, Pace, PreloadClient, StepRequest, StepResponse};
+use crate::record::{Facts, FaultLine, Observation, Reply, Sample, UnstartedOperations};
+use crate::schedule::Topic;
 use crate::store::Observed;
 
 /// An environment whose nodes have been started.
@@ -211,8 +203,14 @@ pub trait Progress {
 
 /// Runs `work` and returns its result, or `None` if the run ends early first.
 pub(crate) async fn unless_ended<T>(environment: &dyn Environment, work: impl Future<Output = T>) -> Option<T> {
-    match select(environment.ended_early(), pin!(work)).await {
-        Either::Left(_) => None,
-        Either::Right((result, _)) => Some(result),
+    if let Either::Right((result, _)) = select(environment.ended_early(), pin!(work)).await {
+        Some(result)
+    } else {
+        None
     }
+}
+
+/// Runs `work` and returns its result, or `None` if `end` completes first. If both are ready, `work` wins.
+pub(crate) async fn before<T>(end: impl Future, work: impl Future<Output = T>) -> Option<T> {
+    if let Either::Left((result, _)) = select(pin!(work), pin!(end)).await { Some(result) } else { None }
 }

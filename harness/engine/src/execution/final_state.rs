@@ -10,19 +10,13 @@ use hearsay_faults::HarnessResult;
 use hearsay_plan::internal::topology_at_end;
 use hearsay_workloads::{DataKind, Expectation};
 
-use super::Execution;
-use super::deadline::{Deadline, Pauses};
-use super::environment::unless_ended;
+use super::probe::convergence::{Scans, add_siblings, differing, final_entries, undelivered_hints, watch_time};
 use super::probe::end_state;
-use crate::execution::probe::convergence::{
-    Scans, add_siblings, differing, final_entries, undelivered_hints, watch_time,
-};
-use crate::execution::probe::end_state::Pruning;
-use crate::execution::probe::pending::{LastPoll, pending};
-use crate::record::outcome::RunOutcome;
-use crate::record::seconds;
-use crate::schedule::polls::Topic;
-use crate::schedule::tombstones_collected;
+use super::probe::end_state::Pruning;
+use super::probe::pending::{LastPoll, pending};
+use super::{Deadline, Execution, Pauses, unless_ended};
+use crate::record::{RunOutcome, seconds};
+use crate::schedule::{Topic, tombstones_collected};
 
 /// The largest cluster that is watched after the final reads. An idle large cluster is costly to run.
 const WATCHED_NODES_MAX: usize = 64;
@@ -45,10 +39,7 @@ impl Execution<'_> {
         let changes_ring = self.plan.faults.iter().any(|planned| planned.fault.changes_ring());
         let checks_owners = !kind.is_fully_replicated() && (changes_ring || !self.plan.zones.is_empty());
         let topology = checks_owners.then(|| topology_at_end(self.plan));
-        let ring = topology
-            .as_ref()
-            .map(|topology| topology.natural())
-            .filter(|ring| ring.members().eq(members.iter().copied()));
+        let ring = topology.as_ref().map(|it| it.natural()).filter(|ring| ring.members().eq(members.iter().copied()));
         let is_placed = |scans: &Scans, collected: bool| {
             let mut copies = scans.iter().flat_map(|(node, scan)| scan.iter().flatten().map(|entry| (*node, entry)));
             ring.is_none_or(|ring| {
@@ -138,11 +129,13 @@ impl Execution<'_> {
     /// scanned again only if their digests change.
     async fn await_change(&self, agreed: &FinalState, within: u64) -> Option<String> {
         self.environment.phase("watching the replicas", Some(Duration::from_nanos(within)));
-        let (members, until, mut scanned) = (self.probe.members(), self.now() + within, Vec::new());
+        let members = self.probe.members();
+        let until = self.now() + within;
+        let mut scanned = Vec::new();
         // Tombstones may be collected at any time.
         let has_value = |entry: &&FinalEntry| entry.value.is_some();
         let old: Vec<_> = agreed.entries.iter().filter(has_value).collect();
-        loop {
+        let round = async |_| {
             let statuses = self.probe.sampled_statuses(members.iter().copied()).await;
             let digests: Vec<_> = statuses.values().flatten().map(|status| status.state_digest).collect();
             if digests != scanned
@@ -151,16 +144,16 @@ impl Execution<'_> {
                 && unreachable.is_empty()
             {
                 if !entries.iter().filter(has_value).eq(old.iter().copied()) {
-                    return Some(format!("The replicas had agreed, but a value changed at {}.", seconds(self.now())));
+                    return Some(Some(self.now()));
                 }
                 scanned = digests;
             }
 
-            if self.now() >= until {
-                return None;
-            }
-            self.environment.primitives().sleep(WATCH_INTERVAL.max(self.environment.look_interval())).await;
-        }
+            (self.now() >= until).then_some(None)
+        };
+        let pauses = Pauses::Every(WATCH_INTERVAL.max(self.environment.look_interval()));
+        let changed_at = Deadline::after(self.environment, within).poll(pauses, round).await?;
+        Some(format!("The replicas had agreed, but a value changed at {}.", seconds(changed_at)))
     }
 
     /// Collects each node's end state if a checker needs it.
@@ -177,8 +170,7 @@ impl Execution<'_> {
             if primitives.ask(node, ClientRequest::Repair).await.is_ok()
                 && let Ok(answer) = primitives.ask(node, ClientRequest::Repair).await
             {
-                second_exchanges
-                    .extend(end_state::second_exchange(&answer).map(|second_exchanges| (node, second_exchanges)));
+                second_exchanges.extend(end_state::second_exchange(&answer).map(|exchange| (node, exchange)));
             }
         }
         // Wait for the nodes to prune their logs before reading their final statuses.

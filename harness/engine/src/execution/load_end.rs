@@ -3,8 +3,7 @@
 
 use hearsay_support::internal::NS_PER_MS;
 
-use super::Execution;
-use crate::execution::client::pace::Pace;
+use super::{Execution, Pace};
 
 /// The part of the healed phase that the recovery may use without extending the run.
 const SLACK_MAX: u64 = 500 * NS_PER_MS;

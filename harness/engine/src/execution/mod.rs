@@ -22,26 +22,28 @@ use std::cell::Cell;
 use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::{Either, LocalBoxFuture, OptionFuture, join, join3, select};
-use hearsay_checkers::{FinalState, Phase};
+use futures::future::{Either, LocalBoxFuture, OptionFuture, join3, select};
+use hearsay_checkers::Phase;
 use hearsay_core::NodeId;
 use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::internal::Plan;
 use hearsay_support::internal::NS_PER_MS;
 
-use crate::client::Failover;
-use crate::execution::deadline::Deadline;
-use crate::execution::environment::{Environment, unless_ended};
-use crate::execution::observer::Observer;
-use crate::execution::preload::{FillError, Preloader};
-use crate::execution::probe::ClusterProbe;
-use crate::record::metrics::Sample;
-use crate::record::outcome::{RunOutcome, phases_until};
-use crate::record::problem::ProblemKind;
+use crate::record::{ProblemKind, RunOutcome, Sample, phases_until};
 use crate::schedule::final_reads::PHASE;
-use crate::schedule::timeline::recovery_limit;
+use crate::schedule::recovery_limit;
+use client::pace::Pace;
+use client::preload::{Access, NodeClient, PreloadClient, number_in};
+use client::steps::{CommandEnd, Copies, NO_VALUE, StepRequest, StepResponse};
+use client::{CallError, FOREIGN_VALUE, Failover, decode_value, entries_of_node, looks_at_node};
+use deadline::{Clock, Deadline, Pauses};
+use environment::{Environment, before, unless_ended};
 use load_end::Stage;
-use nemesis::{LIMIT_HELP, Nemesis, ScheduleEnd};
+use nemesis::{Nemesis, ScheduleEnd};
+use observer::{Observer, inspect};
+use polled_keys::PolledKeys;
+use preload::{FillError, Preloader};
+use probe::{ClusterProbe, Proof, ScanError};
 
 /// The number of nodes sampled at once. Thousands of statuses would not fit in the CPU cache.
 const SAMPLED_AT_ONCE: usize = 256;
@@ -66,17 +68,6 @@ enum Stop {
     /// The record already has the reason.
     #[error("the run ended early")]
     Ended,
-}
-
-/// The reason why the cluster is not in its planned state after the faults.
-#[derive(Debug, thiserror::Error)]
-enum NotRecovered {
-    #[error("all faults were healed, but the cluster had not recovered {0}; {LIMIT_HELP}")]
-    TimedOut(String),
-    #[error("the run ended early, because the next change of the members could have destroyed the last copy of data")]
-    Abandoned,
-    #[error("the run has no final reads, because the scenario did not reach a change of the members")]
-    Incomplete,
 }
 
 /// The parts of a run that all of its activities use.
@@ -135,14 +126,10 @@ async fn execute<'a>(
     let sampling_error = Cell::new(None);
     let phases = async {
         let observer = Observer::new(run.context());
-        let failure = run.load_under_faults(observer.as_ref(), outcome).await?;
+        let end = run.load_under_faults(observer.as_ref(), outcome).await?;
         run.compare_replicas(observer.as_ref(), outcome).await?;
         // The readers would use nodes that have never joined.
-        if matches!(failure, Some(NotRecovered::Incomplete)) {
-            Err(Stop::Ended)
-        } else {
-            run.final_reads(outcome).await
-        }
+        if end == ScheduleEnd::Incomplete { Err(Stop::Ended) } else { run.final_reads(outcome).await }
     };
     let (Either::Left((ended, _)) | Either::Right((ended, _))) =
         select(pin!(phases), pin!(run.sample_counters(&sampling_error))).await;
@@ -196,12 +183,16 @@ impl<'a> Execution<'a> {
         self.environment.now()
     }
 
-    /// Runs the faults and the clients concurrently. Returns the reason if the cluster is not in its planned state.
+    async fn unless_ended<T>(&self, work: impl Future<Output = T>) -> Result<T, Stop> {
+        unless_ended(self.environment, work).await.ok_or(Stop::Ended)
+    }
+
+    /// Runs the faults and the clients concurrently. Returns the way in which the faults ended.
     async fn load_under_faults(
         &self,
         observer: Option<&Observer<'_>>,
         outcome: &mut RunOutcome,
-    ) -> Result<Option<NotRecovered>, Stop> {
+    ) -> Result<ScheduleEnd, Stop> {
         let mut nemesis = Nemesis::new(self.context(), self.preloader, self.startup);
         let load = join3(self.execute_faults(&mut nemesis), self.environment.clients(), self.time_load());
         let ((faults, unstarted, load_stopped), polled) = match observer {
@@ -226,33 +217,27 @@ impl<'a> Execution<'a> {
             // The steps decide when the workload ends.
             outcome.undone.remaining = 0;
         }
-        let failure = faults?.err();
-        if let Some(failure) = &failure {
-            outcome.problem(ProblemKind::HealNotProven, failure.to_string());
+        let end = faults?;
+        if let Some(problem) = end.problem() {
+            outcome.problem(ProblemKind::HealNotProven, problem);
             // A check would mistake the outage, or the unfinished repair, for a violation.
-            if has_programs || matches!(failure, NotRecovered::Abandoned) {
+            if has_programs || end == ScheduleEnd::Abandoned {
                 return Err(Stop::Ended);
             }
         }
         polled?;
-        Ok(failure)
+        Ok(end)
     }
 
     /// Waits until the nodes agree, and records their final state.
     async fn compare_replicas(&self, observer: Option<&Observer<'_>>, outcome: &mut RunOutcome) -> Result<(), Stop> {
         if let Some(observer) = observer {
-            unless_ended(self.environment, observer.await_agreement()).await.ok_or(Stop::Ended)??;
+            self.unless_ended(observer.await_agreement()).await??;
         }
         if self.environment.primitives().nodes_tell() {
-            let final_state = async {
-                let (state, explanation) =
-                    self.await_convergence(&Deadline::of_convergence(self.environment, self.plan)).await;
-                (
-                    FinalState { nodes: self.collect_end_state(state.converged_after.is_some()).await, ..state },
-                    explanation,
-                )
-            };
-            let (state, explanation) = unless_ended(self.environment, final_state).await.ok_or(Stop::Ended)?;
+            let deadline = Deadline::of_convergence(self.environment, self.plan);
+            let (mut state, explanation) = self.unless_ended(self.await_convergence(&deadline)).await?;
+            state.nodes = self.unless_ended(self.collect_end_state(state.converged_after.is_some())).await?;
             self.environment.keep_final_state(&state)?;
             outcome.final_state = Some(state);
             outcome.pending = explanation;
@@ -271,24 +256,22 @@ impl<'a> Execution<'a> {
     }
 
     /// Executes the faults and verifies that the cluster recovers. [`Execution::stage`] follows the progress.
-    async fn execute_faults(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<Result<(), NotRecovered>> {
-        let result = self.execute_and_recover(nemesis).await;
+    async fn execute_faults(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<ScheduleEnd> {
+        let end = self.execute_and_recover(nemesis).await;
         if !matches!(self.stage.get(), Stage::Recovered(_)) {
             self.stage.set(Stage::Failed);
         }
-        result
+        end
     }
 
-    async fn execute_and_recover(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<Result<(), NotRecovered>> {
+    async fn execute_and_recover(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<ScheduleEnd> {
         let end = nemesis.run().await?;
         self.stage.set(if end == ScheduleEnd::Complete { Stage::Recovery } else { Stage::Failed });
         let follows_clock = !self.plan.is_paced() && !self.plan.is_scenario();
         let faults_end = if follows_clock { nemesis.faults_end().max(self.now()) } else { self.now() };
         nemesis.finish(end == ScheduleEnd::Interrupted).await?;
-        match end {
-            ScheduleEnd::Abandoned => return Ok(Err(NotRecovered::Abandoned)),
-            ScheduleEnd::Incomplete => return Ok(Err(NotRecovered::Incomplete)),
-            ScheduleEnd::Complete | ScheduleEnd::Interrupted => {}
+        if end.problem().is_some() {
+            return Ok(end);
         }
 
         let recovery = async {
@@ -300,7 +283,7 @@ impl<'a> Execution<'a> {
         };
         match unless_ended(self.environment, recovery).await {
             None => {}
-            Some(Err(missing)) => return Ok(Err(NotRecovered::TimedOut(missing))),
+            Some(Err(missing)) => return Ok(ScheduleEnd::NotRecovered(missing)),
             Some(Ok(_)) => {
                 self.environment.cluster_recovered();
                 self.stage.set(Stage::Recovered(self.now()));
@@ -309,25 +292,23 @@ impl<'a> Execution<'a> {
                 }
             }
         }
-        Ok(Ok(()))
+        Ok(end)
     }
 
     /// Announces the first phases, changes preloaded keys, and ends the workload. Returns the time of that end.
     async fn time_load(&self) -> u64 {
         let phases = self.plan.phases;
         let announcements = async {
-            if self.plan.is_scenario() {
-                return std::future::pending().await;
-            }
             self.environment.phase("warm-up", Some(Duration::from_millis(phases.warmup_ms)));
             self.environment.sleep_until(phases.warmup_ms * NS_PER_MS).await;
             if phases.faults_ms > 0 {
                 self.environment.phase("faults", Some(Duration::from_millis(phases.faults_ms)));
             }
-            std::future::pending::<()>().await;
         };
+        let announcements = OptionFuture::from((!self.plan.is_scenario()).then_some(announcements));
         let changes = OptionFuture::from(self.preloader.map(|preloader| preloader.change_keys(self.plan)));
-        unless_ended(self.environment, select(pin!(join(announcements, changes)), pin!(self.await_load_end()))).await;
+        let background = join3(announcements, changes, std::future::pending::<()>());
+        unless_ended(self.environment, select(pin!(background), pin!(self.await_load_end()))).await;
 
         self.environment.end_load();
         self.environment.pace().inspect(|pace| pace.end(self.now()));

@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, Ref, RefCell};
 use std::convert::Infallible;
-use std::future::poll_fn;
+use std::future::{pending, poll_fn};
 use std::pin::pin;
 use std::rc::Rc;
 use std::task::Poll;
@@ -18,17 +18,11 @@ use hearsay_plan::internal::Plan;
 use hearsay_support::internal::NS_PER_MS;
 use hearsay_workloads::internal::WorkloadSpec;
 
-use super::Context;
-use super::deadline::{Deadline, Pauses};
-use super::environment::Environment;
-use super::polled_keys::PolledKeys;
-use super::probe::ClusterProbe;
-use crate::execution::probe::convergence::watch_time;
-use crate::record::Records;
-use crate::record::observation::{Faults, Observation, Reply};
-use crate::record::semantics::derive_semantics;
-use crate::record::semantics::replicas::facts_of;
-use crate::schedule::polls::{OPAQUE_FAULTS, Topic, polled_nodes, setup};
+use super::probe::convergence::watch_time;
+use super::{ClusterProbe, Context, Deadline, Environment, Pauses, PolledKeys, before};
+use crate::record::{Faults, Observation, Records, Reply, derive_semantics, facts_of};
+use crate::schedule::polls::setup;
+use crate::schedule::{OPAQUE_FAULTS, Topic, polled_nodes};
 
 /// The pause between two polls of a node, unless the workload sets it.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -75,9 +69,7 @@ impl<'a> Observer<'a> {
             WorkloadSpec::Membership(membership) => Duration::from_millis(membership.interval_ms.clamp(1, 60_000)),
             _ => INTERVAL,
         };
-        let keys = RefCell::<PolledKeys>::default();
-        keys.borrow_mut().add_steps(&plan.steps);
-        keys.borrow_mut().add(&plan.operations);
+        let keys = RefCell::new(PolledKeys::of(plan));
         let state = State::new(setup(plan)).into();
         Some(Observer { plan, environment, probe, topic, interval, keys, added_operations: Cell::new(0), state })
     }
@@ -87,10 +79,6 @@ impl<'a> Observer<'a> {
             pace.read_added(|added| self.keys.borrow_mut().add(&added[self.added_operations.replace(added.len())..]));
         }
         self.keys.borrow()
-    }
-
-    fn primitives(&self) -> &dyn Primitives {
-        self.environment.primitives()
     }
 
     fn record(&self, observation: &Observation) -> HarnessResult<()> {
@@ -113,11 +101,7 @@ impl<'a> Observer<'a> {
     /// The faults are injected by the task that polls this future, so each of their steps is
     /// followed by a poll. A timer could miss a short fault.
     async fn track_faults(&self) -> HarnessResult<Infallible> {
-        poll_fn(|_| match self.record_faults() {
-            Ok(()) => Poll::Pending,
-            Err(error) => Poll::Ready(Err(error)),
-        })
-        .await
+        poll_fn(|_| self.record_faults().map_or_else(|error| Poll::Ready(Err(error)), |()| Poll::Pending)).await
     }
 
     fn record_faults(&self) -> HarnessResult<()> {
@@ -176,7 +160,10 @@ impl<'a> Observer<'a> {
 
             // A large answer is slow, and the node must have time for its clients.
             let took = Duration::from_nanos(self.environment.now().saturating_sub(began));
-            self.primitives().sleep(if has_answered { self.interval.max(took) } else { self.interval }).await;
+            self.environment
+                .primitives()
+                .sleep(if has_answered { self.interval.max(took) } else { self.interval })
+                .await;
         }
     }
 
@@ -191,28 +178,26 @@ impl<'a> Observer<'a> {
     ) -> HarnessResult<bool> {
         let asked = self.environment.now();
         let was_serving = self.state.borrow().is_serving(Node(node.0));
-        let reply = if self.primitives().nodes_tell() {
-            view_of_own_node(self.plan, self.primitives(), node).await.map_or_else(Reply::Silent, Reply::Items)
-        } else {
-            let keys = scope.clone().unwrap_or_else(|| self.keys().all(horizon));
-            self.environment.inspect(node, self.topic, &Vec::from_iter(keys.iter().map(|key| &**key)), timeout).await
-        };
+        let keys = scope.clone().unwrap_or_else(|| self.keys().all(horizon));
+        let names = Vec::from_iter(keys.iter().map(|key| &**key));
+        let context = Context { plan: self.plan, environment: self.environment, probe: self.probe };
+        let reply = inspect(context, node, self.topic, &names, timeout).await;
         let time = self.environment.now();
         let observation = match reply {
             Reply::Items(_) if scope.is_some() && was_serving && !self.state.borrow().is_serving(Node(node.0)) => {
                 return Ok(false);
             }
             Reply::Items(items) => {
-                let (added, removed) = match &scope {
-                    Some(keys) => {
-                        let names = Vec::from_iter(keys.iter().map(|key| &**key));
-                        self.state.borrow().difference_in(Node(node.0), &names, items)
-                    }
+                let (added, removed) = match scope {
+                    Some(_) => self.state.borrow().difference_in(Node(node.0), &names, items),
                     None => self.state.borrow().difference(Node(node.0), items),
                 };
-                if let Some(keys) = scope {
-                    let keys = keys.iter().map(ToString::to_string).collect();
-                    self.record(&Observation::Scope { time, node, keys })?;
+                if scope.is_some() {
+                    self.record(&Observation::Scope {
+                        time,
+                        node,
+                        keys: keys.iter().map(ToString::to_string).collect(),
+                    })?;
                 }
                 Observation::Answer { time, asked, node, added, removed }
             }
@@ -245,13 +230,10 @@ impl<'a> Observer<'a> {
             let round = self.environment.now();
             let answers = join_all(nodes.iter().map(|node| self.poll(*node, timeout, began, None)));
             // A slow round that began in time would postpone the round that decides.
-            let answers = if self.topic == Topic::Replicas && !watch.was_agreed && !watch.is_final && !is_late {
-                let cut = self.environment.sleep_until(deadline.end() + SHORT_POLL);
-                let Either::Left((answers, _)) = select(answers, cut).await else { return Ok(None) };
-                answers
-            } else {
-                answers.await
-            };
+            let is_cut = self.topic == Topic::Replicas && !watch.was_agreed && !watch.is_final && !is_late;
+            let cut =
+                if is_cut { self.environment.sleep_until(deadline.end() + SHORT_POLL) } else { Box::pin(pending()) };
+            let Some(answers) = before(cut, answers).await else { return Ok(None) };
 
             let all_answered = !answers.into_iter().collect::<HarnessResult<Vec<bool>>>()?.contains(&false);
             let is_late = is_late || watch.is_final;
@@ -310,13 +292,24 @@ impl<'a> Observer<'a> {
     }
 }
 
+/// Asks a node for its local state. Hearsay's own nodes are asked only for their views.
+pub(crate) async fn inspect(
+    context: Context<'_>,
+    node: NodeId,
+    topic: Topic,
+    keys: &[&str],
+    timeout: Duration,
+) -> Reply {
+    let primitives = context.environment.primitives();
+    if !primitives.nodes_tell() {
+        return context.environment.inspect(node, topic, keys, timeout).await;
+    }
+    view_of_own_node(context.plan, primitives, node).await.map_or_else(Reply::Silent, Reply::Items)
+}
+
 /// Returns the members that one of Hearsay's nodes considers alive. With gossip, these are the
 /// members that no node has marked down. Otherwise its own failure detector decides.
-pub(crate) async fn view_of_own_node(
-    plan: &Plan,
-    primitives: &dyn Primitives,
-    node: NodeId,
-) -> Result<Vec<Item>, String> {
+async fn view_of_own_node(plan: &Plan, primitives: &dyn Primitives, node: NodeId) -> Result<Vec<Item>, String> {
     let response = match plan.cluster.dissemination {
         Some(_) => primitives.ask(node, ClientRequest::Members { after: None, limit: u16::MAX.into() }).await,
         None => primitives.brief_status(node).await,

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use hearsay_core::NodeId;
 use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::steps::Step;
+use hearsay_plan::internal::Plan;
 use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::Action;
 
@@ -34,6 +34,15 @@ fn until(changes: &[(u64, Rc<str>)], time: u64) -> &[(u64, Rc<str>)] {
 }
 
 impl PolledKeys {
+    /// Returns the keys of a plan. The steps of a scenario may run at any time.
+    pub(crate) fn of(plan: &Plan) -> PolledKeys {
+        let planned = |action: Action| PlannedOperation { at_ms: 0, client: 0, node: NodeId(1), action };
+        let mut keys = PolledKeys::default();
+        keys.add(&Vec::from_iter(plan.steps.iter().filter_map(|step| Some(planned(step.operation()?.action.clone())))));
+        keys.add(&plan.operations);
+        keys
+    }
+
     /// Adds operations that are later than all earlier ones.
     pub(crate) fn add(&mut self, operations: &[PlannedOperation]) {
         let changes = operations.iter().filter_map(|operation| match &operation.action {
@@ -50,13 +59,6 @@ impl PolledKeys {
                 *last_use = (operation.at_ms * NS_PER_MS).max(*last_use);
             }
         }
-    }
-
-    /// Adds the operations of the steps of a scenario, which may run at any time.
-    pub(crate) fn add_steps(&mut self, steps: &[Step]) {
-        let planned =
-            |action: &Action| PlannedOperation { at_ms: 0, client: 0, node: NodeId(1), action: action.clone() };
-        self.add(&Vec::from_iter(steps.iter().filter_map(|step| Some(planned(&step.operation()?.action)))));
     }
 
     /// Returns the number of keys that may have changed by `now`.

@@ -8,9 +8,8 @@ use hearsay_plan::internal::Plan;
 use hearsay_workloads::internal::Setting;
 use hearsay_workloads::{DataType, Expectation};
 
-use super::models::{OPPORTUNITIES_PREFIX, properties};
-use crate::report::coverage::{Coverage, Gap, ModelCoverage};
-use crate::report::types::JudgedVerdict;
+use super::models::{OPPORTUNITIES_PREFIX, lacks_opportunity, properties};
+use crate::report::{Coverage, Gap, JudgedVerdict, ModelCoverage};
 
 /// The other evidence that counts opportunities, and the name of each count.
 const COUNTS: [(&str, &str); 7] = [
@@ -23,33 +22,33 @@ const COUNTS: [(&str, &str); 7] = [
     ("phase.faults.ok", "outage"),
 ];
 
+const NO_DELETES: &str = "The clients sent none. If they should work, set `deletes: permanent` in the subject file.";
+const NO_REPAIR: &str = "No key needed a repair that a later write, read or restart cannot explain. Partition the \
+    nodes, and set `cold_keys` or `key_life` in the workload.";
+const NO_STALE_READ: &str = "No read near a fault could have been stale. Raise `rate`, or lower `keys`.";
+const LATE_AGREEMENT: &str = "The nodes or the machine were too slow to show the agreement within `converge_within`, \
+    so a repair may have been late. Raise `phases.converge_within`.";
+const NO_MISSED_DELETE: &str = "No replica is known to have missed a delete. Raise `cold_keys` or `mix.delete`.";
+const NO_EXPIRY: &str = "Add faults, or set `hold` above `lease`.";
+const BLIND_WRITES: &str =
+    "This model allows the loss of a write whose transaction did not read the key; `list-append` finds it.";
+const NO_REFUSAL: &str = "No refusal was checked, because no `cas` failed with `precondition-failed`.";
+
 impl Coverage {
     /// Derives the account from the verdicts of a run.
     pub(super) fn of(plan: &Plan, case: &Case, verdicts: &[JudgedVerdict]) -> Coverage {
         if !plan.pass_criteria().coverage {
             return Coverage::default();
         }
-        let passes = verdicts.iter().filter(|judged| {
-            judged.expectation == Expectation::Holds && judged.verdict.judgement != Judgement::Violated
-        });
-        let omissions = plan.omissions().into_iter();
+        let passes = verdicts.iter().filter(|it| it.expectation == Expectation::Holds).map(|it| &it.verdict);
+        let passes = passes.filter(|verdict| verdict.judgement != Judgement::Violated);
+        let mut untested = Vec::from_iter(plan.omissions().iter().map(|it| gap(&it.name, &it.explanation)));
         let load = plan.workload.load();
-        let may_omit_deletes =
-            !plan.abilities().lists_entries && load.mix.delete > 0 && load.settings.has_optional_deletes();
+        let may_omit = !plan.abilities().lists_entries && load.mix.delete > 0 && load.settings.has_optional_deletes();
         let has_operations =
             !case.history.operations.is_empty() || case.recording.iter().any(|it| !it.records.is_empty());
-        let deletes = (may_omit_deletes && has_operations && !has_deletes(case)).then(|| Gap {
-            name: "deletes".to_owned(),
-            explanation: "The clients sent none. If they should work, set `deletes: permanent` in the subject file."
-                .to_owned(),
-        });
-        Coverage {
-            models: passes.map(|judged| ModelCoverage::of(plan, case, &judged.verdict)).collect(),
-            untested: omissions
-                .map(|omission| Gap { name: omission.name, explanation: omission.explanation })
-                .chain(deletes)
-                .collect(),
-        }
+        untested.extend((may_omit && has_operations && !has_deletes(case)).then(|| gap("deletes", NO_DELETES)));
+        Coverage { models: passes.map(|verdict| ModelCoverage::of(plan, case, verdict)).collect(), untested }
     }
 }
 
@@ -79,91 +78,58 @@ fn count_opportunities(case: &Case, verdict: &Verdict) -> BTreeMap<String, u64> 
 
 impl ModelCoverage {
     fn of(plan: &Plan, case: &Case, verdict: &Verdict) -> ModelCoverage {
-        let opportunities = count_opportunities(case, verdict);
-        let mut covered = ModelCoverage { model: verdict.checker.clone(), opportunities, untested: Vec::new() };
+        let counts = count_opportunities(case, verdict);
+        let mut untested = Vec::new();
         // An unknown verdict has its own explanation.
         if verdict.judgement == Judgement::Holds {
-            covered.add_missing_anomalies(case, verdict);
-            covered.add_blind_spots(plan, case, verdict);
-        }
-        covered
-    }
-
-    fn add_gap(&mut self, name: &str, explanation: &str) {
-        self.untested.push(Gap { name: name.to_owned(), explanation: explanation.to_owned() });
-    }
-
-    fn lacks(&self, name: &str) -> bool {
-        self.opportunities.get(name) == Some(&0)
-    }
-
-    fn add_missing_anomalies(&mut self, case: &Case, verdict: &Verdict) {
-        let is_missing = |(key, count): (&String, &f64)| key.starts_with(OPPORTUNITIES_PREFIX) && *count == 0.0;
-        if verdict.evidence.iter().any(is_missing)
-            && let Some(found) = opportunities(case, &verdict.checker)
-        {
-            for missing in found.counts.iter().filter(|found| found.count == 0) {
-                self.add_gap(
-                    missing.anomaly,
-                    &format!("It needs {}. In the workload, {}.", missing.needs, missing.help),
-                );
+            let anomalies = lacks_opportunity(verdict).then(|| opportunities(case, &verdict.checker)).flatten();
+            for it in anomalies.iter().flat_map(|found| &found.counts).filter(|found| found.count == 0) {
+                untested.push(gap(it.anomaly, &format!("It needs {}. In the workload, {}.", it.needs, it.help)));
             }
+            untested.extend(blind_spots(plan, case, verdict, &counts));
         }
+        ModelCoverage { model: verdict.checker.clone(), opportunities: counts, untested }
     }
+}
 
-    fn add_blind_spots(&mut self, plan: &Plan, case: &Case, verdict: &Verdict) {
-        let load = plan.workload.load();
-        if self.lacks("repair") {
-            self.add_gap(
-                "repair",
-                "No key needed a repair that a later write, read or restart cannot explain. Partition the nodes, \
-                 and set `cold_keys` or `key_life` in the workload.",
-            );
-        }
-        if self.lacks("stale-read-near-fault") && !case.faults.is_empty() {
-            self.add_gap(
-                "stale-read-near-fault",
-                "No read near a fault could have been stale. Raise `rate`, or lower `keys`.",
-            );
-        }
-        if plan.abilities().lists_entries {
-            return;
-        }
+fn gap(name: &str, explanation: &str) -> Gap {
+    Gap { name: name.to_owned(), explanation: explanation.to_owned() }
+}
 
-        let deadline_ms = plan.phases.healed_ms + plan.phases.converge_within_ms;
-        if verdict.evidence.get("converged_after_ms").is_some_and(|after_ms| *after_ms > deadline_ms as f64) {
-            self.add_gap(
-                "deadline",
-                "The nodes or the machine were too slow to show the agreement within `converge_within`, so a repair \
-                 may have been late. Raise `phases.converge_within`.",
-            );
-        }
-        if self.lacks("missed-delete") && has_deletes(case) && verdict.checker == "convergence" {
-            self.add_gap(
-                "missed-delete",
-                "No replica is known to have missed a delete. Raise `cold_keys` or `mix.delete`.",
-            );
-        }
-        if plan.faults.is_empty() && load.settings.get(Setting::Lease) >= load.settings.get(Setting::Hold).or(Some(0)) {
-            self.add_gap("lease-expiry", "Add faults, or set `hold` above `lease`.");
-        }
-        let Properties { checks_values, write_order, .. } = properties(&self.model);
-        let allows_loss = checks_values && write_order != OrderOfWrites::RealTime;
-        if plan.workload.data_type() == Some(DataType::RwRegister) && allows_loss {
-            self.add_gap(
-                "lost-blind-write",
-                "This model allows the loss of a write whose transaction did not read the key; `list-append` finds it.",
-            );
-        }
-        let mut records = case.recording.iter().flat_map(|recording| &recording.records);
-        if self.model == "linearizable"
-            && !verdict.evidence.contains_key("refusals_judged")
-            && records.any(|record| record.kind == EventType::Fail && &*record.f == "cas")
-        {
-            self.add_gap(
-                "wrong-refusal",
-                "No refusal was checked, because no `cas` failed with `precondition-failed`.",
-            );
-        }
-    }
+/// Returns the failures that a pass does not rule out, although the model would report them in another run.
+fn blind_spots(plan: &Plan, case: &Case, verdict: &Verdict, counts: &BTreeMap<String, u64>) -> Vec<Gap> {
+    let Verdict { checker: model, evidence, .. } = verdict;
+    let Properties { checks_values, write_order, .. } = properties(model);
+    let lacks = |name: &str| counts.get(name) == Some(&0);
+    let setting = |setting| plan.workload.load().settings.get(setting);
+    let deadline_ms = plan.phases.healed_ms + plan.phases.converge_within_ms;
+    let has_blind_writes = plan.workload.data_type() == Some(DataType::RwRegister);
+    let mut records = case.recording.iter().flat_map(|recording| &recording.records);
+    let ignores_refusals = model == "linearizable" && !evidence.contains_key("refusals_judged");
+
+    let of_any_system = [
+        (lacks("repair"), "repair", NO_REPAIR),
+        (lacks("stale-read-near-fault") && !case.faults.is_empty(), "stale-read-near-fault", NO_STALE_READ),
+    ];
+    let without_final_state = [
+        (evidence.get("converged_after_ms") > Some(&(deadline_ms as f64)), "deadline", LATE_AGREEMENT),
+        (lacks("missed-delete") && has_deletes(case) && model == "convergence", "missed-delete", NO_MISSED_DELETE),
+        (
+            plan.faults.is_empty() && setting(Setting::Lease) >= setting(Setting::Hold).or(Some(0)),
+            "lease-expiry",
+            NO_EXPIRY,
+        ),
+        (has_blind_writes && checks_values && write_order != OrderOfWrites::RealTime, "lost-blind-write", BLIND_WRITES),
+        (
+            ignores_refusals && records.any(|it| it.kind == EventType::Fail && &*it.f == "cas"),
+            "wrong-refusal",
+            NO_REFUSAL,
+        ),
+    ];
+    let spots = without_final_state.into_iter().filter(|_| !plan.abilities().lists_entries);
+    of_any_system
+        .into_iter()
+        .chain(spots)
+        .filter_map(|(applies, name, text)| applies.then(|| gap(name, text)))
+        .collect()
 }

@@ -8,14 +8,11 @@ use hearsay_plan::internal::Plan;
 use hearsay_support::internal::{SortedMap, SortedSet};
 use serde::Serialize;
 
+use super::models::polls::polled_state;
 use super::models::{check_history, needs_more_than_case, properties};
-use super::notes::name_serving_nodes;
-use super::run::Run;
-use crate::judgment::models::polls::polled_state;
-use crate::record::RunRecord;
-use crate::record::semantics::replicas::facts_of;
-use crate::record::spans::spans;
-use crate::schedule::polls::Topic;
+use super::{Run, name_serving_nodes};
+use crate::record::{RunRecord, facts_of, spans};
+use crate::schedule::Topic;
 
 /// The workloads in which each operation concerns one key.
 const WITH_INDEPENDENT_KEYS: [&str; 7] = ["register", "scan", "cas", "set", "counter", "queue", "lock"];
@@ -62,12 +59,7 @@ pub fn violating_keys(
 }
 
 /// Returns each key that violates a model alone, with its verdict.
-pub(super) fn check_each_key(
-    plan: &Plan,
-    run: &Run<'_>,
-    model: &str,
-    options: &CheckOptions,
-) -> Vec<(String, Verdict)> {
+fn check_each_key(plan: &Plan, run: &Run<'_>, model: &str, options: &CheckOptions) -> Vec<(String, Verdict)> {
     let is_polled = model == CONVERGENCE && Topic::from_plan(plan) == Some(Topic::Replicas);
     let is_of_history = !needs_more_than_case(plan, model) && properties(model).timing != Timing::Rate;
     if !WITH_INDEPENDENT_KEYS.contains(&plan.workload.name()) || !(is_polled || is_of_history) {
@@ -93,18 +85,10 @@ pub(super) fn check_each_key(
 fn split(case: &Case) -> SortedMap<String, Case> {
     let mut empty = Case { phases: case.phases.clone(), faults: case.faults.clone(), ..Case::default() };
     empty.history.has_collections = case.history.has_collections;
-    empty.final_state = case.final_state.as_ref().map(|state| FinalState {
-        entries: Vec::new(),
-        unreachable: Vec::new(),
-        nodes: Vec::new(),
-        ..*state
-    });
-    empty.recording = case.recording.as_ref().map(|recording| Recording {
-        records: Vec::new(),
-        notes: Vec::new(),
-        reading: recording.reading.clone(),
-        ..*recording
-    });
+    let state = |it: &FinalState| FinalState { entries: vec![], unreachable: vec![], nodes: vec![], ..*it };
+    let recording = |it: &Recording| Recording { records: vec![], notes: vec![], reading: it.reading.clone(), ..*it };
+    empty.final_state = case.final_state.as_ref().map(state);
+    empty.recording = case.recording.as_ref().map(recording);
 
     let mut parts: SortedMap<String, Case> = SortedMap::new();
     let mut add =

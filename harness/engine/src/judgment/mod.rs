@@ -16,29 +16,27 @@ pub(crate) mod rules;
 pub(crate) mod run;
 mod written_history;
 
-use hearsay_checkers::{CheckOptions, STALENESS, measure_staleness};
+use hearsay_checkers::{STALENESS, measure_staleness};
 use hearsay_plan::internal::Plan;
 use hearsay_workloads::DataType;
 use hearsay_workloads::internal::WorkloadSpec;
 
-use crate::judgment::run::{Expectations, Findings, Run};
-use crate::record::RunRecord;
-use crate::record::outcome::UnstartedOperations;
+use crate::record::{RunRecord, UnstartedOperations};
 use crate::report::about::about;
-use crate::report::coverage::Coverage;
-use crate::report::expectations::outcome_of;
-use crate::report::operations::count_by_phase;
-use crate::report::staleness::StalenessMeasurement;
 use crate::report::types::RunReport;
-use crate::schedule::roles::NodeRoles;
+use crate::report::{Coverage, StalenessMeasurement, count_by_phase, outcome_of};
+use crate::schedule::NodeRoles;
+use notes::{add_note, has_fallen_back, name_serving_nodes};
+use prevented::prevented_operations;
+use run::{Expectations, Findings, OptionsOf, Run};
 
 /// The choices of a command that judges a run. The default is the judgment at the end of a run.
 #[derive(Clone, Copy, Default)]
 pub struct Request<'a> {
     /// The models to check instead of the plan's. The rules about the entire run then refuse no pass.
     pub models: Option<&'a Expectations>,
-    /// Returns the options for a model, instead of [`options_of`].
-    pub options: Option<&'a dyn Fn(&str) -> CheckOptions>,
+    /// Returns the options for a model, instead of those of the plan.
+    pub options: Option<OptionsOf<'a>>,
     /// Whether the report may lack the statistics of the operations and the measured staleness.
     pub omits_statistics: bool,
 }

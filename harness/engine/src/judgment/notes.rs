@@ -11,14 +11,12 @@ use hearsay_workloads::internal::WorkloadSpec;
 use hearsay_workloads::{DataType, RESTARTS, single_append_steps};
 use serde_json::Value;
 
-use super::models::check;
-use super::models::{OPPORTUNITIES_PREFIX, is_of_clients, is_vacuous, properties, uses_write_order};
-use super::run::{Findings, Run};
-use crate::judgment::models::preload::preload_note;
-use crate::record::overload::NOTE_PREFIX;
+use super::models::preload::preload_note;
+use super::models::{OPPORTUNITIES_PREFIX, check, is_of_clients, is_vacuous, properties, uses_write_order};
+use super::{Findings, Run};
 use crate::record::semantics::sessions::clients;
-use crate::record::spans::Span;
-use crate::report::types::JudgedVerdict;
+use crate::record::{NOTE_PREFIX, Span};
+use crate::report::JudgedVerdict;
 
 /// The number of operations that a sentence lists.
 const LISTED_MAX: usize = 12;
@@ -97,11 +95,7 @@ fn advise_on_semantics(run: &Run<'_>, plan: &Plan, subject: &Subject, verdict: &
 /// Notes the limits of a subject's clients.
 fn explain_clients(run: &Run<'_>, plan: &Plan, subject: &Subject, verdict: &mut Verdict) {
     let is_counted = verdict.evidence.keys().any(|name| name.starts_with(OPPORTUNITIES_PREFIX));
-    if verdict.judgement == Judgement::Unknown
-        && !is_counted
-        && plan.runs_workload()
-        && lacks_writes(plan, is_vacuous(verdict))
-    {
+    if verdict.judgement == Judgement::Unknown && !is_counted && lacks_writes(plan, is_vacuous(verdict)) {
         add_note(verdict, "In the workload, raise `rate`, lower `keys`, or put both reads and writes in `mix`.");
     }
     if subject.maelstrom().is_some() && verdict.judgement == Judgement::Holds && run.loss().is_some() {
@@ -126,7 +120,7 @@ fn lacks_writes(plan: &Plan, is_vacuous: bool) -> bool {
         plan.workload,
         WorkloadSpec::Register(_) | WorkloadSpec::Set(_) | WorkloadSpec::Counter(_) | WorkloadSpec::Data(_)
     );
-    has_mix && (is_vacuous || plan.workload.load().mix.write == 0)
+    has_mix && plan.runs_workload() && (is_vacuous || plan.workload.load().mix.write == 0)
 }
 
 /// Adds a sentence where every report shows it. A table has only the first paragraph of a pass, and

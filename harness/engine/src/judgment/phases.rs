@@ -3,19 +3,16 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use hearsay_checkers::Case;
 use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::Task;
+use hearsay_plan::internal::steps::{Step, Task};
 use hearsay_support::internal::SortedMap;
 
-use crate::record::RunRecord;
-use crate::record::outcome::phases_until;
-use crate::record::spans::{load_end, spans};
+use crate::record::{RunRecord, Span, load_end, phases_until, spans};
 use crate::schedule::final_reads::PHASE;
-use crate::schedule::timeline::recovery_limit;
+use crate::schedule::recovery_limit;
 
 /// Lets the fault phase last from the first fault until the clients are served after the last. A command that is not a
-/// check may disturb the cluster too.
+/// check may disturb the cluster too, unless the scenario runs commands only before and after its operations.
 pub(super) fn divide_scenario(plan: &Plan, record: &mut RunRecord<'_>) {
     let steps = record.records.facts.iter().flat_map(|facts| plan.steps.iter().zip(&facts.steps));
     let Some(case) = record.case.as_mut().filter(|case| steps.clone().next().is_some() && !case.phases.is_empty())
@@ -23,13 +20,20 @@ pub(super) fn divide_scenario(plan: &Plan, record: &mut RunRecord<'_>) {
         return;
     };
     let ended = load_end(case);
+    let operations = spans(case);
+    let load =
+        operations.first().zip(operations.last()).map(|(first, last)| Some(first.time.start)..Some(last.time.start));
+    let is_command = |step: &Step| matches!(step.task, Task::Command(_)) && !step.is_check();
+    let has_commands = steps
+        .clone()
+        .any(|(step, report)| is_command(step) && load.iter().any(|it| report.from < it.end && report.to > it.start));
     let disturbing = steps.filter(|(step, _)| {
-        matches!(step.task, Task::Inject { .. } | Task::Heal { .. } | Task::Command(_)) && !step.is_check()
+        matches!(step.task, Task::Inject { .. } | Task::Heal { .. }) || (has_commands && is_command(step))
     });
     let periods = disturbing.filter_map(|(_, report)| Some(report.from?..report.to.unwrap_or(ended)));
     let periods = periods.chain(case.faults.iter().map(|fault| fault.from..fault.to));
     let began = periods.clone().map(|period| period.start).min().unwrap_or(ended);
-    let healed = periods.map(|period| period.end).max().map(|last| service_resumed(plan, case, last..ended));
+    let healed = periods.map(|period| period.end).max().map(|last| service_resumed(plan, &operations, last..ended));
 
     let mut phases = phases_until(began, healed, ended);
     phases.extend(case.phases.iter().filter(|phase| phase.name == PHASE).cloned());
@@ -38,10 +42,10 @@ pub(super) fn divide_scenario(plan: &Plan, record: &mut RunRecord<'_>) {
 }
 
 /// Returns the time by which each kind of operation had succeeded at each node. As in a campaign, that wait has a limit.
-fn service_resumed(plan: &Plan, case: &Case, period: Range<u64>) -> u64 {
+fn service_resumed(plan: &Plan, operations: &[Span<'_>], period: Range<u64>) -> u64 {
     let limit = period.start + recovery_limit(plan, Duration::ZERO).as_nanos() as u64;
     let mut first_successes = SortedMap::new();
-    for span in spans(case).iter().filter(|span| period.contains(&span.time.start)) {
+    for span in operations.iter().filter(|span| period.contains(&span.time.start)) {
         let first = first_successes.entry((span.node, span.kind())).or_insert(limit);
         *first = if span.is_ok() { span.time.start.min(*first) } else { *first };
     }

@@ -11,11 +11,10 @@ use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::Task;
 use hearsay_support::internal::{NS_PER_MS, SortedMap};
 
-use super::run::Run;
-use crate::facts::StepReport;
-use crate::record::spans::{Span, load_end, spans};
-use crate::report::types::PreventedOperations;
-use crate::schedule::load::Load;
+use super::Run;
+use crate::record::{Span, StepReport, load_end, spans};
+use crate::report::PreventedOperations;
+use crate::schedule::Load;
 
 /// A quicker failure does not keep a client from its next operation.
 const BLOCKING_MIN: u64 = 100 * NS_PER_MS;

@@ -12,18 +12,17 @@ use hearsay_plan::internal::Plan;
 use hearsay_workloads::Expectation;
 
 use super::written_history::WrittenHistory;
-use crate::facts::Facts;
-use crate::record::problem::Problem;
-use crate::record::semantics::derive_semantics;
 use crate::record::semantics::write_order::orders_writes_by_time;
-use crate::record::spans::{Span, spans};
-use crate::record::{Records, RunRecord};
-use crate::report::types::{AppliedRule, JudgedVerdict};
+use crate::record::{Facts, Problem, Records, RunRecord, Span, derive_semantics, spans};
+use crate::report::{AppliedRule, JudgedVerdict};
 use crate::schedule::load::availability;
 use crate::schedule::tombstones_collected;
 
 /// The expected verdict of each model, by its name.
 pub type Expectations = BTreeMap<String, Expectation>;
+
+/// Returns the options for a model.
+pub type OptionsOf<'a> = &'a dyn Fn(&str) -> CheckOptions;
 
 static NO_CASE: LazyLock<Case> = LazyLock::new(Case::default);
 
@@ -65,11 +64,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    pub(crate) fn with_options(
-        mut self,
-        expect: &Expectations,
-        options: Option<&dyn Fn(&str) -> CheckOptions>,
-    ) -> Self {
+    pub(crate) fn with_options(mut self, expect: &Expectations, options: Option<OptionsOf<'_>>) -> Self {
         let canonical = expect.keys().filter_map(|name| Some(find(name)?.name));
         let models = expect.keys().map(String::as_str).chain(canonical).chain(["linearizable"]);
         self.chosen_options = models.filter_map(|model| Some((model.to_owned(), options?(model)))).collect();
@@ -104,11 +99,7 @@ impl<'a> Run<'a> {
     /// Returns the history that the programs of the `command` workload wrote.
     pub(super) fn written_history(&self) -> Option<&WrittenHistory> {
         let spec = self.plan?.workload.command()?;
-        Some(
-            self.views
-                .written
-                .get_or_init(|| WrittenHistory::load(spec, &self.records.histories, &self.facts.programs, self.case)),
-        )
+        Some(self.views.written.get_or_init(|| WrittenHistory::load(spec, self)))
     }
 
     /// Returns a violation if the final reads lack acknowledged transactions, messages or events.
@@ -118,6 +109,7 @@ impl<'a> Run<'a> {
 }
 
 /// The results of a judgment so far.
+#[derive(Default)]
 pub(crate) struct Findings {
     pub(crate) verdicts: Vec<JudgedVerdict>,
     pub(crate) problems: Vec<Problem>,
@@ -140,10 +132,8 @@ impl Findings {
             verdicts,
             problems: problems.iter().filter(|problem| !is_loss(problem)).cloned().collect(),
             notes: run.record.outcome.notes.clone(),
-            rules: Vec::new(),
-            derived: Vec::new(),
             trusted_until: u64::MAX,
-            is_delayed: false,
+            ..Findings::default()
         }
     }
 

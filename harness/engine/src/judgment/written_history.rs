@@ -6,9 +6,8 @@ use hearsay_checkers::{Case, CheckOptions, EventType, FaultWindow, Reason, Verdi
 use hearsay_support::internal::SortedMap;
 use hearsay_workloads::CommandSpec;
 
-use crate::facts::{Ending, ProgramExit};
-use crate::record::histories::{HistoryError, ProgramHistory, read_histories, time_range};
-use crate::record::spans::spans;
+use super::Run;
+use crate::record::{Ending, HistoryError, ProgramHistory, read_histories, time_range};
 
 /// A clock that shows less than this, in nanoseconds, counts from the start of its own process.
 const CLOCK_MARGIN: u64 = 5_000_000_000;
@@ -23,12 +22,9 @@ pub(crate) struct WrittenHistory {
 }
 
 impl WrittenHistory {
-    pub(super) fn load(
-        spec: &CommandSpec,
-        files: &[ProgramHistory],
-        programs: &[ProgramExit],
-        run: &Case,
-    ) -> WrittenHistory {
+    pub(super) fn load(spec: &CommandSpec, run: &Run<'_>) -> WrittenHistory {
+        let files = &run.records.histories;
+        let programs = &run.facts.programs;
         let killed = programs.iter().filter(|exit| !matches!(exit.ending, Ending::Exited(_)));
         let incomplete = killed.filter_map(|exit| {
             let file = files.iter().find(|file| file.name == exit.history_name())?;
@@ -45,11 +41,11 @@ impl WrittenHistory {
             }
 
             // The run's copy of the history has the same first operation.
-            start = spans(run).iter().map(|span| span.time.start).min().map(|time| first.saturating_sub(time));
+            start = run.spans().iter().map(|span| span.time.start).min().map(|time| first.saturating_sub(time));
             let shift = |it: &FaultWindow| {
                 Some(FaultWindow { from: it.from.checked_add(start?)?, to: it.to.checked_add(start?)?, ..it.clone() })
             };
-            let faults = run.faults.iter().filter_map(shift).collect();
+            let faults = run.case.faults.iter().filter_map(shift).collect();
             Ok(Case { recording: Some(recording), faults, ..Case::default() })
         });
         WrittenHistory { case, options: spec.check_options().unwrap_or_default(), start, incomplete: incomplete.min() }

@@ -106,3 +106,9 @@ impl Delays {
         delays
     }
 }
+
+impl Rule {
+    pub(crate) fn assigns_blame(&self) -> bool {
+        matches!(self.action, rules::Action::Blame(_))
+    }
+}

@@ -129,6 +129,13 @@ impl Neighbourhood {
     pub fn of(cluster: &ClusterConfig) -> Neighbourhood {
         Self::from_config(&cluster.into())
     }
+
+    /// Works like [`Neighbourhood::of`] for the current form of the configuration.
+    #[doc(hidden)]
+    #[inline]
+    pub fn from_config(cluster: &hearsay_core::internal::ClusterConfig) -> Neighbourhood {
+        Neighbourhood::on(&hearsay_core::ring::Ring::new(&cluster.members, cluster.vnodes, cluster.replication))
+    }
 }
 
 impl Facts {

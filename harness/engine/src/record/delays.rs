@@ -4,20 +4,19 @@
 //! from the start of the nodes.
 
 use std::ops::Range;
-use std::path::PathBuf;
 
 use hearsay_checkers::gossip::LostTime;
 use serde::{Deserialize, Serialize};
 
-use super::overload::Overload;
+use super::Overload;
 use crate::store::{RunDirectory, StoreError, load_json, write_json};
 
+const FILE: &str = "delays.json";
 pub(crate) const SECOND: u64 = 1_000_000_000;
 /// The shortest timer that a system is assumed to have, unless the plan names a shorter one.
 pub(crate) const TIMER_MIN: u64 = SECOND / 2;
 /// The longest time that a system is assumed to take to react to an expired timer.
 pub(crate) const REACTION_MAX: u64 = 5 * SECOND;
-
 /// The longest time that a system is assumed to need for the work that a short delay has held up.
 pub(crate) const BACKLOG_MAX: u64 = 2 * SECOND;
 
@@ -56,9 +55,7 @@ pub struct Delays {
 impl Delays {
     /// Records that `lost` nanoseconds of a period were unusable.
     pub fn add(&mut self, period: Range<u64>, lost: u64) {
-        if lost > 0 {
-            self.periods.push(Period { from: period.start, to: period.end, lost });
-        }
+        self.periods.extend((lost > 0).then_some(Period { from: period.start, to: period.end, lost }));
     }
 
     /// Returns the unusable time in a window.
@@ -84,7 +81,7 @@ impl Delays {
         if self.is_empty() {
             return Ok(());
         }
-        write_json(&path(run), self)?;
+        write_json(&run.path().join(FILE), self)?;
         self.overload.iter().try_for_each(|overload| write_json(&Overload::path(run), overload))
     }
 
@@ -94,7 +91,7 @@ impl Delays {
     /// Returns an error if a file is unreadable or malformed.
     pub fn load(run: &RunDirectory) -> Result<Delays, StoreError> {
         let overload: Option<Overload> = load_json(&Overload::path(run))?;
-        Ok(Delays { overload, ..load_json(&path(run))?.unwrap_or_default() })
+        Ok(Delays { overload, ..load_json(&run.path().join(FILE))?.unwrap_or_default() })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -112,8 +109,8 @@ impl Delays {
     }
 
     /// Returns the start of the first delay.
-    pub(crate) fn onset(&self) -> u64 {
-        self.periods.iter().map(|period| period.from).min().unwrap_or(0)
+    pub(crate) fn onset(&self) -> Option<u64> {
+        self.periods.iter().map(|period| period.from).min()
     }
 
     /// Returns whether the delays can have made a request or a message of this period time out.
@@ -139,8 +136,4 @@ impl LostTime for Delays {
     fn lost_in(&self, period: Range<u64>) -> u64 {
         self.lost(period)
     }
-}
-
-fn path(run: &RunDirectory) -> PathBuf {
-    run.path().join("delays.json")
 }

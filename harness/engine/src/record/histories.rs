@@ -24,14 +24,12 @@ pub(crate) struct ProgramHistory {
 
 impl ProgramHistory {
     pub(crate) fn load_all(run: &RunDirectory) -> Result<Vec<ProgramHistory>, StoreError> {
-        let mut paths =
-            Vec::from_iter(fs::read_dir(run.program_histories()).into_iter().flatten().flatten().map(|it| it.path()));
-        paths.sort();
+        let paths = fs::read_dir(run.program_histories()).into_iter().flatten().flatten().map(|it| it.path());
         let load = |path: PathBuf| match fs::read(&path) {
             Ok(bytes) => Ok(ProgramHistory { name: path.file_name().unwrap_or_default().display().to_string(), bytes }),
             Err(source) => Err(StoreError::Io { action: "cannot read", path, source }),
         };
-        paths.into_iter().map(load).collect()
+        std::collections::BTreeSet::from_iter(paths).into_iter().map(load).collect()
     }
 }
 

@@ -2,7 +2,7 @@
 //! diagnostic: only a campaign's `limits` are checked against them.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
+
 use std::io::BufRead;
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use hearsay_core::{NodeId, OverlayReport, StatusReport};
 use hearsay_support::internal::SortedMap;
 use serde::{Deserialize, Serialize};
 
-use super::outcome::MARK_PREFIX;
+use super::MARK_PREFIX;
 use crate::store::open_lines;
 
 /// A line of `metrics.jsonl`.
@@ -38,7 +38,19 @@ struct SampledStatus<'a> {
 impl<'a> Sample<'a> {
     /// Creates a sample from a node's status at `time`, in nanoseconds since the start of the run.
     pub fn of(time: u64, node: NodeId, status: &'a Result<StatusReport, String>) -> Sample<'a> {
-        let sampled_status = status.as_ref().ok().map(sampled_status);
+        let sampled_status = status.as_ref().ok().map(|status| SampledStatus {
+            incarnation: status.incarnation,
+            ready: status.ready,
+            keys: status.keys,
+            state_digest: status
+                .state_digest
+                .iter()
+                .flat_map(|byte| [byte >> 4, byte & 15])
+                .filter_map(|it| char::from_digit(it.into(), 16))
+                .collect(),
+            counters: &status.counters,
+            overlay: status.overlay.as_deref(),
+        });
         let error = status.as_ref().err().map(String::as_str);
         Sample { time, node: node.to_string(), error, sampled_status }
     }
@@ -57,14 +69,12 @@ pub fn sampled_counters(file: impl BufRead) -> BTreeMap<String, u64> {
 }
 
 pub(crate) fn counters_before(file: impl BufRead, end: u64) -> BTreeMap<String, u64> {
-    #[derive(Deserialize)]
+    #[derive(Default, Deserialize)]
+    #[serde(default)]
     struct Line {
-        #[serde(default)]
         time: u64,
         node: String,
-        #[serde(default)]
         incarnation: u64,
-        #[serde(default)]
         counters: BTreeMap<String, u64>,
     }
     let mut last: SortedMap<(String, u64), BTreeMap<String, u64>> = SortedMap::new();
@@ -79,19 +89,4 @@ pub(crate) fn counters_before(file: impl BufRead, end: u64) -> BTreeMap<String, 
         *sum = sum.saturating_add(count);
     }
     sums
-}
-
-fn sampled_status(status: &StatusReport) -> SampledStatus<'_> {
-    let mut state_digest = String::with_capacity(64);
-    for byte in status.state_digest {
-        write!(state_digest, "{byte:02x}").expect("writing to a String cannot fail");
-    }
-    SampledStatus {
-        incarnation: status.incarnation,
-        ready: status.ready,
-        keys: status.keys,
-        state_digest,
-        counters: &status.counters,
-        overlay: status.overlay.as_deref(),
-    }
 }

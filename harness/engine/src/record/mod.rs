@@ -23,14 +23,31 @@ use std::path::Path;
 use hearsay_checkers::{Case, ReportedVersions, Verdict};
 use hearsay_plan::internal::Plan;
 
-use crate::facts::Facts;
-use crate::record::delays::Delays;
-use crate::record::histories::ProgramHistory;
-use crate::record::metrics::{counters_before, sampled_counters, sampled_marks};
-use crate::record::observation::{Observation, load_observations};
-use crate::record::outcome::RunOutcome;
-use crate::record::unavailable::UnavailableFaults;
 use crate::store::{RunDirectory, StoreError, load_case, open_lines, plain_or_compressed};
+use delays::Delays;
+use metrics::{counters_before, sampled_counters, sampled_marks};
+use observation::load_observations;
+
+pub(crate) use delays::{BACKLOG_MAX, REACTION_MAX, SECOND, TIMER_MIN};
+pub(crate) use facts::incidents::Cause;
+pub(crate) use facts::runtimes::Severity;
+pub(crate) use facts::{
+    Assertions, CrashLog, Defect, DriverTraffic, Ending, Exit, Facts, Findings, Incident, PreloadCheck, PreloadFacts,
+    ProgramExit, StepReport, StepStatus,
+};
+pub(crate) use fault_line::FaultLine;
+pub(crate) use histories::{HistoryError, ProgramHistory, read_histories, time_range};
+pub(crate) use metrics::Sample;
+pub(crate) use observation::{Faults, Observation, Reply};
+pub(crate) use outcome::{FaultReport, MARK_PREFIX, RunOutcome, Simulation, UnstartedOperations, phases_until};
+pub(crate) use overload::{NOTE_PREFIX, Overload};
+pub(crate) use problem::{Problem, ProblemKind};
+pub(crate) use reply_error::{CORRUPT_AT_NODE, NO_RESPONSE, PROGRAM_ENDED, ReplyError};
+pub(crate) use semantics::derive_semantics;
+pub(crate) use semantics::replicas::facts_of;
+pub(crate) use spans::{Span, final_reads_from, load_end, spans};
+pub(crate) use unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
+pub(crate) use versions::VersionSpan;
 
 /// The record of a complete or partial run.
 #[derive(Debug, Default)]
@@ -45,8 +62,7 @@ pub struct RunRecord<'a> {
     pub unavailable: UnavailableFaults,
     /// The verdicts of checkers that ran elsewhere, such as a model program.
     pub given: Vec<Verdict>,
-    /// The totals of the nodes' counters before the machine first delayed the run.
-    pub undelayed_counts: BTreeMap<String, u64>,
+
     /// The location of the files.
     pub directory: String,
     /// The command that repeats the run.
@@ -55,11 +71,7 @@ pub struct RunRecord<'a> {
 
 impl<'a> RunRecord<'a> {
     /// Returns the record of a run in memory. `case` has the error if its history is malformed.
-    pub fn new(
-        case: Option<Result<&'a Case, &String>>,
-        records: &'a Records,
-        mut outcome: RunOutcome,
-    ) -> RunRecord<'a> {
+    pub fn new(case: Option<Result<&'a Case, &String>>, records: &'a Records, mut outcome: RunOutcome) -> Self {
         let case = case.and_then(|case| outcome.unless_failed(case.map(Cow::Borrowed)));
         RunRecord { case, records: Cow::Borrowed(records), outcome, ..RunRecord::default() }
     }
@@ -72,11 +84,10 @@ impl<'a> RunRecord<'a> {
         let has_history = plain_or_compressed(&directory.history()).exists();
         let case = has_history.then(|| outcome.unless_failed(load_case(directory.path()))).flatten();
 
-        let metrics = || open_lines(&directory.metrics()).ok().filter(|_| !plan.limits.is_empty());
-        outcome.counted = metrics().map(sampled_counters).unwrap_or_default();
+        let metrics = open_lines(&directory.metrics()).ok().filter(|_| !plan.limits.is_empty());
+        outcome.counted = metrics.map(sampled_counters).unwrap_or_default();
         outcome.marks = sampled_marks(&directory.metrics());
         RunRecord {
-            undelayed_counts: metrics().map(|file| counters_before(file, records.delays.onset())).unwrap_or_default(),
             case: case.map(Cow::Owned),
             records: Cow::Owned(records),
             outcome,
@@ -102,6 +113,8 @@ pub struct Records {
     pub facts: Option<Facts>,
     /// The history files of the programs of the `command` workload.
     pub(crate) histories: Vec<ProgramHistory>,
+    /// The totals of the nodes' counters before the first delay or incident, if the run had any.
+    pub(crate) early_counts: BTreeMap<String, u64>,
     /// Whether the records were loaded from a run. Runs of earlier releases may have none.
     #[cfg_attr(without_legacy, allow(dead_code, reason = "only released functions read it"))]
     pub(crate) is_loaded: bool,
@@ -119,11 +132,16 @@ impl Records {
             false => Ok(ReportedVersions::default()),
         };
         let versions = versions.map_err(|source| StoreError::Io { action: "cannot read", path, source })?;
+        let delays = Delays::load(directory)?;
+        let facts = Facts::recorded(directory)?;
+        let incidents = facts.iter().flat_map(|facts| &facts.incidents).map(|incident| incident.time.unwrap_or(0));
+        let count = |end| Some(counters_before(open_lines(&directory.metrics()).ok()?, end));
         Ok(Records {
+            early_counts: incidents.chain(delays.onset()).min().and_then(count).unwrap_or_default(),
             observations: load_observations(directory)?,
-            delays: Delays::load(directory)?,
+            delays,
             versions,
-            facts: Facts::recorded(directory)?,
+            facts,
             histories: ProgramHistory::load_all(directory)?,
             is_loaded: true,
         })

@@ -3,16 +3,16 @@
 //! Times are in nanoseconds since the start of the run. A node is written as its number.
 
 use std::collections::BTreeSet;
-use std::io::{BufRead, ErrorKind};
+use std::io::BufRead;
 
 use hearsay_checkers::gossip;
 use hearsay_checkers::gossip::{Item, Node, Update};
 use hearsay_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::reply_error::ReplyError;
-use crate::schedule::polls::checked_nodes;
-use crate::store::{RunDirectory, StoreError, open_lines};
+use super::ReplyError;
+use crate::schedule::checked_nodes;
+use crate::store::{RunDirectory, StoreError, open_lines, unless_missing};
 
 /// A node's reply to a poll.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -175,11 +175,8 @@ impl Observation {
 pub fn load_observations(directory: &RunDirectory) -> Result<Vec<Observation>, StoreError> {
     let path = directory.observations();
     let unreadable = |source| StoreError::Io { action: "cannot read", path: path.clone(), source };
-    let mut lines = match open_lines(&path) {
-        Ok(file) => file.lines().zip(1_u64..).peekable(),
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(unreadable(error)),
-    };
+    let file = unless_missing(open_lines(&path)).map_err(unreadable)?;
+    let mut lines = file.into_iter().flat_map(BufRead::lines).zip(1_u64..).peekable();
     let mut observations = Vec::new();
     while let Some((line, number)) = lines.next() {
         match serde_json::from_str(&line.map_err(unreadable)?) {

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use hearsay_checkers::{FaultWindow, FinalState, Phase, Verdict};
 use serde::{Deserialize, Serialize};
 
-use super::problem::{Problem, ProblemKind};
-use super::versions::VersionSpan;
+use super::{Problem, ProblemKind, VersionSpan};
 use crate::store::Observed;
 
 /// The results of a run, before its history is checked.
@@ -62,7 +61,7 @@ pub struct Simulation {
 }
 
 /// A fault with its evidence.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FaultReport {
     /// The fault's id, such as `f3`.
     pub id: String,
@@ -103,29 +102,25 @@ impl RunOutcome {
     /// verified.
     pub(crate) fn note_faults(&mut self) {
         for fault in self.faults.clone().into_iter().filter(|fault| !fault.left_out) {
-            let (id, name) = (&fault.id, &fault.name);
+            let title = format!("{} ({})", fault.id, fault.name);
             if !fault.bit {
                 self.problem(
                     ProblemKind::FaultDidNotBite,
-                    format!("{id} ({name}) did not take effect: {}", fault.bit_evidence),
+                    format!("{title} did not take effect: {}", fault.bit_evidence),
                 );
             } else if !fault.healed {
-                let reason = &fault.heal_evidence;
-                self.problem(
-                    ProblemKind::HealNotProven,
-                    format!("could not verify that {id} ({name}) was healed: {reason}"),
-                );
+                let message = format!("could not verify that {title} was healed: {}", fault.heal_evidence);
+                self.problem(ProblemKind::HealNotProven, message);
             }
         }
     }
 
     /// Notes that no operation ran in the healed phase, because the cluster recovered too late.
     pub(crate) fn note_late_recovery(&mut self, recovered_at: Option<u64>, load_ended: u64) {
-        if let Some(late) = recovered_at.and_then(|at| at.checked_sub(load_ended)) {
+        if let Some(late) = recovered_at.and_then(|at| at.checked_sub(load_ended)).map(super::seconds) {
             self.notes.push(format!(
-                "weaker evidence: the cluster recovered {:.1} s after the workload ended, so only the final reads ran \
-                 afterward; raise `phases.healed`",
-                late as f64 / 1e9
+                "weaker evidence: the cluster recovered {late} after the workload ended, so only the final reads ran \
+                 afterward; raise `phases.healed`"
             ));
         }
     }

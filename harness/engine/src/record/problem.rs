@@ -47,17 +47,10 @@ impl ProblemKind {
     /// Returns the outcome that this kind of problem implies.
     pub fn outcome(self) -> Outcome {
         match self {
-            ProblemKind::FaultDidNotBite
-            | ProblemKind::HealNotProven
-            | ProblemKind::DidNotEnd
-            | ProblemKind::OperationNeverSucceeded
-            | ProblemKind::SidecarFailed
-            | ProblemKind::SyncNotHonored
-            | ProblemKind::ProtocolError
-            | ProblemKind::MarksNotHit => Outcome::Unknown,
             ProblemKind::NodeDied => Outcome::Violation,
             ProblemKind::NothingRan => Outcome::NothingRan,
             ProblemKind::Cluster | ProblemKind::Harness => Outcome::HarnessFailed,
+            _ => Outcome::Unknown,
         }
     }
 }

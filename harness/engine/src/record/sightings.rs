@@ -1,8 +1,6 @@
 //! The record of the disk operations and log lines that occurred in a run, which is stored as
 //! `events.json`. `hearsay explore` learns its sites from this record.
 
-use std::path::PathBuf;
-
 use hearsay_core::NodeId;
 use hearsay_faults::Event;
 use hearsay_support::internal::SortedMap;
@@ -10,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::store::{RunDirectory, StoreError, load_json, write_atomically};
 
+const FILE: &str = "events.json";
 /// The maximum number of distinct disk operations, and also of distinct log messages.
 const PATTERNS_MAX: usize = 1_000;
 /// The maximum number of bursts of one event.
@@ -65,7 +64,7 @@ impl Sightings {
     /// Returns an error if the file cannot be written.
     pub fn save(&self, run: &RunDirectory) -> Result<(), StoreError> {
         let text = serde_json::to_vec(&Vec::from_iter(self.iter())).expect("events always serialize");
-        write_atomically(&path(run), &text)
+        write_atomically(&run.path().join(FILE), &text)
     }
 
     /// Reads the record of a run. It is empty if the run recorded no events.
@@ -73,12 +72,8 @@ impl Sightings {
     /// # Errors
     /// Returns an error if the file is unreadable or damaged.
     pub fn load(run: &RunDirectory) -> Result<Sightings, StoreError> {
-        let all: Vec<(Event, Vec<Burst>)> = load_json(&path(run))?.unwrap_or_default();
+        let all: Vec<(Event, Vec<Burst>)> = load_json(&run.path().join(FILE))?.unwrap_or_default();
         let (operations, lines) = all.into_iter().partition(|(event, _)| event.file_operation().is_some());
         Ok(Sightings { operations, lines })
     }
-}
-
-fn path(run: &RunDirectory) -> PathBuf {
-    run.path().join("events.json")
 }

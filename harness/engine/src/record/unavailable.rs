@@ -4,13 +4,13 @@
 //! The environment stores them in the run's directory.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 use hearsay_plan::internal::Plan;
 
 use crate::exit::Outcome;
 use crate::store::{RunDirectory, StoreError, load_json, write_json};
 
+const FILE: &str = "unavailable_faults.json";
 /// The name under which JSON and JUnit reports list the unavailable faults.
 pub const FAULT_INJECTION: &str = "fault-injection";
 
@@ -42,12 +42,12 @@ impl UnavailableFaults {
     /// Returns an error if the file cannot be written.
     pub fn save(plan: &Plan, run: &RunDirectory, mut reasons: BTreeMap<&str, String>) -> Result<(), StoreError> {
         reasons.retain(|kind, _| count_faults(plan, kind) > 0);
-        if reasons.is_empty() { Ok(()) } else { write_json(&path(run), &reasons) }
+        if reasons.is_empty() { Ok(()) } else { write_json(&run.path().join(FILE), &reasons) }
     }
 
     /// Loads the unavailable faults of a stored run.
     pub(crate) fn load(plan: &Plan, run: &RunDirectory) -> Result<UnavailableFaults, StoreError> {
-        let reasons: BTreeMap<String, String> = load_json(&path(run))?.unwrap_or_default();
+        let reasons: BTreeMap<String, String> = load_json(&run.path().join(FILE))?.unwrap_or_default();
         let kinds = reasons.into_iter().map(|(kind, reason)| UnavailableFault {
             count: count_faults(plan, &kind),
             explanation: format!("`{kind}` could not be injected: {reason}."),
@@ -70,8 +70,4 @@ impl UnavailableFaults {
 
 fn count_faults(plan: &Plan, kind: &str) -> u64 {
     plan.faults.iter().filter(|planned| planned.fault.kind() == kind).count() as u64
-}
-
-fn path(run: &RunDirectory) -> PathBuf {
-    run.path().join("unavailable_faults.json")
 }

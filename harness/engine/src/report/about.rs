@@ -3,19 +3,15 @@
 use hearsay_plan::internal::Plan;
 use hearsay_workloads::internal::WorkloadSpec;
 
-use crate::schedule::polls::Topic;
-use crate::schedule::timeline::format_ends;
+use crate::schedule::{Topic, format_ends};
 
 /// Returns a one-line description of the cluster and the workload.
 pub fn about(plan: &Plan) -> String {
     let cluster = &plan.cluster;
     // The line already shows the other parameters that `--swarm` chose.
     let drawn = plan.drawn.iter().take(2).map(|drawn| format!("; {drawn}")).collect::<String>();
-    let register = plan.workload.load();
-    let spares = match plan.spares {
-        0 => String::new(),
-        spares => format!(" and {spares} spare"),
-    };
+    let load = plan.workload.load();
+    let spares = if plan.spares > 0 { format!(" and {} spare", plan.spares) } else { String::new() };
     let planted = plan.planted.as_ref().map_or(String::new(), |bug| format!("; PLANTED BUG: {bug}"));
 
     let counted = |count: usize, noun| hearsay_support::counted(count as u64, noun);
@@ -38,41 +34,31 @@ pub fn about(plan: &Plan) -> String {
         }
         None => {
             let replicas = counted(cluster.replication.into(), "replica");
-            format!(
-                "{nodes}{spares}, {replicas} per key, read repair: {}",
-                format!("{:?}", cluster.read_repair).to_lowercase()
-            )
+            let read_repair = format!("{:?}", cluster.read_repair).to_lowercase();
+            format!("{nodes}{spares}, {replicas} per key, read repair: {read_repair}")
         }
     };
 
+    let levels = format!("read level {read_level}, write level {write_level}");
+    let clients = counted(load.clients as usize, "client");
+    let operations = |noun| counted(plan.operations.len(), noun);
     let faults = counted(plan.faults.len(), "fault");
-    match (Topic::from_plan(plan), &plan.workload) {
-        _ if plan.is_scenario() => {
-            let steps = counted(plan.steps.len(), "step");
-            return format!("{system}; read level {read_level}, write level {write_level}; {steps}, {faults}{planted}");
+    let workload = match &plan.workload {
+        _ if plan.is_scenario() => format!("{levels}; {}, {faults}{planted}", counted(plan.steps.len(), "step")),
+        WorkloadSpec::Membership(spec) => {
+            format!("views polled every {} ms; {faults}{planted}{drawn}", spec.interval_ms)
         }
-        (_, WorkloadSpec::Membership(membership)) => {
-            return format!("{system}; views polled every {} ms; {faults}{planted}{drawn}", membership.interval_ms);
-        }
-        (_, workload) if let Some(spec) = workload.command() => {
+        workload if let Some(spec) = workload.command() => {
             let drivers = counted(spec.run.len() * usize::from(spec.copies), "driver");
-            return format!("{system}; {drivers}, {}; {faults}", counted(spec.check.len(), "check"));
+            format!("{drivers}, {}; {faults}", counted(spec.check.len(), "check"))
         }
-        (Some(Topic::Deliveries), _) => {
-            let (clients, messages) = (register.clients as usize, plan.operations.len());
-            return format!(
-                "{system}; {}; {}, {faults}{drawn}",
-                counted(clients, "client"),
-                counted(messages, "broadcast")
-            );
+        _ if Topic::from_plan(plan) == Some(Topic::Deliveries) => {
+            format!("{clients}; {}, {faults}{drawn}", operations("broadcast"))
         }
-        _ => {}
-    }
-
-    format!(
-        "{system}; {}, {}, read level {read_level}, write level {write_level}; {}, {faults}{planted}",
-        counted(register.clients as usize, "client"),
-        counted(register.keys as usize, "key"),
-        counted(plan.operations.len(), "operation"),
-    ) + &drawn
+        _ => {
+            let keys = counted(load.keys as usize, "key");
+            format!("{clients}, {keys}, {levels}; {}, {faults}{planted}{drawn}", operations("operation"))
+        }
+    };
+    format!("{system}; {workload}")
 }

@@ -42,10 +42,8 @@ impl Coverage {
 
     /// Returns each gap with a title that includes its model, such as `repair (convergence)`.
     pub fn gaps(&self) -> impl Iterator<Item = (String, &Gap)> {
-        let of_models = self
-            .models
-            .iter()
-            .flat_map(|covered| covered.untested.iter().map(|gap| (format!("{} ({})", gap.name, covered.model), gap)));
+        let of_models = self.models.iter().flat_map(|it| it.untested.iter().map(move |gap| (&it.model, gap)));
+        let of_models = of_models.map(|(model, gap)| (format!("{} ({model})", gap.name), gap));
         of_models.chain(self.untested.iter().map(|gap| (gap.name.clone(), gap)))
     }
 }

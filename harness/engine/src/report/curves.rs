@@ -6,8 +6,9 @@ use hearsay_checkers::gossip::{Node, State, broadcast, membership, replicas};
 use hearsay_plan::internal::Plan;
 use hearsay_support::internal::NS_PER_MS;
 
-use crate::record::observation::Observation;
-use crate::schedule::polls::{Topic, setup};
+use crate::record::Observation;
+use crate::schedule::Topic;
+use crate::schedule::polls::setup;
 
 /// The maximum number of points of a curve.
 const POINTS_MAX: u64 = 400;

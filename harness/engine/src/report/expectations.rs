@@ -3,9 +3,9 @@
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_workloads::Expectation;
 
-use super::types::JudgedVerdict;
+use super::JudgedVerdict;
 use crate::exit::Outcome;
-use crate::record::problem::Problem;
+use crate::record::Problem;
 
 /// Returns the outcome of comparing a verdict with its expectation.
 pub fn required_outcome(expectation: Expectation, verdict: &Verdict) -> Outcome {

@@ -27,21 +27,13 @@ pub fn marks_count(hits: &BTreeMap<String, u64>) -> Option<String> {
 /// Returns [`marks_count`] followed by the names of the missed probes, such as `not hit: own_pause,
 /// stamp_tie`, and of the probes that were hit unexpectedly.
 pub fn marks_line(hits: &BTreeMap<String, u64>) -> Option<String> {
-    let never = never_hit(hits);
+    let is_strange = |probe: &CoverageProbe| probe.trigger() == Trigger::Strangers && hits.contains_key(probe.name());
+    let unexpected = CoverageProbe::ALL.iter().copied().filter(is_strange).collect();
+    let surprise = "hit unexpectedly (Hearsay's own clients and nodes should never trigger these)";
     let mut line = marks_count(hits)?;
-    let names = |probes: Vec<CoverageProbe>| probes.into_iter().map(CoverageProbe::name).collect::<Vec<_>>().join(", ");
-    if !never.is_empty() {
-        line.push_str(&format!("; not hit: {}", names(never)));
-    }
-    let unexpected = CoverageProbe::ALL
-        .iter()
-        .filter(|probe| probe.trigger() == Trigger::Strangers && hits.contains_key(probe.name()));
-    let unexpected: Vec<CoverageProbe> = unexpected.copied().collect();
-    if !unexpected.is_empty() {
-        line.push_str(&format!(
-            "; hit unexpectedly (Hearsay's own clients and nodes should never trigger these): {}",
-            names(unexpected)
-        ));
+    for (title, probes) in [("not hit", never_hit(hits)), (surprise, unexpected)] {
+        let names = Vec::from_iter(probes.into_iter().map(CoverageProbe::name)).join(", ");
+        line.extend((!names.is_empty()).then(|| format!("; {title}: {names}")));
     }
     Some(line)
 }

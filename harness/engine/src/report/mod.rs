@@ -21,3 +21,8 @@ pub use types::JudgedVerdict;
 
 #[cfg(not(without_legacy))]
 pub use crate::legacy::report::{RunReport, operations_by_phase, operations_of_case, outcome_of};
+
+pub(crate) use coverage::{Coverage, Gap, ModelCoverage};
+pub(crate) use operations::count_by_phase;
+pub(crate) use staleness::StalenessMeasurement;
+pub(crate) use types::{AppliedRule, PreventedOperations, RuleEffect};

@@ -7,12 +7,9 @@ use hearsay_checkers::{Judgement, Verdict};
 use hearsay_core::NodeId;
 use hearsay_workloads::RESTARTS;
 
-use super::types::{JudgedVerdict, RunReport};
-use crate::facts::{CrashLog, Exit, Facts, Incident};
-use crate::record::facts::incidents::Cause;
-use crate::record::outcome::FaultReport;
-use crate::record::overload::NOTE_PREFIX;
-use crate::record::problem::{Problem, ProblemKind};
+use super::JudgedVerdict;
+use super::types::RunReport;
+use crate::record::{Cause, CrashLog, Exit, Facts, FaultReport, Incident, NOTE_PREFIX, Problem, ProblemKind};
 use crate::store::{RunDirectory, StoreError};
 
 const EXITED: [&str; 2] = [" exited unexpectedly", " ended by itself"];

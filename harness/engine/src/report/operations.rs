@@ -4,7 +4,7 @@ use hdrhistogram::Histogram;
 use hearsay_checkers::{Outcome, Phase};
 use serde::{Deserialize, Serialize};
 
-use crate::record::spans::Span;
+use crate::record::Span;
 
 /// Statistics of the operations that were invoked in one phase.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -2,13 +2,10 @@
 
 use serde::Serialize;
 
-use super::coverage::Coverage;
-use super::expectations::outcome_of;
-use super::staleness::StalenessMeasurement;
-use super::types::{AppliedRule, JudgedVerdict, RuleEffect, RunReport};
+use super::types::RunReport;
+use super::{AppliedRule, Coverage, JudgedVerdict, RuleEffect, StalenessMeasurement, outcome_of};
 use crate::exit::Outcome;
-use crate::record::problem::Problem;
-use crate::record::unavailable::UnavailableFaults;
+use crate::record::{Problem, UnavailableFaults};
 
 /// The name of the rule that [`RunReport::require_faults`] applies.
 pub(crate) const UNAVAILABLE_FAULT: &str = "unavailable-fault";
@@ -37,22 +34,15 @@ impl Results {
 
     /// Returns the staleness of the reads, whether it was checked or only measured.
     pub fn any_staleness(&self) -> Option<StalenessMeasurement> {
-        self.staleness
-            .clone()
-            .or_else(|| StalenessMeasurement::of_model(self.verdicts.iter().map(|judged| &judged.verdict)))
+        self.staleness.clone().or_else(|| StalenessMeasurement::of_model(self.verdicts.iter().map(|it| &it.verdict)))
     }
 }
 
 impl RunReport {
     /// Returns a copy of the results.
     pub fn results(&self) -> Results {
-        Results {
-            verdicts: self.verdicts.clone(),
-            unavailable: self.unavailable.clone(),
-            staleness: self.staleness.clone(),
-            coverage: self.coverage.clone(),
-            rules: self.rules.clone(),
-        }
+        let RunReport { verdicts, unavailable, staleness, coverage, rules, .. } = self.clone();
+        Results { verdicts, unavailable, staleness, coverage, rules }
     }
 
     /// Makes the outcome `unknown` if a kind of fault was unavailable. A worse outcome remains.

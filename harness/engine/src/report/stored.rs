@@ -7,10 +7,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::old_facts::mention_overload;
 use super::results::Results;
-use super::staleness::StalenessMeasurement;
-use super::types::{JudgedVerdict, RunReport};
+use super::types::RunReport;
+use super::{JudgedVerdict, StalenessMeasurement};
 use crate::exit::Outcome;
-use crate::record::unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
+use crate::record::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
 
 /// The evidence that marks a measurement.
 const MEASURED_ONLY: &str = "measured_only";

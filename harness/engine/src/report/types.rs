@@ -6,16 +6,10 @@ use hearsay_checkers::{Phase, Verdict};
 use hearsay_workloads::Expectation;
 use serde::{Deserialize, Serialize};
 
-use super::coverage::Coverage;
-use super::operations::PhaseOperations;
-use super::staleness::StalenessMeasurement;
+use super::{Coverage, PhaseOperations, StalenessMeasurement};
 use crate::exit::Outcome;
-use crate::facts::StepReport;
-use crate::record::outcome::{FaultReport, Simulation};
-use crate::record::problem::Problem;
-use crate::record::unavailable::UnavailableFaults;
-use crate::record::versions::VersionSpan;
-use crate::schedule::roles::NodeRoles;
+use crate::record::{FaultReport, Problem, Simulation, StepReport, UnavailableFaults, VersionSpan};
+use crate::schedule::NodeRoles;
 
 /// The complete result of a run or a check, which is stored as `verdict.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ use hearsay_plan::{PlannedOperation, SMALL_CLUSTER_MAX};
 use hearsay_support::internal::SortedMap;
 use hearsay_workloads::Action;
 
-use super::load::{ClientSettings, Load, is_scanned, keys_of, reads_through_replicas, spread};
+use super::{ClientSettings, Load, is_scanned, keys_of, reads_through_replicas, spread};
 
 /// The name of the phase. A run has this phase only if its final reads ran to completion.
 pub const PHASE: &str = "final-reads";

@@ -143,22 +143,18 @@ pub fn operations_by_client(plan: &Plan) -> BTreeMap<u32, VecDeque<PlannedOperat
     let mut by_client: BTreeMap<u32, VecDeque<_>> = BTreeMap::new();
     let capacity = plan.operations.len() / plan.workload.load().clients.max(1) as usize * 9 / 8;
     for operation in &plan.operations {
-        by_client
-            .entry(operation.client)
-            .or_insert_with(|| VecDeque::with_capacity(capacity))
-            .push_back(operation.clone());
+        let queue = by_client.entry(operation.client).or_insert_with(|| VecDeque::with_capacity(capacity));
+        queue.push_back(operation.clone());
     }
     by_client
 }
 
 /// Returns every key that the plan uses, excluding scan prefixes.
 pub fn keys_of(plan: &Plan) -> BTreeSet<String> {
-    let actions = plan.actions();
-    let keys =
-        actions.filter(|action| !matches!(action, Action::Scan { .. })).flat_map(|action| plan.workload.keys(action));
+    let actions = plan.actions().filter(|action| !matches!(action, Action::Scan { .. }));
     // Insert the keys one by one, because `collect` would first sort all operations.
     let mut distinct = BTreeSet::new();
-    distinct.extend(keys);
+    distinct.extend(actions.flat_map(|action| plan.workload.keys(action)));
     distinct.into_iter().map(str::to_owned).collect()
 }
 

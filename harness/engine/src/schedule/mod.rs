@@ -12,6 +12,12 @@ use hearsay_core::NodeId;
 use hearsay_faults::internal::Fault;
 use hearsay_plan::internal::Plan;
 
+pub(crate) use load::{ClientSettings, Load, is_scanned, keys_of, node_level, reads_through_replicas, spread};
+pub(crate) use non_members::{NonMembers, all_nodes, left_before};
+pub(crate) use polls::{OPAQUE_FAULTS, Topic, checked_nodes, may_stop_nodes, polled_nodes};
+pub(crate) use roles::NodeRoles;
+pub(crate) use timeline::{FaultStep, format_ends, recovery_limit, targets_in_zones, timeline};
+
 /// Joins node names with spaces.
 pub fn list<'a>(nodes: impl Iterator<Item = &'a NodeId>) -> String {
     nodes.map(NodeId::to_string).collect::<Vec<_>>().join(" ")

@@ -5,15 +5,20 @@ use std::collections::BTreeSet;
 use hearsay_checkers::gossip::{BROADCAST, CONVERGENCE, Node, Setup};
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::internal::{Fault, Plan};
 use hearsay_support::internal::NS_PER_MS;
 use hearsay_workloads::MEMBERSHIP;
 use hearsay_workloads::internal::WorkloadSpec;
 
-use super::non_members::{NonMembers, all_nodes};
+use super::{NonMembers, all_nodes};
 
 /// The kinds of fault whose effects on the nodes are not known in advance.
 pub(crate) const OPAQUE_FAULTS: [&str; 2] = ["custom", "upgrade"];
+
+/// Returns whether a fault can stop or start a node.
+pub(crate) fn may_stop_nodes(fault: &Fault) -> bool {
+    fault.restarts() || fault.changes_ring() || OPAQUE_FAULTS.contains(&fault.kind())
+}
 
 /// The local state for which a run polls its nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

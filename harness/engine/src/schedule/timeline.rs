@@ -1,6 +1,5 @@
 //! Orders the injections and heals of a plan, and formats the targets of a fault.
 
-use std::fmt::Write;
 use std::time::Duration;
 
 use hearsay_faults::internal::Fault;
@@ -80,24 +79,16 @@ fn format_groups(pairs: &[Pair], zones: &Zones) -> String {
         groups.entry(to).or_default().push(from);
     }
 
-    let mut text = String::new();
     if groups.len() > GROUPS_NAMED_MAX {
         return format!("{} directed pairs", pairs.len());
     }
 
     let names = |ends: &[Endpoint]| format_ends(ends.iter().copied(), zones);
-    let is_symmetric = |from: &Vec<Endpoint>, to: &Vec<Endpoint>| groups.get(from) == Some(to);
-    for (to, from) in &groups {
-        let arrow = match is_symmetric(from, to) {
-            true if from > to => continue,
-            true => "|",
-            false => ">",
-        };
-        let comma = if text.is_empty() { "" } else { ", " };
-        let written = write!(text, "{comma}{} {arrow} {}", names(from), names(to));
-        written.expect("writing to a String cannot fail");
-    }
-    text
+    let describe = |(to, from): (&Vec<Endpoint>, &Vec<Endpoint>)| match groups.get(from) == Some(to) {
+        true => (from <= to).then(|| format!("{} | {}", names(from), names(to))),
+        false => Some(format!("{} > {}", names(from), names(to))),
+    };
+    Vec::from_iter(groups.iter().filter_map(describe)).join(", ")
 }
 
 /// The lowest limit of a wait. A change of the members moves data, so it gets twice as long.

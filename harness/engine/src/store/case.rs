@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::compression::open_lines;
-use super::{RunDirectory, StoreError, failed};
+use super::{RunDirectory, StoreError, failed, unless_missing};
 
 /// The timing of phases and faults, which is stored as `phases.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,14 +79,9 @@ fn load_history(path: &Path) -> Result<History, StoreError> {
 /// # Errors
 /// Returns an error if the file is unreadable or does not contain a `T`.
 pub fn load_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, StoreError> {
-    let text = match fs::read(path) {
-        Ok(text) => text,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(failed("can't read", path)(error)),
-    };
-    serde_json::from_slice(&text)
-        .map(Some)
-        .map_err(|error| StoreError::Damaged { path: path.to_owned(), reason: error.to_string() })
+    let Some(text) = unless_missing(fs::read(path)).map_err(failed("can't read", path))? else { return Ok(None) };
+    let damaged = |error: serde_json::Error| StoreError::Damaged { path: path.to_owned(), reason: error.to_string() };
+    serde_json::from_slice(&text).map(Some).map_err(damaged)
 }
 
 #[cfg(test)]

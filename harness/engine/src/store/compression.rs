@@ -4,9 +4,8 @@
 //! after the compressed file is synced, so a crash leaves at least one complete copy. If both
 //! exist, the uncompressed file takes precedence.
 
-use std::ffi::OsString;
 use std::fs::File;
-use std::io::{BufRead, BufReader, ErrorKind};
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -14,7 +13,7 @@ use flate2::Compression;
 use flate2::bufread::MultiGzDecoder;
 use flate2::write::GzEncoder;
 
-use super::{StoreError, failed};
+use super::{StoreError, failed, unless_missing};
 
 /// Files up to this size are not compressed, because a file occupies a disk block anyway.
 const PLAIN_BYTES_MAX: u64 = 4096;
@@ -38,18 +37,12 @@ pub fn open_lines(path: &Path) -> io::Result<Box<dyn BufRead>> {
 }
 
 fn compressed_path(path: &Path) -> PathBuf {
-    let mut name = OsString::from(path);
-    name.push(".gz");
-    name.into()
+    path.with_added_extension("gz")
 }
 
 /// Replaces a file with its compressed form, unless it is missing or small.
 pub(super) fn compress(path: &Path) -> Result<(), StoreError> {
-    let mut plain = match File::open(path) {
-        Ok(plain) => plain,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(failed("can't read", path)(error)),
-    };
+    let Some(mut plain) = unless_missing(File::open(path)).map_err(failed("can't read", path))? else { return Ok(()) };
     if plain.metadata().is_ok_and(|metadata| metadata.len() <= PLAIN_BYTES_MAX) {
         return Ok(());
     }
@@ -83,7 +76,7 @@ mod tests {
     fn a_compressed_file_is_read_by_its_original_name() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("history.jsonl");
-        assert_eq!(open_lines(&path).err().unwrap().kind(), ErrorKind::NotFound);
+        assert_eq!(open_lines(&path).err().unwrap().kind(), io::ErrorKind::NotFound);
         compress(&path).unwrap();
         let lines = "{\"index\":0}\n".repeat(1_000);
         fs::write(&path, &lines).unwrap();

@@ -34,8 +34,7 @@ use std::{fs, io};
 
 use serde::Serialize;
 
-pub use case::{Observed, load_case, load_json};
-pub use case::{needs_recording, recording_of};
+pub use case::{Observed, load_case, load_json, needs_recording, recording_of};
 pub use compression::{open_lines, plain_or_compressed};
 pub use jsonl::JsonLines;
 
@@ -83,6 +82,11 @@ pub enum StoreError {
 
 fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> StoreError {
     move |source| StoreError::Io { action, path: path.to_owned(), source }
+}
+
+/// Turns the error of a missing file into `None`.
+pub(crate) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    result.map(Some).or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(None) } else { Err(error) })
 }
 
 /// The directory of one run.
@@ -201,11 +205,7 @@ impl RunDirectory {
     /// # Errors
     /// Returns an error if the data cannot be removed.
     pub fn remove_data(&self) -> Result<(), StoreError> {
-        let data = self.data();
-        match fs::remove_dir_all(&data) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed("can't remove", &data)(error)),
-            _ => Ok(()),
-        }
+        unless_missing(fs::remove_dir_all(self.data())).map(drop).map_err(failed("can't remove", &self.data()))
     }
 }
 

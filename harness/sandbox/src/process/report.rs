@@ -74,7 +74,9 @@ pub(crate) fn record_problems(nodes: &Nodes, load_began: Option<Instant>, facts:
         }
     }
     if let Some(message) = nodes.ineffective_sync() {
-        outcome.notes.push(format!("weaker evidence: {message}; a violation would be reported as unknown"));
+        outcome.notes.push(format!(
+            "weaker evidence: {message}; a violation after a node has stopped would be reported as unknown"
+        ));
         // This problem comes first, because it can be the cause of the others.
         let fact = Fact::SyncNotHonored(message);
         outcome.problems.insert(0, fact.clone().into());

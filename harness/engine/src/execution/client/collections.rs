@@ -53,12 +53,10 @@ impl Content {
 
     fn empty(kind: DataKind, causal: bool) -> Content {
         match kind {
-            DataKind::Register | DataKind::Broadcast | DataKind::Options => {
-                unreachable!("{kind:?} is not a collection")
-            }
             DataKind::Set => Content::Elements(BTreeSet::new()),
             DataKind::Counter if causal => Content::Parts(BTreeMap::new()),
             DataKind::Counter => Content::Sum(0),
+            _ => unreachable!("{kind:?} is not a collection"),
         }
     }
 
@@ -83,12 +81,12 @@ impl Content {
     }
 
     fn encode(&self) -> Value {
-        let text = match self {
-            Content::Elements(elements) => join_with_commas(elements.iter().map(u64::to_string)),
-            Content::Parts(parts) => join_with_commas(parts.iter().map(|(slot, sum)| format!("c{slot}={sum}"))),
-            Content::Sum(sum) => sum.to_string(),
+        let items: Vec<String> = match self {
+            Content::Elements(elements) => elements.iter().map(u64::to_string).collect(),
+            Content::Parts(parts) => parts.iter().map(|(slot, sum)| format!("c{slot}={sum}")).collect(),
+            Content::Sum(sum) => vec![sum.to_string()],
         };
-        Value(text.into_bytes())
+        Value(items.join(",").into_bytes())
     }
 
     /// The value of a counter.
@@ -120,6 +118,9 @@ struct LastRead {
 /// One client's state for all sets or counters.
 #[derive(Debug, Default)]
 pub(super) struct Collections {
+    kind: DataKind,
+    causal: bool,
+    slot: u64,
     /// The last read of each key, until a write uses it.
     seen: SortedMap<String, LastRead>,
     /// The client's total for each counter, excluding adds that definitely failed.
@@ -127,44 +128,30 @@ pub(super) struct Collections {
 }
 
 impl Collections {
+    pub(super) fn new(kind: DataKind, causal: bool, slot: u64) -> Collections {
+        Collections { kind, causal, slot, ..Collections::default() }
+    }
+
     /// Records the result of a read for the next write.
     pub(super) fn record_read(&mut self, key: &str, content: Content, context: Option<Vec<u8>>) {
         self.seen.insert(key.to_owned(), LastRead { content, context });
     }
 
     /// Returns the request that adds `value` to `key`. An update also replaces the last value read.
-    pub(super) fn add(
-        &mut self,
-        (kind, causal): (DataKind, bool),
-        (key, value, is_update): (&str, u64, bool),
-        slot: u64,
-        level: Level,
-    ) -> ClientRequest {
-        let seen = if is_update { self.seen.remove(key) } else { None };
-        let (content, context) = match seen {
-            Some(LastRead { content, context }) => (content, context),
-            None => (Content::empty(kind, causal), None),
-        };
-
-        let content = match content {
-            Content::Elements(mut elements) => {
-                elements.insert(value);
-                Content::Elements(elements)
-            }
-            Content::Parts(mut parts) => {
+    pub(super) fn add(&mut self, key: &str, value: u64, is_update: bool, level: Level) -> ClientRequest {
+        let blind = || LastRead { content: Content::empty(self.kind, self.causal), context: None };
+        let LastRead { mut content, context } =
+            is_update.then(|| self.seen.remove(key)).flatten().unwrap_or_else(blind);
+        match &mut content {
+            Content::Elements(elements) => drop(elements.insert(value)),
+            Content::Parts(parts) => {
                 let own_total = self.own_total.entry(key.to_owned()).or_default();
                 *own_total += value;
-                parts.insert(slot, *own_total);
-                Content::Parts(parts)
+                parts.insert(self.slot, *own_total);
             }
-            Content::Sum(sum) => Content::Sum(sum.saturating_add(value)),
-        };
-
-        let (stored_key, value) = (Key(key.as_bytes().to_vec()), content.encode());
-        match context {
-            Some(context) => ClientRequest::Write { key: stored_key, value: Some(value), level, context },
-            None => ClientRequest::Put { key: stored_key, value, level },
+            Content::Sum(sum) => *sum = sum.saturating_add(value),
         }
+        replacement(key, Some(content.encode()), context, level)
     }
 
     /// Removes an add that definitely failed from the client's total.
@@ -174,30 +161,26 @@ impl Collections {
         }
     }
 
-    /// Returns the request that deletes the elements last read, together with those elements.
-    /// Returns `None` if no elements were read.
+    /// Returns the request that deletes the elements last read, together with those elements, unless none were read.
     pub(super) fn remove(&mut self, key: &str, level: Level) -> Option<(ClientRequest, Vec<u64>)> {
         let LastRead { content, context } = self.seen.remove(key)?;
-        let elements = content.elements();
-        if elements.is_empty() {
-            return None;
-        }
-        let stored_key = Key(key.as_bytes().to_vec());
-        let request = match context {
-            Some(context) => ClientRequest::Write { key: stored_key, value: None, level, context },
-            None => ClientRequest::Delete { key: stored_key, level },
-        };
-        Some((request, elements))
+        Some((replacement(key, None, context, level), content.elements())).filter(|(_, elements)| !elements.is_empty())
+    }
+}
+
+/// Returns the request that writes or deletes a key, and replaces the values that `context` covers.
+fn replacement(key: &str, value: Option<Value>, context: Option<Vec<u8>>, level: Level) -> ClientRequest {
+    let key = Key(key.as_bytes().to_vec());
+    match (context, value) {
+        (Some(context), value) => ClientRequest::Write { key, value, level, context },
+        (None, Some(value)) => ClientRequest::Put { key, value, level },
+        (None, None) => ClientRequest::Delete { key, level },
     }
 }
 
 /// Parses a number in canonical form, without a sign or leading zeros.
 fn parse_number(text: &str) -> Option<u64> {
     text.parse::<u64>().ok().filter(|number| number.to_string() == text)
-}
-
-fn join_with_commas(items: impl Iterator<Item = String>) -> String {
-    items.collect::<Vec<_>>().join(",")
 }
 
 #[cfg(test)]
@@ -236,10 +219,9 @@ mod tests {
 
     #[test]
     fn only_the_first_update_after_a_read_replaces_it() {
-        let mut client = Collections::default();
+        let mut client = Collections::new(DataKind::Set, true, 2);
         client.record_read("k", decode(SET, &["3", "4"]).0, Some(vec![7]));
-        let add =
-            |client: &mut Collections, value, update| written(&client.add(SET, ("k", value, update), 2, Level::Quorum));
+        let add = |client: &mut Collections, value, update| written(&client.add("k", value, update, Level::Quorum));
         assert_eq!(add(&mut client, 5, false), ("5".to_owned(), None));
         assert_eq!(add(&mut client, 6, true), ("3,4,6".to_owned(), Some(vec![7])));
         assert_eq!(add(&mut client, 8, true), ("8".to_owned(), None));
@@ -247,10 +229,8 @@ mod tests {
 
     #[test]
     fn a_clients_total_excludes_failed_adds() {
-        let mut client = Collections::default();
-        let add = |client: &mut Collections, value, update| {
-            written(&client.add(COUNTER, ("k", value, update), 2, Level::Quorum)).0
-        };
+        let mut client = Collections::new(DataKind::Counter, true, 2);
+        let add = |client: &mut Collections, value, update| written(&client.add("k", value, update, Level::Quorum)).0;
         assert_eq!(add(&mut client, 5, false), "c2=5");
         assert_eq!(add(&mut client, 1, false), "c2=6");
         client.failed("k", 1);

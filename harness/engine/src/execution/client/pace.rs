@@ -25,9 +25,9 @@ const RUNNING: u64 = u64::MAX;
 
 /// The progress of one run. Clones share their state. Times are in nanoseconds since the start of the run.
 #[derive(Clone, Debug)]
-pub struct Pace(Arc<Shared>);
+pub struct Pace(Arc<Shared>, Arc<Mutex<Added>>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Shared {
     planned_end: u64,
     coordinators: Option<Coordinators>,
@@ -37,7 +37,7 @@ struct Shared {
     pause: AtomicU64,
     /// The time at which the workload ended, or 0.
     ended: AtomicU64,
-    added: Mutex<Added>,
+
     /// For each node, the start of the latest operation that succeeded there.
     served: SortedMap<NodeId, AtomicU64>,
     writes: Mutex<WriteService>,
@@ -63,20 +63,17 @@ impl Pace {
     pub fn new(plan: &Plan) -> Pace {
         let added = Added { continuation: Continuation::of(plan), operations: Vec::new(), waiting: SortedMap::new() };
         let nodes = (1..=u16::MAX).map(NodeId).take(plan.cluster.members.len() + usize::from(plan.spares));
-        Pace(Arc::new(Shared {
+        let shared = Shared {
             planned_end: plan.phases.load_ms() * NS_PER_MS,
             coordinators: Coordinators::of(plan),
-            extension: AtomicU64::new(0),
-            pause: AtomicU64::new(0),
-            ended: AtomicU64::new(0),
-            added: Mutex::new(added),
+
             served: nodes.map(|node| (node, AtomicU64::new(0))).collect(),
-            writes: Mutex::default(),
+
             held_since: AtomicU64::new(if plan.is_scenario() { 0 } else { RUNNING }),
             step_ms: plan.is_scenario().then(AtomicU64::default),
-            open_operations: AtomicU64::new(0),
-            successes: AtomicU64::new(0),
-        }))
+            ..Shared::default()
+        };
+        Pace(shared.into(), Mutex::new(added).into())
     }
 
     /// Returns the plan with the operations that were added until the workload ended.
@@ -201,6 +198,6 @@ impl Pace {
     }
 
     fn added(&self) -> MutexGuard<'_, Added> {
-        self.0.added.lock().unwrap_or_else(PoisonError::into_inner)
+        self.1.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

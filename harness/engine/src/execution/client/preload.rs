@@ -6,7 +6,7 @@ use hearsay_faults::Primitives;
 
 use super::process::CallError;
 use super::values::{FOREIGN_VALUE, decode_value, encode_value_of};
-use crate::schedule::load::ClientSettings;
+use crate::schedule::ClientSettings;
 
 /// An operation on a preloaded key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -26,8 +26,8 @@ use super::collections::{Collections, Content};
 use super::publish::{Received, decode_read, process_name, publish, read_request};
 use super::schedule::{Due, Schedule};
 use super::values::{FOREIGN_VALUE, decode_value, encode_value_of};
-use crate::record::reply_error::ReplyError;
-use crate::schedule::load::{ClientSettings, node_level};
+use crate::record::ReplyError;
+use crate::schedule::{ClientSettings, node_level};
 
 /// The reason why a request has no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,6 +63,9 @@ pub struct Call {
     pub request: ClientRequest,
 }
 
+/// The type, the value and the error of a completion.
+type Completion = (EventType, Option<u64>, Option<String>);
+
 /// A sequential client.
 #[derive(Debug)]
 pub struct ClientProcess {
@@ -91,7 +94,7 @@ impl ClientProcess {
             settings,
             open: None,
             contexts: SortedMap::new(),
-            collections: Collections::default(),
+            collections: Collections::new(settings.kind, settings.causal, slot),
             version: None,
         }
     }
@@ -107,96 +110,59 @@ impl ClientProcess {
     }
 
     fn start(&mut self, operation: PlannedOperation) -> Call {
-        let ClientSettings { kind, causal, value_bytes, .. } = self.settings;
+        let ClientSettings { kind, value_bytes, read_primaries, write_primaries, .. } = self.settings;
         let step_level = self.schedule.step().and_then(|step| step.level.as_ref()?.parse().ok()).map(node_level);
         let is_read = matches!(operation.action, Action::Read { .. } | Action::Scan { .. });
         let read_level = step_level.filter(|_| is_read).unwrap_or(self.settings.read_level);
         let write_level = step_level.unwrap_or(self.settings.write_level);
-        let ClientSettings { read_primaries, write_primaries, .. } = self.settings;
-        let options = WriteOptions { level: write_level, primaries: write_primaries, durable: None };
-        let bytes = |key: &str| Key(key.as_bytes().to_vec());
-        let get = |key: &str| ClientRequest::Get { key: bytes(key), level: read_level };
 
-        let is_update = matches!(operation.action, Action::Update { .. });
+        let options = WriteOptions { level: write_level, primaries: write_primaries, durable: None };
+        let key = operation.action.key().to_owned();
+        let stored_key = Key(key.as_bytes().to_vec());
+        let get = |key| ClientRequest::Get { key, level: read_level };
+        let mut change = |value: Option<Value>, stored_key| match (self.contexts.remove(&key), value) {
+            (Some(context), value) => ClientRequest::write(stored_key, value, options, context),
+            (None, value) if write_primaries.is_some() => ClientRequest::PutWith { key: stored_key, value, options },
+            (None, Some(value)) => ClientRequest::Put { key: stored_key, value, level: write_level },
+            (None, None) => ClientRequest::Delete { key: stored_key, level: write_level },
+        };
+
+        let is_shared = kind.is_fully_replicated();
         let mut items = None;
-        let (f, key, value, request) = match operation.action {
-            Action::Read { key } if kind.is_fully_replicated() => (Function::Read, key, None, read_request(kind)),
-            Action::Add { key, value } if kind.is_fully_replicated() => {
-                let request = publish(kind, &key, value);
-                (Function::Add, key, Some(value), request)
+        let (f, value, request) = match operation.action {
+            Action::Read { .. } if is_shared => (Function::Read, None, read_request(kind)),
+            Action::Add { value, .. } if is_shared => (Function::Add, Some(value), publish(kind, &key, value)),
+            Action::Write { value, .. } if is_shared => (Function::Write, Some(value), publish(kind, &key, value)),
+            Action::Read { .. } if read_primaries.is_none() => (Function::Read, None, get(stored_key)),
+            Action::Read { .. } => {
+                let options = ReadOptions { level: read_level, primaries: read_primaries };
+                (Function::Read, None, ClientRequest::GetWith { key: stored_key, options })
             }
-            Action::Write { key, value } if kind.is_fully_replicated() => {
-                let request = publish(kind, &key, value);
-                (Function::Write, key, Some(value), request)
+            Action::Write { value, .. } => {
+                (Function::Write, Some(value), change(Some(encode_value_of(value, value_bytes)), stored_key))
             }
-            Action::Read { key } => {
-                let stored_key = bytes(&key);
-                let request = match read_primaries {
-                    None => ClientRequest::Get { key: stored_key, level: read_level },
-                    primaries => {
-                        let options = ReadOptions { level: read_level, primaries };
-                        ClientRequest::GetWith { key: stored_key, options }
-                    }
-                };
-                (Function::Read, key, None, request)
+            Action::Delete { .. } => (Function::Delete, None, change(None, stored_key)),
+            Action::Add { value, .. } | Action::Update { value, .. } => {
+                let is_update = matches!(operation.action, Action::Update { .. });
+                (Function::Add, Some(value), self.collections.add(&key, value, is_update, write_level))
             }
-            Action::Write { key, value } => {
-                let (stored_key, written, level) = (bytes(&key), encode_value_of(value, value_bytes), write_level);
-                let request = match self.contexts.remove(&key) {
-                    None if write_primaries.is_some() => {
-                        ClientRequest::PutWith { key: stored_key, value: Some(written), options }
-                    }
-                    None => ClientRequest::Put { key: stored_key, value: written, level },
-                    Some(context) => ClientRequest::write(stored_key, Some(written), options, context),
-                };
-                (Function::Write, key, Some(value), request)
+            Action::Remove { .. } if let Some((request, elements)) = self.collections.remove(&key, write_level) => {
+                items = Some(Items::Numbers(elements));
+                (Function::Remove, None, request)
             }
-            Action::Delete { key } => {
-                let (stored_key, level) = (bytes(&key), write_level);
-                let request = match self.contexts.remove(&key) {
-                    None if write_primaries.is_some() => {
-                        ClientRequest::PutWith { key: stored_key, value: None, options }
-                    }
-                    None => ClientRequest::Delete { key: stored_key, level },
-                    Some(context) => ClientRequest::write(stored_key, None, options, context),
-                };
-                (Function::Delete, key, None, request)
-            }
-            Action::Add { key, value } | Action::Update { key, value } => {
-                let addition = (key.as_str(), value, is_update);
-                let request = self.collections.add((kind, causal), addition, self.schedule.slot(), write_level);
-                (Function::Add, key, Some(value), request)
-            }
-            Action::Remove { key } => match self.collections.remove(&key, write_level) {
-                Some((request, elements)) => {
-                    items = Some(Items::Numbers(elements));
-                    (Function::Remove, key, None, request)
-                }
-                None => {
-                    let request = get(&key);
-                    (Function::Read, key, None, request)
-                }
-            },
-            Action::Scan { key, limit } => {
+            Action::Remove { .. } => (Function::Read, None, get(stored_key)),
+            Action::Scan { limit, .. } => {
                 let rows = u32::try_from(limit).unwrap_or(u32::MAX);
                 let range = KeyRange::prefix(key.as_bytes());
-                (Function::Scan, key, Some(limit), ClientRequest::Scan { range, limit: rows, level: read_level })
+                (Function::Scan, Some(limit), ClientRequest::Scan { range, limit: rows, level: read_level })
             }
             Action::Call(_) => unreachable!("a valid plan has custom operations only for a subject"),
         };
 
-        let invocation = Event {
-            index: 0,
-            time: 0,
-            kind: EventType::Invoke,
-            process: self.schedule.process(),
-            f,
-            key,
-            value,
-            items,
-            node: Some(["n", itoa::Buffer::new().format(operation.node.0)].concat()),
-            error: None,
-        };
+        let node = Some(["n", itoa::Buffer::new().format(operation.node.0)].concat());
+        let process = self.schedule.process();
+        let invocation =
+            Event { index: 0, time: 0, kind: EventType::Invoke, process, f, key, value, items, node, error: None };
         self.open = Some(invocation.clone());
         Call { invocation, node: operation.node, request }
     }
@@ -269,22 +235,17 @@ impl ClientProcess {
             self.collections.failed(&event.key, amount);
         }
 
-        event.kind = kind;
-        event.value = value;
-        event.error = error;
-        event
+        Event { kind, value, error, ..event }
     }
 
     /// Decodes a register read. If there are siblings, the result is the largest one, which was
     /// generated last, and the event's error text lists all of them.
-    fn decode_register(&self, values: &[Value]) -> (EventType, Option<u64>, Option<String>) {
+    fn decode_register(&self, values: &[Value]) -> Completion {
         let numbers = || values.iter().map(|value| self.number(value));
         match numbers().try_fold(None, |last, number| number.map(|number| last.max(Some(number)))) {
-            Ok(last) if values.len() > 1 => {
-                let numbers: Vec<u64> = numbers().flatten().collect();
-                (EventType::Ok, last, Some(encode_siblings(&numbers)))
+            Ok(last) => {
+                (EventType::Ok, last, (values.len() > 1).then(|| encode_siblings(&Vec::from_iter(numbers().flatten()))))
             }
-            Ok(only) => (EventType::Ok, only, None),
             Err(corrupt) => (EventType::Ok, Some(FOREIGN_VALUE), Some(corrupt)),
         }
     }
@@ -292,29 +253,15 @@ impl ClientProcess {
     /// Decodes the number in a register's value.
     fn number(&self, value: &Value) -> Result<u64, String> {
         let (bytes, min_bytes) = (value.0.len(), self.settings.value_bytes);
-        if bytes < min_bytes {
-            return Err(
-                ReplyError::CorruptReply.encode(format!("{bytes} bytes, and no client wrote less than {min_bytes}"))
-            );
-        }
-        decode_value(value)
+        let too_short = || format!("{bytes} bytes, and no client wrote less than {min_bytes}");
+        if bytes < min_bytes { Err(ReplyError::CorruptReply.encode(too_short())) } else { decode_value(value) }
     }
 
     /// Decodes a read of a set or counter and remembers it for the next write.
-    fn decode_collection(
-        &mut self,
-        event: &mut Event,
-        values: &[Value],
-        context: Option<Vec<u8>>,
-    ) -> (EventType, Option<u64>, Option<String>) {
+    fn decode_collection(&mut self, event: &mut Event, values: &[Value], context: Option<Vec<u8>>) -> Completion {
         let (content, error) = Content::decode(self.settings.kind, self.settings.causal, values);
-        let value = match self.settings.kind {
-            DataKind::Counter => Some(content.sum()),
-            DataKind::Set | DataKind::Register | DataKind::Broadcast | DataKind::Options => {
-                event.items = Some(Items::Numbers(content.elements()));
-                None
-            }
-        };
+        let value = (self.settings.kind == DataKind::Counter).then(|| content.sum());
+        event.items = value.is_none().then(|| Items::Numbers(content.elements()));
         if error.is_none() {
             self.collections.record_read(&event.key, content, context);
         }
@@ -322,12 +269,7 @@ impl ClientProcess {
     }
 
     /// Decodes the rows of a scan, each a key with its siblings.
-    fn decode_scan(
-        &self,
-        event: &mut Event,
-        rows: Vec<(Key, Vec<Value>)>,
-        more: bool,
-    ) -> (EventType, Option<u64>, Option<String>) {
+    fn decode_scan(&self, event: &mut Event, rows: Vec<(Key, Vec<Value>)>, more: bool) -> Completion {
         // In a history, fewer rows than the limit mean that no more rows exist. A page that was cut
         // short for another reason must not be recorded as such a result.
         if more && event.value.is_some_and(|limit| (rows.len() as u64) < limit) {

@@ -16,7 +16,7 @@ use super::pace::Pace;
 use super::steps::StepRequest;
 
 /// The operations that one client has yet to start.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Schedule {
     slot: u64,
     slots: u64,
@@ -53,28 +53,13 @@ impl Schedule {
     pub fn new((slot, slots): (u64, u64), overdue_skip_ms: u64, operations: VecDeque<PlannedOperation>) -> Schedule {
         assert!(slot < slots, "client slot {slot} of {slots}");
         assert!(operations.iter().is_sorted_by_key(|operation| operation.at_ms), "operations must be sorted by time");
-        Schedule {
-            slot,
-            slots,
-            retired: 0,
-            operations,
-            overdue_skip_ms,
-            skipped: 0,
-            failover: None,
-            pace: None,
-            latest: None,
-            detour_ns: [0; 2],
-            is_open: false,
-            step: None,
-        }
+        Schedule { slot, slots, operations, overdue_skip_ms, ..Schedule::default() }
     }
 
     /// Takes the operation that is due at `now`, in nanoseconds since the start of the run.
     pub fn next(&mut self, now: u64) -> Due {
         self.count_result(false);
-        if let Some((pace, _)) = &self.pace
-            && let Some(retry_at) = pace.held_until(now)
-        {
+        if let Some(retry_at) = self.pace.as_ref().and_then(|(pace, _)| pace.held_until(now)) {
             return Due::At(retry_at);
         }
         let pause = self.pace.as_ref().map_or(0, |(pace, _)| pace.pause());

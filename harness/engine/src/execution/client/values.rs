@@ -5,7 +5,7 @@
 
 use hearsay_core::Value;
 
-use crate::record::reply_error::ReplyError;
+use crate::record::ReplyError;
 
 /// The number that a history records for bytes that no client wrote. No workload writes it, so the
 /// checkers report a read of it as a read of an unwritten value.

@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
+use hearsay_faults::HarnessResult;
 use hearsay_faults::internal::Fault;
-use hearsay_faults::{HarnessResult, Primitives};
 use hearsay_plan::internal::{Plan, PlannedFault};
 use hearsay_support::internal::NS_PER_MS;
 
 use super::Nemesis;
 use super::ledger::Obstacle;
 use super::waits::Wait;
-use crate::execution::environment::unless_ended;
-use crate::schedule::timeline::FaultStep;
+use crate::execution::{Deadline, Environment, Pauses, unless_ended};
+use crate::schedule::FaultStep;
 
 /// The time that a subject's node may need to prepare an empty disk.
 const PREPARATION_MS: u64 = 3_000;
@@ -112,7 +112,7 @@ impl Nemesis<'_> {
 
         while let Some(&node) = self.backups.restored.as_ref().and_then(BTreeSet::first) {
             let is_member = self.probe.members().contains(&node);
-            let repaired = repair(self.environment.primitives(), node, &[], self.limit());
+            let repaired = repair(self.environment, node, &[], self.limit());
             if is_member && self.wait_for(wait, repaired).await != Some(true) {
                 return Err(Obstacle::NotRepaired(node));
             }
@@ -123,16 +123,14 @@ impl Nemesis<'_> {
 }
 
 /// Repeats the repair of a node for about `limit` nanoseconds, until it omits only the `excused` peers.
-pub(super) async fn repair(primitives: &dyn Primitives, node: NodeId, excused: &[NodeId], limit: u64) -> bool {
-    let deadline = primitives.now() + limit;
-    loop {
-        let answer = primitives.ask(node, ClientRequest::Repair).await;
+pub(super) async fn repair(environment: &dyn Environment, node: NodeId, excused: &[NodeId], limit: u64) -> bool {
+    let deadline = Deadline::after(environment, limit);
+    let round = async |_| {
+        let answer = environment.primitives().ask(node, ClientRequest::Repair).await;
         let is_complete = matches!(answer, Ok(ClientResponse::Repaired { left_out, .. }) if left_out.iter().all(|peer| excused.contains(peer)));
-        if is_complete || primitives.now() >= deadline {
-            return is_complete;
-        }
-        primitives.sleep(REPAIR_RETRY_DELAY).await;
-    }
+        (is_complete || deadline.has_passed()).then_some(is_complete)
+    };
+    deadline.poll(Pauses::Every(REPAIR_RETRY_DELAY), round).await
 }
 
 #[cfg(test)]

@@ -6,10 +6,8 @@ use hearsay_faults::Evidence;
 use hearsay_faults::internal::Fault;
 use hearsay_support::internal::{SortedMap, SortedSet};
 
-use super::ledger::Ledger;
-use super::triggers::Triggers;
-use crate::record::outcome::{FaultReport, RunOutcome};
-use crate::record::problem::ProblemKind;
+use super::Nemesis;
+use crate::record::{FaultReport, ProblemKind, RunOutcome, seconds};
 
 /// The observations about faults that had little or no effect. Numbers are indexes of faults.
 #[derive(Default)]
@@ -39,30 +37,30 @@ fn have_same_links(one: &Fault, other: &Fault) -> bool {
     links(one) == links(other)
 }
 
-impl Gaps<'_> {
+impl Nemesis<'_> {
     /// Adds the problems and the notes about all gaps.
-    pub(super) fn report(
-        &self,
-        ledger: &Ledger<'_>,
-        triggers: &Triggers<'_>,
-        outcome: &mut RunOutcome,
-        load_ended: u64,
-    ) {
+    pub(super) fn report_gaps(&self, outcome: &mut RunOutcome, load_ended: u64) {
         self.report_leader_misses(outcome);
         self.report_probed_links(outcome);
-        self.report_spared_connections(ledger, outcome);
-        report_untested_faults(ledger, triggers, outcome);
-        report_overruns(ledger, outcome, load_ended);
+        self.report_spared_connections(outcome);
+        self.report_untested_faults(outcome);
+        for (_, FaultReport { id, name, to, .. }) in
+            self.ledger.reports.iter().filter(|it| self.fault(*it.0).is_procedure())
+        {
+            let Some(overrun) = to.and_then(|to| to.checked_sub(load_ended)).map(seconds) else { continue };
+            let help = "raise its `for` and `phases.faults`";
+            outcome.notes.push(format!("weaker evidence: {id} ({name}) ended {overrun} after the workload; {help}"));
+        }
     }
 
     /// A fault on idle nodes is not a failed injection. But if no fault of its kind took effect, the run has not
     /// tested that kind.
-    pub(super) fn skip_idle_faults(&self, ledger: &mut Ledger<'_>) {
+    pub(super) fn skip_idle_faults(&mut self) {
+        let ledger = &mut self.ledger;
         let effective = ledger.reports.iter().filter(|(_, report)| report.bit);
         let effective: SortedSet<&str> = effective.map(|(index, _)| ledger.fault(*index).kind()).collect();
-        for index in
-            Vec::from_iter(self.idle_faults.iter().filter(|index| effective.contains(ledger.fault(**index).kind())))
-        {
+        self.gaps.idle_faults.retain(|index| effective.contains(ledger.fault(*index).kind()));
+        for index in &self.gaps.idle_faults {
             if let Some(report) = ledger.reports.get_mut(index).filter(|report| report.healed) {
                 report.left_out = true;
                 report.bit_evidence = "skipped: its targets were idle for its entire duration".to_owned();
@@ -72,13 +70,10 @@ impl Gaps<'_> {
 
     /// Reports the faults that were meant for the leader and affected a random node instead.
     fn report_leader_misses(&self, outcome: &mut RunOutcome) {
-        if self.leader_misses.is_empty() {
-            return;
-        }
-        if self.has_found_leader {
-            let faults = self.leader_misses.join(", ");
+        let faults = self.gaps.leader_misses.join(", ");
+        if !faults.is_empty() && self.gaps.has_found_leader {
             outcome.notes.push(format!("no leader was available for {faults}, so a random node was targeted instead"));
-        } else {
+        } else if !faults.is_empty() {
             let message =
                 "`target: leader` did not take effect: the subject never named a leader; see logs/clients.log";
             outcome.problem(ProblemKind::FaultDidNotBite, message);
@@ -88,14 +83,13 @@ impl Gaps<'_> {
     /// Records whether a healed fault had nothing to act on.
     pub(super) fn record_idleness(
         &mut self,
-        ledger: &Ledger<'_>,
         index: usize,
         injected: &Evidence,
         healed: &Evidence,
         report: &mut FaultReport,
     ) {
-        let fault = ledger.fault(index);
-        let may_be_idle = ledger.plan.abilities().reports_status || fault.is_background();
+        let fault = self.ledger.fault(index);
+        let may_be_idle = self.plan.abilities().reports_status || fault.is_background();
         let may_be_idle = (may_be_idle && injected.bit != Some(false)) || fault.backup_age_ms().is_some();
         let spared_connections =
             fault.disrupts_connections() && injected.bit != Some(false) && healed.healed == Some(true) && !report.bit;
@@ -104,53 +98,50 @@ impl Gaps<'_> {
             _ => healed.get("lookups_failed").or(healed.get("packets_too_large")).map(|count| count > 0),
         };
         if matches!(fault, Fault::Partition { .. }) {
-            self.partitions_probed.push(healed.get("probes").is_some());
+            self.gaps.partitions_probed.push(healed.get("probes").is_some());
         }
 
         if let Some(met_traffic) = met_traffic {
-            *self.met_traffic.entry(report.name.clone()).or_default() |= met_traffic;
+            *self.gaps.met_traffic.entry(report.name.clone()).or_default() |= met_traffic;
         }
         // If the servers use only another protocol, a fault on TCP must not pass for a test of them.
         if spared_connections && healed.get("non_tcp_packets").is_none() {
             report.left_out = true;
             if healed.get("replies") > Some(0) {
-                self.kinds_with_replies.push(fault.kind());
+                self.gaps.kinds_with_replies.push(fault.kind());
                 // Connections that are too short for a drop will remain so.
-                self.without_replies.retain(|other| *other != index || healed.get("connections_dropped").is_none());
+                self.gaps
+                    .without_replies
+                    .retain(|other| *other != index || healed.get("connections_dropped").is_none());
             } else {
-                self.without_replies.insert(index);
+                self.gaps.without_replies.insert(index);
             }
             report.bit_evidence = match healed.get("connections_dropped") {
                 Some(_) => "skipped: no connection was established".to_owned(),
                 None => format!("skipped: too little traffic ({} replies, none affected)", healed.shown("replies")),
             };
         } else if spared_connections || (may_be_idle && !report.bit && healed.met_no_activity()) {
-            self.idle_faults.push(index);
+            self.gaps.idle_faults.push(index);
         }
     }
 
     /// Reports the network faults that never met any traffic, in which case the nodes may use another channel.
     fn report_probed_links(&self, outcome: &mut RunOutcome) {
-        if !self.partitions_probed.is_empty() && !self.partitions_probed.contains(&false) {
+        if !self.gaps.partitions_probed.is_empty() && !self.gaps.partitions_probed.contains(&false) {
             let note = "weaker evidence: the partitions dropped only probes, because no node used a blocked link";
             outcome.notes.push(note.to_owned());
         }
 
-        for (name, _) in self.met_traffic.iter().filter(|(_, met_traffic)| !**met_traffic) {
-            outcome
-                .notes
-                .push(format!("weaker evidence: `{name}` affected only probes, because no node sent such traffic"));
-        }
+        let note = |name| format!("weaker evidence: `{name}` affected only probes, because no node sent such traffic");
+        outcome
+            .notes
+            .extend(self.gaps.met_traffic.iter().filter(|(_, has_met)| !**has_met).map(|(name, _)| note(name)));
     }
 
     /// Reports the links on which no fault of some kind affected a connection.
-    fn report_spared_connections(&self, ledger: &Ledger<'_>, outcome: &mut RunOutcome) {
-        let healed = ledger
-            .reports
-            .iter()
-            .filter(|(_, report)| report.to.is_some())
-            .map(|(index, report)| (ledger.fault(*index), report));
-        let disruptions = healed.filter(|(fault, _)| fault.disrupts_connections());
+    fn report_spared_connections(&self, outcome: &mut RunOutcome) {
+        let all = self.ledger.reports.iter().map(|(index, report)| (self.fault(*index), report));
+        let disruptions = all.clone().filter(|(fault, report)| report.to.is_some() && fault.disrupts_connections());
         let effective = Vec::from_iter(disruptions.clone().filter(|(_, report)| report.bit).map(|(fault, _)| fault));
         let mut idle: Vec<(&Fault, &FaultReport)> = Vec::new();
         for (fault, report) in disruptions.filter(|(_, report)| report.left_out) {
@@ -171,51 +162,40 @@ impl Gaps<'_> {
         for (fault, FaultReport { name, nodes, .. }) in idle {
             let help = if is_drop(fault) { "" } else { ", or raise `replies` or the load" };
             let message = format!("`{name}` affected no connection on {nodes}; check `target` and `from`{help}");
-            let saw_replies =
-                self.kinds_with_replies.contains(&fault.kind()) && ledger.reports.values().any(|it| it.bit);
-            match (is_drop(fault) && !short_lived.is_empty())
-                || saw_replies
-                || effective.iter().any(|it| it.kind() == fault.kind())
-            {
+            let saw_replies = self.gaps.kinds_with_replies.contains(&fault.kind()) && all.clone().any(|(_, it)| it.bit);
+            let is_tested = effective.iter().any(|it| it.kind() == fault.kind());
+            match (is_drop(fault) && !short_lived.is_empty()) || saw_replies || is_tested {
                 true => outcome.notes.push(format!("weaker evidence: {message}")),
                 false => outcome.problem(ProblemKind::FaultDidNotBite, message),
             }
         }
     }
-}
 
-/// Reports the skipped faults that leave a part of the campaign untested: every upgrade, and an
-/// unreached fault if no other fault of its kind took effect.
-fn report_untested_faults(ledger: &Ledger<'_>, triggers: &Triggers<'_>, outcome: &mut RunOutcome) {
-    let kind = |index: usize| match ledger.fault(index) {
-        fault @ Fault::Custom { .. } => fault.title(),
-        fault => fault.kind().to_owned(),
-    };
-    let effective = ledger.reports.iter().filter(|(_, report)| report.bit);
-    let mut covered: BTreeSet<String> = effective.map(|(index, _)| kind(*index)).collect();
+    /// Reports the skipped faults that leave a part of the campaign untested: every upgrade, and an
+    /// unreached fault if no other fault of its kind took effect.
+    fn report_untested_faults(&self, outcome: &mut RunOutcome) {
+        let Nemesis { ledger, triggers, .. } = self;
+        let kind = |index: usize| match ledger.fault(index) {
+            fault @ Fault::Custom { .. } => fault.title(),
+            fault => fault.kind().to_owned(),
+        };
+        let effective = ledger.reports.iter().filter(|(_, report)| report.bit);
+        let mut covered: BTreeSet<String> = effective.map(|(index, _)| kind(*index)).collect();
 
-    for (&index, report) in ledger.reports.iter().filter(|(index, report)| report.left_out && !triggers.has(**index)) {
-        let (obstacle, is_upgrade) =
-            (ledger.obstacles.get(&index), matches!(ledger.fault(index), Fault::Upgrade { .. }));
-        if is_upgrade || (obstacle.is_some() && covered.insert(kind(index))) {
-            let help = obstacle.map(|obstacle| format!("; {}", obstacle.help())).unwrap_or_default();
-            let message =
-                format!("{} ({}) was not tested, because it was {}{help}", report.id, report.name, report.bit_evidence);
-            outcome.problem(ProblemKind::FaultDidNotBite, message);
-        }
-    }
-}
-
-/// Reports the procedures that outlasted the workload, so that part of them ran without load.
-fn report_overruns(ledger: &Ledger<'_>, outcome: &mut RunOutcome, load_ended: u64) {
-    for (_, report) in ledger.reports.iter().filter(|(index, _)| ledger.fault(**index).is_procedure()) {
-        if let Some(overrun) = report.to.and_then(|to| to.checked_sub(load_ended)) {
-            outcome.notes.push(format!(
-                "weaker evidence: {} ({}) ended {:.1} s after the workload; raise its `for` and `phases.faults`",
-                report.id,
-                report.name,
-                overrun as f64 / 1e9
-            ));
+        for (&index, report) in
+            ledger.reports.iter().filter(|(index, report)| report.left_out && !triggers.has(**index))
+        {
+            let obstacle = ledger.obstacles.get(&index);
+            if matches!(ledger.fault(index), Fault::Upgrade { .. })
+                || (obstacle.is_some() && covered.insert(kind(index)))
+            {
+                let help = obstacle.map(|obstacle| format!("; {}", obstacle.help())).unwrap_or_default();
+                let message = format!(
+                    "{} ({}) was not tested, because it was {}{help}",
+                    report.id, report.name, report.bit_evidence
+                );
+                outcome.problem(ProblemKind::FaultDidNotBite, message);
+            }
         }
     }
 }

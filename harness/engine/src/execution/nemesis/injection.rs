@@ -8,11 +8,8 @@ use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, Step};
 
 use super::ring_changes::note_phases;
-use super::waits::LIMIT_HELP;
-use super::{Nemesis, Verification};
-use crate::schedule::non_members::left_before;
-use crate::schedule::roles::NodeRoles;
-use crate::schedule::timeline::FaultStep;
+use super::{LIMIT_HELP, Nemesis, Verification};
+use crate::schedule::{FaultStep, NodeRoles, left_before};
 
 impl Nemesis<'_> {
     /// Injects or heals a fault while continuing to poll earlier verifications. A verification that
@@ -27,9 +24,8 @@ impl Nemesis<'_> {
         let (mut earlier, mut ended) = (std::mem::take(&mut self.verifications), Vec::new());
         let done = {
             let mut stepping = pin!(async {
-                let (probe, disrupts) =
-                    (self.probe, step == FaultStep::Inject && self.fault(index).disrupts_connections());
-                let _suspended = if disrupts { Some(probe.suspend_requests().await) } else { None };
+                let disrupts = step == FaultStep::Inject && self.fault(index).disrupts_connections();
+                let _suspended = if disrupts { Some(self.probe.suspend_requests().await) } else { None };
                 self.arm_next(upcoming).await?;
                 match step {
                     FaultStep::Inject => self.inject(index).await,
@@ -48,6 +44,14 @@ impl Nemesis<'_> {
         self.verifications.extend(begun);
         ended.into_iter().for_each(|proof| self.record_verification(proof));
         done
+    }
+
+    /// Heals faults in turn. Healing an inactive fault does nothing.
+    pub(super) async fn heal_all(&mut self, indexes: impl IntoIterator<Item = usize>) -> HarnessResult<()> {
+        for index in indexes {
+            self.take_step(FaultStep::Heal, index, &[]).await?;
+        }
+        Ok(())
     }
 
     async fn inject(&mut self, index: usize) -> HarnessResult<()> {
@@ -108,9 +112,7 @@ impl Nemesis<'_> {
     }
 
     fn update_failover(&self) {
-        if let Some(failover) = self.environment.failover() {
-            failover.update(self.environment.now(), &self.probe.active());
-        }
+        self.environment.failover().inspect(|failover| failover.update(self.now(), &self.probe.active()));
     }
 
     /// Moves a single-node fault to the leader if the plan asks for that, and returns the leader.
@@ -157,7 +159,7 @@ impl Nemesis<'_> {
         report.heal_evidence = fault.heal_summary(&evidence);
 
         self.update_failover();
-        self.gaps.record_idleness(&self.ledger, index, &injected, &evidence, &mut report);
+        self.record_idleness(index, &injected, &evidence, &mut report);
         self.ledger.log_step(&report, "heal", Some(&evidence), None)?;
 
         if evidence.healed == Some(true) {
@@ -173,7 +175,7 @@ impl Nemesis<'_> {
                 if let Some(change) = unobserved_change {
                     late.bit = Some(note_phases(probe, change, &mut late).await);
                 }
-                (index, proof, Some(late).filter(|late| late.bit == Some(true)))
+                Verification { index, proof, late: Some(late).filter(|late| late.bit == Some(true)) }
             }));
         }
 
@@ -183,25 +185,20 @@ impl Nemesis<'_> {
 
     /// Waits until `due` and records the verifications that complete in the meantime.
     pub(super) async fn record_verifications_until(&mut self, due: u64) {
-        let primitives = self.environment.primitives();
-        let mut due = primitives.sleep_until(due);
-        while !self.verifications.is_empty() {
-            match select(due.as_mut(), pin!(self.record_next_verification())).await {
-                Either::Left(_) => return,
-                Either::Right(_) => {}
-            }
+        let due = self.environment.sleep_until(due);
+        if let Either::Right(((), due)) = select(due, pin!(self.record_all_verifications())).await {
+            due.await;
         }
-        due.await;
     }
 
-    /// Waits for the next verification and records it. Returns false if none is in progress.
-    pub(super) async fn record_next_verification(&mut self) -> bool {
-        let Some(proof) = self.verifications.next().await else { return false };
-        self.record_verification(proof);
-        true
+    /// Waits for the verifications in progress, and records each.
+    pub(super) async fn record_all_verifications(&mut self) {
+        while let Some(verification) = self.verifications.next().await {
+            self.record_verification(verification);
+        }
     }
 
-    fn record_verification(&mut self, (index, proof, late): Verification) {
+    fn record_verification(&mut self, Verification { index, proof, late }: Verification) {
         let mut report = self.ledger.reports.remove(&index).expect("a verified fault was injected");
         self.waits.record_verification(index, proof.is_ok(), self.now());
         let (step, text) = match proof {

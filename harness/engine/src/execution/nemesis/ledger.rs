@@ -8,11 +8,10 @@ use hearsay_faults::{Evidence, HarnessResult};
 use hearsay_plan::internal::Plan;
 use hearsay_support::internal::SortedMap;
 
-use super::waits::LIMIT_HELP;
-use crate::execution::environment::Environment;
-use crate::record::fault_line::FaultLine;
-use crate::record::outcome::FaultReport;
-use crate::schedule::timeline::targets_in_zones;
+use super::LIMIT_HELP;
+use crate::execution::Environment;
+use crate::record::{FaultLine, FaultReport};
+use crate::schedule::targets_in_zones;
 
 /// The reason why the schedule could not reach a fault.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -90,13 +89,7 @@ impl<'a> Ledger<'a> {
             id: self.plan.faults[index].id.clone(),
             name: self.fault(index).title(),
             nodes: targets_in_zones(self.fault(index), &self.plan.zones),
-            from: None,
-            to: None,
-            left_out: false,
-            bit: false,
-            bit_evidence: String::new(),
-            healed: false,
-            heal_evidence: String::new(),
+            ..FaultReport::default()
         }
     }
 
@@ -121,14 +114,8 @@ impl<'a> Ledger<'a> {
         evidence: Option<&Evidence>,
         text: Option<&str>,
     ) -> HarnessResult<()> {
-        let time = self.environment.now();
-        self.environment.keep_fault_line(&FaultLine {
-            time,
-            fault: &report.id,
-            name: &report.name,
-            step,
-            evidence,
-            text,
-        })
+        let line =
+            FaultLine { time: self.environment.now(), fault: &report.id, name: &report.name, step, evidence, text };
+        self.environment.keep_fault_line(&line)
     }
 }

@@ -40,25 +40,27 @@ use hearsay_faults::{Evidence, HarnessResult};
 use hearsay_plan::internal::Plan;
 use hearsay_support::internal::NS_PER_MS;
 
-use super::Context;
-use super::environment::{Environment, unless_ended};
-use super::preload::Preloader;
-use super::probe::{ClusterProbe, Proof};
-use crate::record::outcome::RunOutcome;
-use crate::schedule::timeline::FaultStep;
+use super::{ClusterProbe, Context, Environment, Preloader, Proof, unless_ended};
+use crate::record::RunOutcome;
 use ledger::Ledger;
 use triggers::Triggers;
-use waits::Waits;
+use waits::{LIMIT_HELP, Waits};
 use write_waits::WriteWaits;
 
-pub(super) use waits::LIMIT_HELP;
+const ABANDONED: &str =
+    "the run ended early, because the next change of the members could have destroyed the last copy of data";
+const INCOMPLETE: &str = "the run has no final reads, because the scenario did not reach a change of the members";
 
-/// A fault's index, the result of verifying its recovery, and any late evidence that it took
-/// effect.
-type Verification = (usize, Proof, Option<Evidence>);
+/// The result of verifying the recovery from the fault at `index`.
+struct Verification {
+    index: usize,
+    proof: Proof,
+    /// Late evidence that the fault took effect.
+    late: Option<Evidence>,
+}
 
 /// The way in which the schedule ended.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(PartialEq, Eq)]
 pub(super) enum ScheduleEnd {
     Complete,
     /// The run ended early.
@@ -67,6 +69,22 @@ pub(super) enum ScheduleEnd {
     Abandoned,
     /// A step missed its effect before a change of the members.
     Incomplete,
+    /// The cluster did not meet these requirements after the last heal.
+    NotRecovered(String),
+}
+
+impl ScheduleEnd {
+    /// Describes an end after which the cluster is not in its planned state.
+    pub(super) fn problem(&self) -> Option<String> {
+        Some(match self {
+            ScheduleEnd::Complete | ScheduleEnd::Interrupted => return None,
+            ScheduleEnd::Abandoned => ABANDONED.to_owned(),
+            ScheduleEnd::Incomplete => INCOMPLETE.to_owned(),
+            ScheduleEnd::NotRecovered(missing) => {
+                format!("all faults were healed, but the cluster had not recovered {missing}; {LIMIT_HELP}")
+            }
+        })
+    }
 }
 
 /// Executes the faults of a plan. Each module keeps its state in one field.
@@ -79,7 +97,7 @@ pub(super) struct Nemesis<'a> {
     verifications: FuturesUnordered<LocalBoxFuture<'a, Verification>>,
     waits: Waits,
     write_waits: WriteWaits,
-    triggers: Triggers<'a>,
+    triggers: Triggers,
     transfers: transfers::Transfers<'a>,
     backups: backups::Backups,
     gaps: gaps::Gaps<'a>,
@@ -87,11 +105,8 @@ pub(super) struct Nemesis<'a> {
 
 impl<'a> Nemesis<'a> {
     /// Creates a nemesis that has not injected any faults. The cluster needed `startup` to start.
-    pub(super) fn new(
-        Context { plan, environment, probe }: Context<'a>,
-        preloader: Option<&'a Preloader<'a>>,
-        startup: Duration,
-    ) -> Self {
+    pub(super) fn new(context: Context<'a>, preloader: Option<&'a Preloader<'a>>, startup: Duration) -> Self {
+        let Context { plan, environment, probe } = context;
         Nemesis {
             plan,
             environment,
@@ -123,15 +138,12 @@ impl<'a> Nemesis<'a> {
 
     /// Adds the faults, and the ways in which they fell short of the plan, to the outcome.
     pub(super) fn record(mut self, outcome: &mut RunOutcome, load_stopped: u64) {
-        self.gaps.report(&self.ledger, &self.triggers, outcome, load_stopped);
+        self.report_gaps(outcome, load_stopped);
         self.report_unfired_triggers(outcome);
         self.report_waits(outcome);
-        self.gaps.skip_idle_faults(&mut self.ledger);
-        for (index, event) in &self.triggers.fired {
-            self.ledger
-                .reports
-                .entry(*index)
-                .and_modify(|report| report.bit_evidence.insert_str(0, &format!("{event}; ")));
+        self.skip_idle_faults();
+        for (index, report) in self.ledger.reports.iter_mut() {
+            self.triggers.fired.get(index).inspect(|event| report.bit_evidence.insert_str(0, &format!("{event}; ")));
         }
         outcome.faults = self.ledger.reports.into_values().collect();
         steps::add_fault_effects(&mut self.environment.facts().steps, self.plan, &outcome.faults);
@@ -154,16 +166,9 @@ impl<'a> Nemesis<'a> {
     }
 
     /// Heals the active faults, and waits for all verifications unless the run has `ended`.
-    pub(super) async fn finish(&mut self, mut ended: bool) -> HarnessResult<()> {
-        let environment = self.environment;
-        for index in 0..self.plan.faults.len() {
-            // Healing an inactive fault does nothing.
-            self.take_step(FaultStep::Heal, index, &[]).await?;
-        }
-
-        ended = ended
-            || unless_ended(environment, async { while self.record_next_verification().await {} }).await.is_none();
-        if ended {
+    pub(super) async fn finish(&mut self, ended: bool) -> HarnessResult<()> {
+        self.heal_all(0..self.plan.faults.len()).await?;
+        if ended || unless_ended(self.environment, self.record_all_verifications()).await.is_none() {
             self.verifications.clear();
             for report in self.ledger.reports.values_mut().filter(|report| !report.healed && report.from.is_some()) {
                 let healing = report.heal_evidence.trim_end_matches('.');

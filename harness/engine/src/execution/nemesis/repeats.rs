@@ -8,7 +8,7 @@ use hearsay_support::internal::NS_PER_MS;
 
 use super::Nemesis;
 use super::gaps::are_alike;
-use crate::schedule::timeline::FaultStep;
+use crate::schedule::FaultStep;
 
 impl Nemesis<'_> {
     /// Repeats these faults in turn, until each has taken effect or the limit of a wait has passed.

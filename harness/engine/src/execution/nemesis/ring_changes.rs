@@ -6,7 +6,7 @@ use hearsay_faults::{Evidence, RingChange};
 use hearsay_support::internal::NS_PER_MS;
 
 use super::Nemesis;
-use crate::execution::probe::ClusterProbe;
+use crate::execution::ClusterProbe;
 
 /// The largest cluster in which every member is asked about a ring change at the end of its fault.
 const RING_POLL_ALL_MAX: usize = 64;

@@ -9,9 +9,8 @@ use rand::Rng;
 use super::ledger::Obstacle;
 use super::waits::TOLERANCE_MAX;
 use super::{Nemesis, ScheduleEnd};
-use crate::execution::client::pace::Pace;
-use crate::execution::environment::unless_ended;
-use crate::schedule::timeline::{FaultStep, timeline};
+use crate::execution::{Pace, unless_ended};
+use crate::schedule::{FaultStep, timeline};
 
 impl Nemesis<'_> {
     /// Takes all steps in order.

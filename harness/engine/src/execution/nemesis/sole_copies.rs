@@ -6,18 +6,17 @@
 //! Only registers have a local read. An ordinary read could cause the repair that the run tests, so the other
 //! workloads wait for all of `converge_within`.
 
-use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::{join_all, select};
+use futures::future::join_all;
 use hearsay_checkers::gossip::Item;
+use hearsay_core::NodeId;
 use hearsay_support::internal::{NS_PER_MS, SortedSet};
 
 use super::Nemesis;
-use crate::execution::deadline::{Deadline, Pauses};
-use crate::execution::polled_keys::PolledKeys;
-use crate::record::observation::Reply;
-use crate::schedule::polls::Topic;
+use crate::execution::{Deadline, Pauses, PolledKeys, before};
+use crate::record::Reply;
+use crate::schedule::Topic;
 
 /// The number of keys in one poll of a node.
 const KEYS_PER_POLL: usize = 32;
@@ -42,8 +41,7 @@ impl Nemesis<'_> {
             return;
         }
 
-        let mut keys = PolledKeys::default();
-        keys.add(&self.plan.operations);
+        let mut keys = PolledKeys::of(self.plan);
         self.environment.pace().into_iter().for_each(|pace| pace.read_added(|added| keys.add(added)));
         let nodes = Vec::from_iter(self.probe.members().into_iter().filter(|node| self.plan.serves_clients(*node)));
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms()) + TIMEOUT_MARGIN;
@@ -54,16 +52,15 @@ impl Nemesis<'_> {
         let round = async |_| {
             for part in std::mem::take(&mut keys).chunks(KEYS_PER_POLL) {
                 let names = Vec::from_iter(part.iter().map(|key| &**key));
-                let replies =
-                    join_all(nodes.iter().map(|node| environment.inspect(*node, Topic::Replicas, &names, timeout)))
-                        .await;
+                let inspect = |node: &NodeId| environment.inspect(*node, Topic::Replicas, &names, timeout);
+                let replies = join_all(nodes.iter().map(inspect)).await;
                 keys.extend(part.iter().filter(|key| may_have_sole_copy(&replies, key)).cloned());
             }
             keys.is_empty().then_some(())
         };
         let deadline = Deadline::after(environment, self.limit());
-        let copied = pin!(deadline.poll(Pauses::Every(PAUSE), round));
-        self.wait_for(self.begin_wait(u64::MAX), select(copied, pin!(deadline.until_used(deadline.limit)))).await;
+        let copied = before(deadline.until_used(deadline.limit), deadline.poll(Pauses::Every(PAUSE), round));
+        self.wait_for(self.begin_wait(u64::MAX), copied).await;
     }
 }
 

@@ -2,10 +2,10 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::pin::pin;
+
 use std::time::Duration;
 
-use futures::future::{Either, join, join_all, select};
+use futures::future::{join, join_all};
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::Subject;
@@ -14,8 +14,7 @@ use hearsay_support::internal::NS_PER_MS;
 
 use super::Nemesis;
 use super::waits::{TOLERANCE_MIN, Wait};
-use crate::execution::client::preload::{Access, PreloadClient};
-use crate::execution::preload::Preloader;
+use crate::execution::{Access, PreloadClient, Preloader, before};
 
 /// The longest time for which a fault waits to learn whether it interrupts a transfer.
 const ANSWER_WITHIN: Duration = Duration::from_millis(400);
@@ -114,10 +113,7 @@ impl<'a> Nemesis<'a> {
             let (statuses, rings) = join(self.probe.brief_statuses([node]), self.probe.rings([node])).await;
             Some(!statuses[&node].as_ref().ok()?.ready || !rings[&node].as_ref().ok()?.comparing_with.is_empty())
         };
-        match select(pin!(answer), self.environment.primitives().sleep(within)).await {
-            Either::Left((answer, _)) => answer,
-            Either::Right(_) => None,
-        }
+        before(self.environment.primitives().sleep(within), answer).await?
     }
 
     /// Uses a new client once, because a fault during the transfer cannot wait until a client program has started.
@@ -134,14 +130,9 @@ impl<'a> Nemesis<'a> {
     /// may serve long before that, and the fault would then destroy the data of a correct system. The
     /// changes of preloaded keys are awaited for the same reason.
     pub(super) async fn await_transfers(&mut self, index: usize) {
-        let Some(preloader) = self.preloader.filter(|it| !self.plan.abilities().reports_status && it.reads_locally())
-        else {
-            return;
-        };
-        let is_calm = self.ledger.obstructing().is_empty();
-        if !is_calm || self.triggers.has(index) {
-            return;
-        }
+        let may_wait = self.ledger.obstructing().is_empty() && !self.triggers.has(index);
+        let is_opaque = !self.plan.abilities().reports_status;
+        let Some(preloader) = self.preloader.filter(|it| may_wait && is_opaque && it.reads_locally()) else { return };
         let wait = self.begin_wait(self.plan.faults[index].duration_ms * NS_PER_MS / 2);
         if self.removes_copies(index) || self.fault(index).changes_ring() {
             self.start_spot_checker(preloader, wait).await;

@@ -9,31 +9,29 @@
 //! At most one trigger is armed, and no other fault is injected until it is disarmed.
 
 use std::collections::BTreeSet;
-use std::pin::pin;
+
 use std::time::Duration;
 
-use futures::future::{Either, select};
 use hearsay_core::NodeId;
 use hearsay_faults::{Event, HarnessResult, PartitionShape, Step, Trigger};
-use hearsay_plan::Wait;
+
 use hearsay_plan::internal::{Fault, Plan};
 use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
 
 use super::Nemesis;
 use super::ledger::Obstacle;
-use crate::execution::environment::unless_ended;
-use crate::record::outcome::RunOutcome;
-use crate::record::problem::ProblemKind;
-use crate::schedule::timeline::FaultStep;
+use crate::execution::{before, unless_ended};
+use crate::record::{ProblemKind, RunOutcome};
+use crate::schedule::FaultStep;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The number of acknowledged writes that show progress. The first may have been in flight already.
 const PROGRESS_WRITES: u64 = 4;
 
 /// The triggers and waits of a run. The maps are keyed by the index of the fault.
-pub(super) struct Triggers<'a> {
+#[derive(Default)]
+pub(super) struct Triggers {
     planned: SortedMap<usize, Trigger>,
-    waits: &'a [Wait],
     /// Whether the plan has triggers or waits.
     pub(super) exist: bool,
     armed: Option<usize>,
@@ -44,23 +42,11 @@ pub(super) struct Triggers<'a> {
     pub(super) leader: Option<NodeId>,
 }
 
-impl<'a> Triggers<'a> {
-    pub(super) fn of(plan: &'a Plan) -> Triggers<'a> {
+impl Triggers {
+    pub(super) fn of(plan: &Plan) -> Triggers {
         let faults = plan.faults.iter().enumerate();
         let planned = faults.filter_map(|(index, fault)| Some((index, plan.triggers.get(&fault.id)?.clone())));
-        Triggers {
-            planned: planned.collect(),
-            waits: &plan.waits,
-            exist: plan.waits_for_events(),
-            armed: None,
-            unfired: SortedSet::new(),
-            fired: SortedMap::new(),
-            leader: None,
-        }
-    }
-
-    fn has_waits(&self) -> bool {
-        !self.waits.is_empty()
+        Triggers { planned: planned.collect(), exist: plan.waits_for_events(), ..Triggers::default() }
     }
 
     pub(super) fn is_armed(&self) -> bool {
@@ -118,10 +104,8 @@ impl Nemesis<'_> {
         let began = primitives.now();
         let latest = self.faults_end().saturating_sub(planned.duration_ms * NS_PER_MS);
         let timeout = primitives.sleep_until(latest.min(began + trigger.within_ms * NS_PER_MS));
-        let firing = match unless_ended(self.environment, select(pin!(self.firing(&trigger)), timeout)).await {
-            None => return Ok(false),
-            Some(Either::Left((firing, _))) => Some(firing),
-            Some(Either::Right(_)) => None,
+        let Some(firing) = unless_ended(self.environment, before(timeout, self.firing(&trigger))).await else {
+            return Ok(false);
         };
 
         let Some((node, event)) = firing else {
@@ -184,7 +168,7 @@ impl Nemesis<'_> {
                 until_ms = until_ms.max(planned.until_ms());
             }
         }
-        let depends_on_system = self.triggers.has_waits() || chain.iter().any(|member| self.triggers.has(*member));
+        let depends_on_system = !self.plan.waits.is_empty() || chain.iter().any(|member| self.triggers.has(*member));
         if !depends_on_system || self.plan.is_scenario() {
             chain.truncate(1);
         }
@@ -205,14 +189,15 @@ impl Nemesis<'_> {
     /// faults does not recover or accepts no more writes. Further faults would then test nothing.
     pub(super) async fn await_progress(&mut self, step: FaultStep, index: usize) -> bool {
         let after = if step == FaultStep::Inject { Step::Inject } else { Step::Heal };
-        let wait =
-            self.triggers.waits.iter().find(|wait| wait.fault == self.plan.faults[index].id && wait.after == after);
+        let wait = self.plan.waits.iter().find(|wait| wait.fault == self.plan.faults[index].id && wait.after == after);
         // A held disk operation would prevent the progress.
         let Some(wait) = wait.filter(|_| self.triggers.armed.is_none()) else { return true };
 
-        while self.ledger.injected.is_empty() && self.record_next_verification().await {}
-        if self.ledger.injected.is_empty() && self.ledger.reports.values().any(|report| report.bit && !report.healed) {
-            return false;
+        if self.ledger.injected.is_empty() {
+            self.record_all_verifications().await;
+            if self.ledger.reports.values().any(|report| report.bit && !report.healed) {
+                return false;
+            }
         }
 
         let primitives = self.environment.primitives();

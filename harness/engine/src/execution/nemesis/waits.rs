@@ -15,10 +15,8 @@
 //! Every wait has the same limit. If a node does not serve by then, the run cannot pass, and the rest of
 //! the schedule follows the clock. A fault that would still endanger data is skipped.
 
-use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::{Either, select};
 use hearsay_core::NodeId;
 use hearsay_faults::internal::Fault;
 use hearsay_faults::{ActiveFaults, HarnessResult, Requirements};
@@ -27,12 +25,9 @@ use hearsay_support::internal::{NS_PER_MS, SortedMap};
 
 use super::Nemesis;
 use super::ledger::Obstacle;
-use crate::execution::deadline::Deadline;
-use crate::execution::environment::unless_ended;
-use crate::record::outcome::RunOutcome;
-use crate::record::problem::ProblemKind;
-use crate::schedule::list;
-use crate::schedule::timeline::{FaultStep, recovery_limit};
+use crate::execution::{Deadline, before, unless_ended};
+use crate::record::{ProblemKind, RunOutcome};
+use crate::schedule::{FaultStep, list, recovery_limit};
 
 /// The longest wait or step that may leave the later steps at their planned times.
 pub(super) const TOLERANCE_MAX: u64 = 500 * NS_PER_MS;
@@ -46,6 +41,7 @@ pub(super) const TICK: u64 = 10 * NS_PER_MS;
 pub(crate) const LIMIT_HELP: &str = "if the system needs longer, raise `phases.converge_within`";
 
 /// The state of the waits of a run. Times are in nanoseconds.
+#[derive(Default)]
 pub(super) struct Waits {
     pub(super) limit: Duration,
     /// The time that the cluster needed to start.
@@ -92,17 +88,7 @@ pub(super) struct Wait {
 
 impl Waits {
     pub(super) fn new(plan: &Plan, startup: Duration) -> Waits {
-        Waits {
-            limit: recovery_limit(plan, startup),
-            startup: startup.as_nanos() as u64,
-            returning: SortedMap::new(),
-            losses: SortedMap::new(),
-            has_expired: false,
-            silent: Vec::new(),
-            extension: 0,
-            trigger_delay: 0,
-            verified: 0,
-        }
+        Waits { limit: recovery_limit(plan, startup), startup: startup.as_nanos() as u64, ..Waits::default() }
     }
 
     /// Records the result of verifying the recovery from a fault.
@@ -121,11 +107,9 @@ impl Nemesis<'_> {
     /// Returns whether a fault removes a copy of some data before the other nodes have made a new one. A
     /// subject does not report whether a retiring node has handed over its data.
     pub(super) fn destroys_data(&self, fault: &Fault) -> bool {
-        let removes_member = fault.ring_change().is_some_and(|change| {
-            change.leaving_node().is_some()
-                && (change.joining_node().is_some() || !self.plan.abilities().reports_status)
-        });
-        removes_member || !fault.empties().is_empty()
+        let removal = fault.ring_change().filter(|change| change.leaving_node().is_some());
+        let is_opaque = !self.plan.abilities().reports_status;
+        removal.is_some_and(|change| change.joining_node().is_some() || is_opaque) || !fault.empties().is_empty()
     }
 
     /// Records the nodes that a verification of the healed fault at `index` has to reach.
@@ -207,18 +191,12 @@ impl Nemesis<'_> {
         if is_destructive || (active.is_empty() && self.overlapping(index).any(|later| self.destroys_data(later))) {
             let is_repaired = |nemesis: &Self| nemesis.waits.losses.values().all(|loss| loss.has_failed);
             if !active.is_empty() && !self.wait_until(wait, TOLERANCE_MAX, is_repaired).await {
-                for other in active {
-                    self.take_step(FaultStep::Heal, other, &[]).await?;
-                }
+                self.heal_all(active).await?;
             }
             // A background fault usually only slows the repair, so it is healed last.
-            if !self.wait_until(wait, self.limit(), is_repaired).await
-                && !self.waits.has_expired
-                && !self.ledger.injected.is_empty()
-            {
-                for other in Vec::from_iter(self.ledger.injected.keys().copied()) {
-                    self.take_step(FaultStep::Heal, other, &[]).await?;
-                }
+            let has_timed_out = !self.wait_until(wait, self.limit(), is_repaired).await;
+            if has_timed_out && !self.waits.has_expired && !self.ledger.injected.is_empty() {
+                self.heal_all(Vec::from_iter(self.ledger.injected.keys().copied())).await?;
                 self.wait_until(wait, self.limit(), is_repaired).await;
             }
         }
@@ -236,11 +214,8 @@ impl Nemesis<'_> {
         if let Some(loss) = self.waits.losses.values().find(is_other) {
             return Ok(Err(Obstacle::NotRepaired(loss.node)));
         }
-        if leaving.is_some() {
-            return Ok(Ok(()));
-        }
-        if let Err(obstacle) = restored {
-            return Ok(Err(obstacle));
+        if leaving.is_some() || restored.is_err() {
+            return Ok(if leaving.is_some() { Ok(()) } else { restored });
         }
 
         let ready = members.into_iter().filter(|node| Some(*node) != target).collect();
@@ -284,10 +259,7 @@ impl Nemesis<'_> {
 
     /// Waits for `work`, which must have its own limit. Returns `None` if the run ends first.
     pub(super) async fn wait_for<T>(&mut self, wait: Wait, work: impl Future<Output = T>) -> Option<T> {
-        match select(pin!(work), pin!(async { while self.tick(wait).await {} })).await {
-            Either::Left((result, _)) => Some(result),
-            Either::Right(_) => None,
-        }
+        before(async { while self.tick(wait).await {} }, work).await
     }
 
     /// Lets a moment pass, and extends the run once the wait is long. Returns `false` if the run has ended.
@@ -306,9 +278,7 @@ impl Nemesis<'_> {
             return;
         }
         self.waits.extension = self.waits.extension.max(extension);
-        if let Some(pace) = self.environment.pace() {
-            pace.extend_to(self.plan, extension);
-        }
+        self.environment.pace().inspect(|pace| pace.extend_to(self.plan, extension));
     }
 
     /// Reports a noticeable extension, and an expired wait that no failed verification reports.

@@ -7,11 +7,10 @@ use hearsay_support::internal::NS_PER_MS;
 use hearsay_workloads::Action;
 use hearsay_workloads::internal::WorkloadSpec;
 
-use super::Nemesis;
-use super::waits::{DELIBERATE_GAP_MS, LIMIT_HELP, TICK, TOLERANCE_MAX};
-use crate::execution::environment::unless_ended;
-use crate::record::outcome::RunOutcome;
-use crate::record::problem::ProblemKind;
+use super::waits::{DELIBERATE_GAP_MS, TICK, TOLERANCE_MAX};
+use super::{LIMIT_HELP, Nemesis};
+use crate::execution::unless_ended;
+use crate::record::{ProblemKind, RunOutcome};
 use crate::schedule::list;
 
 /// The state of these waits.
@@ -30,8 +29,11 @@ pub(super) struct WriteWaits {
     lasting: Option<Refusal>,
 }
 
+#[derive(Debug, thiserror::Error)]
 enum Refusal {
+    #[error("the cluster")]
     Cluster,
+    #[error("{}", list(.0.iter()))]
     Nodes(Vec<NodeId>),
 }
 
@@ -125,20 +127,15 @@ impl Nemesis<'_> {
 
     /// Reports a wait that has reached its limit.
     pub(super) fn report_refusal(&self, outcome: &mut RunOutcome) {
-        if let Some(Refusal::Nodes(nodes)) = &self.write_waits.lasting {
-            let nodes = list(nodes.iter());
-            let seconds = self.waits.limit.as_secs();
-            outcome.notes.push(format!(
-                "{nodes} accepted no write for {seconds} s after the last fault; the history has the errors"
-            ));
-        }
-        let culprit = match &self.write_waits.expired {
-            None => return,
-            Some(Refusal::Cluster) => "the cluster".to_owned(),
-            Some(Refusal::Nodes(nodes)) => list(nodes.iter()),
-        };
         let seconds = self.waits.limit.as_secs();
-        let message = format!("later faults began while {culprit} had accepted no write for {seconds} s; {LIMIT_HELP}");
-        outcome.problem(ProblemKind::OperationNeverSucceeded, message);
+        if let Some(nodes @ Refusal::Nodes(_)) = &self.write_waits.lasting {
+            let help = "the history has the errors";
+            outcome.notes.push(format!("{nodes} accepted no write for {seconds} s after the last fault; {help}"));
+        }
+        if let Some(nodes) = &self.write_waits.expired {
+            let message =
+                format!("later faults began while {nodes} had accepted no write for {seconds} s; {LIMIT_HELP}");
+            outcome.problem(ProblemKind::OperationNeverSucceeded, message);
+        }
     }
 }

@@ -32,6 +32,7 @@ impl fmt::Display for Change {
 }
 
 /// The preloaded keys, by index.
+#[derive(Default)]
 pub(super) struct Data {
     seed: u64,
     offset: u64,
@@ -51,16 +52,7 @@ pub(super) struct Data {
 impl Data {
     pub(super) fn new(seed: u64, allows_siblings: bool) -> Data {
         let offset = stream(seed, "preload-values", 0).next_u64() % MODULUS;
-        Data {
-            seed,
-            offset,
-            keys: 0,
-            changes: BTreeMap::new(),
-            retried: BTreeSet::new(),
-            settled: BTreeSet::new(),
-            losses: 0,
-            allows_siblings,
-        }
+        Data { seed, offset, allows_siblings, ..Data::default() }
     }
 
     pub(super) fn first_value(&self, index: u32) -> u64 {

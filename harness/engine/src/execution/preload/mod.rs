@@ -23,13 +23,9 @@ use hearsay_core::NodeId;
 use hearsay_plan::internal::{Plan, Preload};
 use hearsay_plan::subject::WriteOrder;
 
-use super::Context;
-use super::deadline::Deadline;
-use super::environment::Environment;
-use super::probe::ClusterProbe;
-use crate::execution::client::preload::{NodeClient, PreloadClient};
-use crate::facts::PreloadFacts;
-use crate::schedule::load::{ClientSettings, Load};
+use super::{ClusterProbe, Context, Deadline, Environment, NodeClient, PreloadClient};
+use crate::record::PreloadFacts;
+use crate::schedule::{ClientSettings, Load};
 use data::{Change, Data};
 use survey::Survey;
 
@@ -56,16 +52,9 @@ impl<'a> Preloader<'a> {
         let client_settings = ClientSettings { value_bytes, ..Load::from_plan(plan).settings() };
         let allows_siblings = plan.subject.as_ref().is_some_and(|it| it.write_order() != WriteOrder::RealTime);
         let data = Data::new(plan.seed, allows_siblings);
-        Some(Preloader {
-            plan,
-            settings,
-            client_settings,
-            environment,
-            probe,
-            wrong_reads: RefCell::new(Survey::new(&data, false)),
-            data: RefCell::new(data),
-            facts: RefCell::default(),
-        })
+        let wrong_reads = RefCell::new(Survey::new(&data, false));
+        let facts = RefCell::default();
+        Some(Preloader { plan, settings, client_settings, environment, probe, wrong_reads, data: data.into(), facts })
     }
 
     /// Records that a fault began while a node was copying data.
@@ -86,10 +75,8 @@ impl<'a> Preloader<'a> {
     pub(crate) fn note_calm(&self, since: u64) {
         let deadline = Deadline::of_convergence(self.environment, self.plan);
         let Data { changes, settled, .. } = &mut *self.data.borrow_mut();
-        let is_due =
-            |change: &Change| change.is_required && deadline.count_from(since.max(change.acknowledged)).has_passed();
-        settled
-            .extend(changes.iter().filter(|(_, change)| self.is_eventual() && is_due(change)).map(|(index, _)| *index));
+        let is_due = |it: &Change| it.is_required && deadline.count_from(since.max(it.acknowledged)).has_passed();
+        settled.extend(changes.iter().filter(|(_, it)| self.is_eventual() && is_due(it)).map(|(index, _)| *index));
     }
 
     /// Stores the results.

@@ -1,21 +1,19 @@
 //! Reads the preloaded keys from the replicas, in rounds until they are right or the deadline has passed.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
 use hearsay_core::ring::Ring;
-use hearsay_core::{Key, LocalEntry, NodeId, Value};
+use hearsay_core::{Key, LocalEntry, NodeId};
 use hearsay_plan::internal::{Preload, topology_at_end};
 
-use super::Preloader;
-use super::survey::Survey;
 use super::writes::FillError;
-use crate::client::CallError;
-use crate::execution::client::preload::{Access, PreloadClient, number_in};
-use crate::execution::deadline::{Deadline, Pauses};
-use crate::execution::probe::ScanError;
-use crate::facts::Defect;
+use super::{Preloader, Survey};
+use crate::execution::probe::convergence::siblings;
+use crate::execution::{Access, CallError, Deadline, Pauses, PreloadClient, ScanError, number_in};
+use crate::record::Defect;
 
 /// The multiple of `converge_within` for which a repair may continue while it makes progress.
 const DEADLINES_MAX: u64 = 10;
@@ -48,9 +46,7 @@ impl Preloader<'_> {
             self.data.borrow().scattered("preload-written", SPOT_CHECK_KEYS)
         };
         keys.extend(count.saturating_sub(self.concurrency() as u32)..count);
-        keys.sort_unstable();
-        keys.dedup();
-        let survey = self.read_until_right(&self.servers(), keys).await;
+        let survey = self.read_until_right(&self.servers(), sorted(keys)).await;
         let has_right = |survey: &Survey| survey.answers.iter().any(|answers| answers.has_right);
         // One right answer shows that the client works. The final check then reports the other keys as lost.
         if has_right(&survey) || has_right(&self.read_round(&self.servers(), &self.checked_keys()).await) {
@@ -94,12 +90,9 @@ impl Preloader<'_> {
         let mut keys = Vec::from_iter(self.data.borrow().keys.checked_sub(1));
         keys.extend(self.data.borrow().scattered("preload-copied", SPOT_CHECK_KEYS));
         let keys = self.unchanged(keys);
-        let mut answer = lacks_any(client, node, &keys).await;
-        if answer.is_err() {
-            // The client may have had a connection to the node's previous process.
-            answer = lacks_any(client, node, &keys).await;
-        }
-        answer.ok()
+        let first = lacks_any(client, node, &keys).await;
+        // The client may have had a connection to the node's previous process.
+        if first.is_ok() { first.ok() } else { lacks_any(client, node, &keys).await.ok() }
     }
 
     fn unchanged(&self, mut keys: Vec<u32>) -> Vec<u32> {
@@ -111,11 +104,7 @@ impl Preloader<'_> {
     fn checked_keys(&self) -> Vec<u32> {
         let data = self.data.borrow();
         let Some(sample) = self.settings.sample else { return (0..data.keys).collect() };
-        let mut keys = data.scattered("preload-sample", sample);
-        keys.extend(data.changes.keys());
-        keys.sort_unstable();
-        keys.dedup();
-        keys
+        sorted(data.scattered("preload-sample", sample).into_iter().chain(data.changes.keys().copied()))
     }
 
     /// Repeats a round until it decides the verdict, or until `converge_within` has passed without progress.
@@ -140,16 +129,12 @@ impl Preloader<'_> {
     /// Reads keys from some nodes of a subject. Each round repeats only the keys that are still open.
     async fn read_until_right(&self, nodes: &[NodeId], mut keys: Vec<u32>) -> Survey {
         let all = keys.clone();
-        let mut survey = self
-            .in_rounds(async || {
-                let survey = self.read_round(nodes, &keys).await;
-                keys.retain(|index| {
-                    let answers = survey.answers[*index as usize];
-                    answers.has_wrong || answers.has_gap
-                });
-                survey
-            })
-            .await;
+        let round = async || {
+            let survey = self.read_round(nodes, &keys).await;
+            keys.retain(|index| survey.answers[*index as usize].has_wrong || survey.answers[*index as usize].has_gap);
+            survey
+        };
+        let mut survey = self.in_rounds(round).await;
         for index in all.iter().filter(|index| keys.binary_search(index).is_err()) {
             survey.answers[*index as usize].has_right = true;
         }
@@ -276,14 +261,17 @@ impl Preloader<'_> {
         *found |= 1 << position;
         let bytes = self.client_settings.value_bytes;
         let values = match value {
-            // Siblings are on separate lines.
             Some(value) if value.0.contains(&b'\n') => {
-                value.0.split(|byte| *byte == b'\n').map(|line| number_in(&Value(line.to_vec()), bytes)).collect()
+                siblings(&value).map(|sibling| number_in(&sibling, bytes)).collect()
             }
             value => Vec::from_iter(value.map(|value| number_in(&value, bytes))),
         };
         scan.survey.examine(&self.data.borrow(), index, node, &values);
     }
+}
+
+fn sorted(keys: impl IntoIterator<Item = u32>) -> Vec<u32> {
+    Vec::from_iter(BTreeSet::from_iter(keys))
 }
 
 async fn lacks_any(client: &mut dyn PreloadClient, node: NodeId, keys: &[u32]) -> Result<bool, CallError> {

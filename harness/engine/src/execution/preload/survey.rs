@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use hearsay_core::NodeId;
 use hearsay_plan::internal::Preload;
 
-use super::data::Data;
-use crate::client::FOREIGN_VALUE;
-use crate::facts::{Defect, Findings, PreloadCheck};
+use super::Data;
+use crate::execution::FOREIGN_VALUE;
+use crate::record::{Defect, Findings, PreloadCheck};
 
 /// The number of copies with one defect that are described.
 const EXAMPLES_MAX: usize = 5;

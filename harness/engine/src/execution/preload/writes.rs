@@ -9,11 +9,8 @@ use hearsay_faults::HarnessError;
 use hearsay_plan::internal::{Fault, Plan, Preload};
 use hearsay_support::internal::NS_PER_MS;
 
-use super::Preloader;
-use super::data::Change;
-use crate::client::CallError;
-use crate::execution::client::preload::{Access, PreloadClient};
-use crate::execution::deadline::Deadline;
+use super::{Change, Preloader};
+use crate::execution::{Access, CallError, Deadline, PreloadClient};
 
 /// The pause after a write has failed at several nodes.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);

@@ -12,15 +12,13 @@ use hearsay_support::counted;
 use hearsay_support::internal::SortedMap;
 use hearsay_workloads::DataKind;
 
-use super::proof::Statuses;
-use crate::client::{FOREIGN_VALUE, decode_value};
+use super::Statuses;
+use super::proof::list;
+use crate::execution::{FOREIGN_VALUE, decode_value};
 
 #[allow(deprecated)]
 #[cfg(not(without_legacy))]
-pub use crate::legacy::names::{keeps, kept};
-
-#[cfg(not(without_legacy))]
-pub use crate::legacy::queries::stores_hints;
+pub use crate::legacy::{names::keeps, names::kept, queries::stores_hints};
 
 /// The local entries of each node, or the reason why the scan failed.
 pub type Scans = BTreeMap<NodeId, Result<Vec<LocalEntry>, String>>;
@@ -73,10 +71,8 @@ pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) 
                 format_entry(other)
             ));
         } else if copies.len() != replication {
-            let nodes = copies.iter().map(|(node, _)| node.to_string()).collect::<Vec<_>>().join(" ");
-            let held = counted(copies.len() as u64, "node");
-            differing
-                .push(format!("{name}: {} is stored on {held} ({nodes}), expected {replication}", format_entry(first)));
+            let nodes = format!("{} ({})", counted(copies.len() as u64, "node"), list(copies.iter().map(|it| &it.0)));
+            differing.push(format!("{name}: {} is stored on {nodes}, expected {replication}", format_entry(first)));
         }
     }
     differing
@@ -104,7 +100,10 @@ pub fn final_entries(scans: &Scans, kind: DataKind) -> (Vec<FinalEntry>, Vec<Str
                 node: node.to_string(),
                 key: String::from_utf8_lossy(&entry.key.0).into_owned(),
                 value: entry.value.as_ref().map(|value| match kind {
-                    DataKind::Register => decode_siblings(value),
+                    // As in a client's read, the largest sibling stands for the key. A corrupt one is larger than any other.
+                    DataKind::Register => {
+                        siblings(value).map(|it| decode_value(&it).unwrap_or(FOREIGN_VALUE)).fold(0, u64::max)
+                    }
                     DataKind::Set | DataKind::Counter | DataKind::Broadcast | DataKind::Options => hash_value(value),
                 }),
                 stamp: entry.stamp.0,
@@ -119,22 +118,14 @@ pub fn final_entries(scans: &Scans, kind: DataKind) -> (Vec<FinalEntry>, Vec<Str
 /// Records all siblings of each register in the entries that [`final_entries`] made from `scans`.
 pub(crate) fn add_siblings(entries: &mut [FinalEntry], scans: &Scans) {
     for (entry, stored) in entries.iter_mut().zip(scans.values().flatten().flatten()) {
-        let lines = stored.value.iter().flat_map(|value| value.0.split(|byte| *byte == b'\n'));
-        let siblings: Vec<u64> =
-            lines.map(|line| decode_value(&Value(line.to_vec())).unwrap_or(FOREIGN_VALUE)).collect();
-        entry.content = Some(encode_siblings(&siblings));
+        let numbers = stored.value.iter().flat_map(siblings).map(|value| decode_value(&value).unwrap_or(FOREIGN_VALUE));
+        entry.content = Some(encode_siblings(&Vec::from_iter(numbers)));
     }
 }
 
-/// Decodes siblings, which are stored one per line. As in a client's read, the result is the
-/// largest sibling, which was generated last.
-fn decode_siblings(value: &Value) -> u64 {
-    let lines = value.0.split(|byte| *byte == b'\n').map(|line| decode_value(&Value(line.to_vec())));
-    lines
-        .collect::<Result<Vec<u64>, String>>()
-        .ok()
-        .and_then(|numbers| numbers.into_iter().max())
-        .unwrap_or(FOREIGN_VALUE)
+/// Returns the siblings in a stored value, which has one on each line.
+pub(crate) fn siblings(value: &Value) -> impl Iterator<Item = Value> {
+    value.0.split(|byte| *byte == b'\n').map(|line| Value(line.to_vec()))
 }
 
 /// Returns the FNV-1a hash of a value, by which sets and counters are compared.
@@ -148,14 +139,8 @@ fn format_siblings(value: &Value) -> String {
 }
 
 pub(crate) fn format_entry(entry: &LocalEntry) -> String {
-    let stamp = entry.stamp.0;
-    match &entry.value {
-        Some(value) => {
-            let start = value.0.get(..20).unwrap_or(&value.0);
-            format!("{} (stamp {stamp})", start.escape_ascii())
-        }
-        None => format!("a tombstone (stamp {stamp})"),
-    }
+    let start = entry.value.as_ref().map(|value| value.0.get(..20).unwrap_or(&value.0).escape_ascii().to_string());
+    format!("{} (stamp {})", start.as_deref().unwrap_or("a tombstone"), entry.stamp.0)
 }
 
 #[cfg(test)]

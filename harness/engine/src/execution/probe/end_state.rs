@@ -15,7 +15,7 @@ use hearsay_checkers::{DotLog, FinalNode, Gossip, SecondExchange};
 use hearsay_core::{ClientResponse, Conflict, NodeId, StatusReport};
 use hearsay_plan::internal::{Plan, members_at_end};
 
-use super::proof::Statuses;
+use super::Statuses;
 
 /// Returns whether any of the plan's checkers needs the end state.
 pub fn is_needed(plan: &Plan) -> bool {
@@ -70,19 +70,13 @@ impl Pruning {
 /// Sums the results of a node's second on-demand repair. Returns `None` if the repair did not run.
 pub fn second_exchange(answer: &ClientResponse) -> Option<SecondExchange> {
     let ClientResponse::Repaired { done, left_out } = answer else { return None };
-    let mut second = SecondExchange {
+    Some(SecondExchange {
         peers: done.len() as u64,
         left_out: left_out.len() as u64,
-        ranges_compared: 0,
-        ranges_differing: 0,
-        keys_moved: 0,
-    };
-    for report in done {
-        second.ranges_compared += report.ranges_compared;
-        second.ranges_differing += report.ranges_differing;
-        second.keys_moved += report.keys_sent + report.keys_received;
-    }
-    Some(second)
+        ranges_compared: done.iter().map(|report| report.ranges_compared).sum(),
+        ranges_differing: done.iter().map(|report| report.ranges_differing).sum(),
+        keys_moved: done.iter().map(|report| report.keys_sent + report.keys_received).sum(),
+    })
 }
 
 /// Returns the end state of each final member of the cluster.

@@ -12,7 +12,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use futures::future::{AbortHandle, abortable, join_all};
+use futures::future::{AbortHandle, FutureExt, abortable, join_all};
 use futures::lock::Mutex;
 use hearsay_core::{ClientRequest, ClientResponse, Key, LocalEntry, NodeId, StatusReport};
 use hearsay_faults::internal::Fault;
@@ -20,13 +20,11 @@ use hearsay_faults::{ActiveFaults, Evidence, Injector, Primitives, Requirements,
 use hearsay_plan::internal::{Plan, Preload};
 use hearsay_workloads::DataKind;
 
-use super::deadline::{Clock, Deadline};
-use super::environment::Environment;
-use crate::client::{entries_of_node, looks_at_node};
-use crate::execution::probe::convergence::Scans;
-use crate::execution::probe::proof::{Neighbourhood, Statuses, missing, summary, unreached};
-use crate::execution::probe::settled::{expected_exits, to_ask, unsettled};
-use crate::schedule::non_members::{NonMembers, all_nodes};
+use super::{Clock, Deadline, Environment, entries_of_node, looks_at_node};
+use crate::schedule::{NonMembers, all_nodes};
+use convergence::Scans;
+use proof::{Neighbourhood, Statuses, missing, summary, unreached};
+use settled::{expected_exits, to_ask, unsettled};
 
 /// The reason why the local entries of a node cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -154,9 +152,7 @@ impl<'a> ClusterProbe<'a> {
     /// Cancels the requests of verifications, which a fault on connections would count as its effect. No request
     /// starts while the result is held.
     pub(crate) async fn suspend_requests(&self) -> impl Sized {
-        if let Some(requests) = self.requests.take() {
-            requests.abort();
-        }
+        self.requests.take().inspect(AbortHandle::abort);
 
         // Other verifications may get the lock first.
         self.is_suspended.set(true);
@@ -180,19 +176,13 @@ impl<'a> ClusterProbe<'a> {
         nodes: impl IntoIterator<Item = NodeId>,
         ask: impl Fn(NodeId) -> F,
     ) -> BTreeMap<NodeId, T> {
-        let asked = nodes.into_iter().map(|node| {
-            let answer = ask(node);
-            async move { (node, answer.await) }
-        });
-        join_all(asked).await.into_iter().collect()
+        join_all(nodes.into_iter().map(|node| ask(node).map(move |answer| (node, answer)))).await.into_iter().collect()
     }
 
     /// Requests the status of each node.
     pub async fn statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
-        Self::query_each(nodes, async |node| {
-            extract_status(node, self.primitives.ask(node, ClientRequest::Status).await?)
-        })
-        .await
+        let status = async |node| extract_status(node, self.primitives.ask(node, ClientRequest::Status).await?);
+        Self::query_each(nodes, status).await
     }
 
     /// Requests the status of each node. Stored data and counters may be omitted.
@@ -217,14 +207,11 @@ impl<'a> ClusterProbe<'a> {
 
     /// Returns each node's local entries, or its received broadcasts or options.
     pub async fn scans(&self, nodes: impl IntoIterator<Item = NodeId>, kind: DataKind) -> Scans {
-        Self::query_each(nodes, async |node| {
-            if kind.is_fully_replicated() {
-                self.scan_published(node, kind).await
-            } else {
-                self.scan(node).await.map_err(|error| error.to_string())
-            }
-        })
-        .await
+        let scan = async |node| match kind.is_fully_replicated() {
+            true => self.scan_published(node, kind).await,
+            false => self.scan(node).await.map_err(|error| error.to_string()),
+        };
+        Self::query_each(nodes, scan).await
     }
 
     /// Reads the broadcasts or options that a node has received.
@@ -306,9 +293,8 @@ impl<'a> ClusterProbe<'a> {
             }
             previous = now;
             let limit = within.as_nanos() as u64;
-            if began + counted
-                >= self.clock.map_or(began + limit, |clock| Deadline::after(clock, limit).count_from(began).end())
-            {
+            let end = self.clock.map_or(began + limit, |clock| Deadline::after(clock, limit).count_from(began).end());
+            if began + counted >= end {
                 return Err(format!("after {:.0} s of waiting: {}", within.as_secs_f64(), summary(&missing)));
             }
             self.await_next_poll().await;
@@ -384,10 +370,8 @@ impl<'a> ClusterProbe<'a> {
 
         latest.extend(results);
         if is_obstructed {
-            return vec![
-                "another fault is active, and a third-party node can only be checked while no fault is active"
-                    .to_owned(),
-            ];
+            let reason = "another fault is active, and a third-party node can only be checked while no fault is active";
+            return vec![reason.to_owned()];
         }
         unreached(&serving.into_iter().map(|node| (node, latest[&node].1.clone())).collect())
     }

@@ -15,9 +15,10 @@ use hearsay_plan::internal::{Plan, topology_at_end};
 use hearsay_support::counted;
 use hearsay_support::internal::{OrderBy, SortedMap};
 
-use super::convergence::{Scans, undelivered_hints};
-use super::proof::{Neighbourhood, Statuses, missing};
-use crate::client::decode_value;
+use super::convergence::{differing, undelivered_hints};
+use super::{Neighbourhood, Scans, Statuses, missing};
+use crate::execution::decode_value;
+use crate::record::seconds;
 use crate::schedule::list;
 
 /// The maximum number of keys listed for each group of nodes.
@@ -55,63 +56,47 @@ struct DifferingKey<'a> {
 pub fn pending(plan: &Plan, snapshot: &LastPoll<'_>) -> Vec<String> {
     if plan.workload.kind().is_fully_replicated() && usize::from(plan.cluster.replication) != snapshot.scans.len() {
         // The ring does not place this data.
-        return truncate_messages(
-            crate::convergence::differing(snapshot.scans, snapshot.scans.len(), false),
-            "differences",
-        );
+        return truncated(differing(snapshot.scans, snapshot.scans.len(), false), "differences");
     }
-    let topology = topology_at_end(plan);
-    explain_on_ring(&plan.cluster, topology.natural(), snapshot)
+    explain_on_ring(&plan.cluster, topology_at_end(plan).natural(), snapshot)
 }
 
 /// Implements [`pending`] for a given ring.
 fn explain_on_ring(cluster: &ClusterConfig, ring: &Ring, snapshot: &LastPoll<'_>) -> Vec<String> {
-    let mut messages = Vec::new();
-    for (node, scan) in snapshot.scans {
-        if let Err(reason) = scan {
-            messages.push(format!("{node} could not be scanned: {reason}."));
-        }
-    }
-
+    let LastPoll { scans, statuses, .. } = snapshot;
     let differing = find_differing_keys(ring, snapshot);
-    messages.extend(truncate_messages(describe_lagging_nodes(&differing), "groups of nodes"));
-    messages.extend(truncate_messages(describe_misplaced_keys(ring, snapshot.scans), "nodes"));
-
+    let involved = differing.iter().flat_map(|key| key.behind.iter().chain(&key.ahead)).copied().collect();
     let all: BTreeSet<NodeId> = ring.members().collect();
     let healthy = Requirements { ready: all.clone(), linked: all, ..Requirements::default() };
-    let unmet = missing(&healthy, &ActiveFaults::default(), &Neighbourhood::on(ring), snapshot.statuses);
-    messages.extend(truncate_messages(
-        unmet.into_iter().map(|unmet| format!("{unmet}.")).collect(),
-        "connectivity or readiness problems",
-    ));
+    let unmet = missing(&healthy, &ActiveFaults::default(), &Neighbourhood::on(ring), statuses);
+    let is_disabled = cluster.merkle_interval_ms == 0;
 
-    messages.extend(truncate_messages(
-        describe_undetectable_differences(ring, &differing, snapshot.statuses),
-        "pairs of nodes",
-    ));
-
-    // If the cluster stores data for unreachable nodes, list the nodes that still store some.
-    if cluster.stores_hints() {
-        messages.extend(truncate_messages(undelivered_hints(snapshot.statuses), "nodes"));
-    }
-    if cluster.merkle_interval_ms == 0 {
-        messages.push("Periodic Merkle exchanges are disabled, because merkle_interval is 0.".to_owned());
-    }
-
-    let involved: BTreeSet<NodeId> =
-        differing.iter().flat_map(|key| key.behind.iter().chain(&key.ahead)).copied().collect();
-    messages.extend(truncate_messages(describe_exchanges(&involved, snapshot), "nodes"));
-    messages
+    let unscanned = scans.iter().filter_map(|(node, scan)| Some((node, scan.as_ref().err()?)));
+    [
+        unscanned.map(|(node, reason)| format!("{node} could not be scanned: {reason}.")).collect(),
+        truncated(describe_lagging_nodes(&differing), "groups of nodes"),
+        truncated(describe_misplaced_keys(ring, scans), "nodes"),
+        truncated(unmet.into_iter().map(|unmet| unmet + ".").collect(), "connectivity or readiness problems"),
+        truncated(describe_undetectable_differences(ring, &differing, statuses), "pairs of nodes"),
+        truncated(if cluster.stores_hints() { undelivered_hints(statuses) } else { Vec::new() }, "nodes"),
+        Vec::from_iter(
+            is_disabled.then(|| "Periodic Merkle exchanges are disabled, because merkle_interval is 0.".to_owned()),
+        ),
+        truncated(describe_exchanges(&involved, snapshot), "nodes"),
+    ]
+    .concat()
 }
 
 /// Limits the list to `MESSAGES_MAX` messages, and counts the rest in a final message.
-fn truncate_messages(mut messages: Vec<String>, noun: &str) -> Vec<String> {
-    if messages.len() > MESSAGES_MAX {
-        let more = messages.len() - MESSAGES_MAX;
-        messages.truncate(MESSAGES_MAX);
-        messages.push(format!("{more} more {noun} are not listed."));
-    }
+fn truncated(mut messages: Vec<String>, noun: &str) -> Vec<String> {
+    let more = messages.split_off(MESSAGES_MAX.min(messages.len())).len();
+    messages.extend((more > 0).then(|| format!("{more} more {noun} are not listed.")));
     messages
+}
+
+/// Returns ` and 3 more`, or nothing if a list names all items.
+fn and_more(count: usize) -> String {
+    if count > 0 { format!(" and {count} more") } else { String::new() }
 }
 
 /// Returns the keys for which at least one scanned replica lacks the newest version.
@@ -124,8 +109,7 @@ fn find_differing_keys<'a>(ring: &Ring, snapshot: &LastPoll<'a>) -> Vec<Differin
     }
     let was_scanned = |node: &NodeId| snapshot.scans.get(node).is_some_and(Result::is_ok);
     let differing = by_key.into_iter().filter_map(|(key, copies)| {
-        let all_deleted = copies.values().all(|entry| entry.value.is_none());
-        if snapshot.tombstones_collected && all_deleted {
+        if snapshot.tombstones_collected && copies.values().all(|entry| entry.value.is_none()) {
             return None;
         }
         let newest = copies.values().copied().max_by_key(|entry| (entry.stamp, &entry.value))?;
@@ -151,34 +135,24 @@ fn describe_lagging_nodes(differing: &[DifferingKey<'_>]) -> Vec<String> {
     groups.order_by_key(|(_, keys)| std::cmp::Reverse(keys.len()));
     let messages = groups.into_iter().map(|((behind, ahead), keys)| {
         let listed_keys = keys.iter().take(KEYS_NAMED_MAX).map(|key| {
-            let held = key.behind.iter().map(|node| format!("{node} {}", describe_copy(key.copies.get(node).copied())));
-            let newest = describe_value(key.newest);
+            let held =
+                key.behind.iter().map(|node| format!("{node} holds {}", describe_copy(key.copies.get(node).copied())));
+            let newest = describe_copy(Some(key.newest));
             format!("{} ({}; newest: {newest})", key.key.0.escape_ascii(), held.collect::<Vec<_>>().join(", "))
         });
         let listed_keys = listed_keys.collect::<Vec<_>>().join(", ");
-        let more = keys.len().saturating_sub(KEYS_NAMED_MAX);
-        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+        let more = and_more(keys.len().saturating_sub(KEYS_NAMED_MAX));
         let (are, behind) = (if behind.len() == 1 { "is" } else { "are" }, list(behind.iter()));
         let than = if ahead.is_empty() { "a node that is not a replica".to_owned() } else { list(ahead.iter()) };
-        let count = keys.len();
-        let keys = if count == 1 { "key" } else { "keys" };
-        format!("{behind} {are} behind {than} on {count} {keys}: {listed_keys}{more}.")
+        format!("{behind} {are} behind {than} on {}: {listed_keys}{more}.", counted(keys.len() as u64, "key"))
     });
     messages.collect()
 }
 
 fn describe_copy(copy: Option<&LocalEntry>) -> String {
-    copy.map_or_else(|| "holds nothing".to_owned(), |copy| format!("holds {}", describe_value(copy)))
-}
-
-fn describe_value(entry: &LocalEntry) -> String {
-    match &entry.value {
-        None => "a tombstone".to_owned(),
-        Some(value) => match decode_value(value) {
-            Ok(number) => number.to_string(),
-            Err(_) => format!("{} bytes that no client wrote", value.0.len()),
-        },
-    }
+    let Some(LocalEntry { value, .. }) = copy else { return "nothing".to_owned() };
+    let Some(value) = value else { return "a tombstone".to_owned() };
+    decode_value(value).map_or_else(|_| format!("{} bytes that no client wrote", value.0.len()), |it| it.to_string())
 }
 
 /// Returns a message for each node that stores keys for which it is not a replica.
@@ -201,22 +175,15 @@ fn describe_undetectable_differences(ring: &Ring, differing: &[DifferingKey<'_>]
             let status = statuses.get(&node)?.as_ref().ok()?;
             status.merkle_roots.iter().find(|(id, _)| *id == range).map(|(_, root)| *root)
         };
-        for &behind in &key.behind {
-            for &ahead in &key.ahead {
-                if root(behind).is_some_and(|own| root(ahead) == Some(own)) {
-                    undetectable.entry((behind, ahead)).or_default().push(key.key);
-                }
-            }
+        let pairs = key.behind.iter().flat_map(|behind| key.ahead.iter().map(move |ahead| (*behind, *ahead)));
+        for pair in pairs.filter(|(behind, ahead)| root(*behind).is_some() && root(*behind) == root(*ahead)) {
+            undetectable.entry(pair).or_default().push(key.key);
         }
     }
     let messages = undetectable.into_iter().map(|((behind, ahead), keys)| {
-        let first = keys[0].0.escape_ascii();
-        let others = match keys.len() {
-            1 => String::new(),
-            many => format!(" and {} more", many - 1),
-        };
+        let keys = keys[0].0.escape_ascii().to_string() + &and_more(keys.len() - 1);
         format!(
-            "The Merkle roots of {behind} and {ahead} are equal although the nodes differ on {first}{others}. \
+            "The Merkle roots of {behind} and {ahead} are equal although the nodes differ on {keys}. \
              No exchange can detect this difference."
         )
     });
@@ -232,13 +199,8 @@ fn describe_exchanges(nodes: &BTreeSet<NodeId>, snapshot: &LastPoll<'_>) -> Vec<
         let before = before.filter(|(before, _)| before.incarnation == status.incarnation);
 
         let count = |status: &StatusReport, name: &str| status.counters.get(name).copied().unwrap_or(0);
-        let recent = |name: &str| {
-            count(status, name) - before.map_or(0, |(before, _)| count(before, name)).min(count(status, name))
-        };
-        let when = before.map_or_else(
-            || "since it started".to_owned(),
-            |(_, ago)| format!("in the last {:.1} s", ago as f64 / 1e9),
-        );
+        let recent = |name: &str| count(status, name).saturating_sub(before.map_or(0, |(old, _)| count(old, name)));
+let when = before.map_or("since it started".to_owned(), |(_, ago)| format!("in the last {}", seconds(ago)));
 
         let sync = |name: &str| recent(&format!("sync_{name}"));
         let mut message = format!(
@@ -252,13 +214,8 @@ fn describe_exchanges(nodes: &BTreeSet<NodeId>, snapshot: &LastPoll<'_>) -> Vec<
 
         let dropped = status.counters.keys().filter(|name| name.starts_with("transport_dropped"));
         let dropped: u64 = dropped.map(|name| recent(name)).sum();
-        if dropped > 0 {
-            message.push_str(&format!(", {dropped} messages dropped"));
-        }
-        let in_flight = count(status, "requests_in_work");
-        if in_flight > 0 {
-            message.push_str(&format!(", {in_flight} requests still in flight"));
-        }
+        message.extend((dropped > 0).then(|| format!(", {dropped} messages dropped"))); let in_flight = count(status, "requests_in_work");
+message.extend((in_flight > 0).then(|| format!(", {in_flight} requests still in flight")));
         Some(message + ".")
     });
     messages.collect()

@@ -5,14 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_core::internal::ClusterConfig;
 use hearsay_core::ring::Ring;
 use hearsay_core::{NodeId, StatusReport};
 use hearsay_faults::{ActiveFaults, Endpoint, Requirements, RingChange};
 use hearsay_plan::internal::{Plan, topology_at_end};
-use hearsay_support::internal::SortedSet;
 
-use crate::schedule::non_members::all_nodes;
+use crate::schedule::all_nodes;
 
 pub use crate::schedule::list;
 
@@ -56,12 +54,6 @@ impl Neighbourhood {
         Neighbourhood { pairs: pairs.collect() }
     }
 
-    /// Returns the pairs for a cluster's configured members.
-    #[doc(hidden)]
-    pub fn from_config(cluster: &ClusterConfig) -> Neighbourhood {
-        Neighbourhood::on(&Ring::new(&cluster.members, cluster.vnodes, cluster.replication))
-    }
-
     /// Returns the pairs for a ring.
     pub fn on(ring: &Ring) -> Neighbourhood {
         let mut pairs = Vec::new();
@@ -90,11 +82,9 @@ pub fn missing(
     let mut missing = Vec::new();
     let present = |node: &NodeId| !active.absent.contains(node);
 
-    let mut silent = SortedSet::new();
     let asked = required.restarted_from.keys().chain(&required.ready).chain(&required.linked);
     for &node in asked.collect::<BTreeSet<_>>().into_iter().filter(|node| present(node)) {
         if let Err(reason) = reported_status(statuses, node) {
-            silent.insert(node);
             missing.push(format!("{node} did not report its status ({reason})"));
         }
     }
@@ -106,9 +96,7 @@ pub fn missing(
     }
 
     for &node in required.ready.iter().filter(|node| present(node)) {
-        if let Ok(status) = reported_status(statuses, node)
-            && !status.ready
-        {
+        if let Some(status) = reported_status(statuses, node).ok().filter(|status| !status.ready) {
             missing.push(match list(status.catching_up_from.iter()) {
                 from if from.is_empty() => format!("{node} is not ready"),
                 from => format!("{node} is not ready: it still has to catch up from {from}"),
@@ -124,9 +112,6 @@ pub fn missing(
         }
 
         for (node, peer) in [(a, b), (b, a)] {
-            if silent.contains(&node) {
-                continue;
-            }
             let Ok(status) = reported_status(statuses, node) else { continue };
             match status.peers.iter().find(|link| link.peer == peer) {
                 Some(link) if link.linked && link.alive => {}
@@ -141,19 +126,12 @@ pub fn missing(
 
 /// Joins the first few unmet requirements into one message.
 pub fn summary(missing: &[String]) -> String {
-    let mut text = missing.iter().take(MISSING_SHOWN_MAX).cloned().collect::<Vec<_>>().join("; ");
-    if missing.len() > MISSING_SHOWN_MAX {
-        text.push_str(&format!("; and {} more", missing.len() - MISSING_SHOWN_MAX));
-    }
-    text
+    let (shown, rest) = missing.split_at(MISSING_SHOWN_MAX.min(missing.len()));
+    if rest.is_empty() { shown.join("; ") } else { format!("{}; and {} more", shown.join("; "), rest.len()) }
 }
 
 fn reported_status(statuses: &Statuses, node: NodeId) -> Result<&StatusReport, &str> {
-    match statuses.get(&node) {
-        Some(Ok(status)) => Ok(status),
-        Some(Err(reason)) => Err(reason),
-        None => Err("it was not asked"),
-    }
+    statuses.get(&node).ok_or("it was not asked")?.as_ref().map_err(String::as_str)
 }
 
 #[cfg(test)]
@@ -166,7 +144,7 @@ mod tests {
         NodeId(number)
     }
     fn neighbourhood() -> Neighbourhood {
-        Neighbourhood::from_config(&ClusterConfig { members: vec![n(1), n(2), n(3)], ..ClusterConfig::default() })
+        Neighbourhood::on(&Ring::new(&[n(1), n(2), n(3)], 8, 3))
     }
     fn status(node: u16) -> StatusReport {
         let peers = (1..=3).filter(|&peer| peer != node);

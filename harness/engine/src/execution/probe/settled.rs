@@ -38,12 +38,9 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
 
     let mut views: SortedMap<u64, NodeId> = SortedMap::new();
     for (node, ring) in rings {
-        let ring = match ring {
-            Ok(ring) => ring,
-            Err(reason) => {
-                missing.push(format!("{node} did not report its ring ({reason})"));
-                continue;
-            }
+        let Ok(ring) = ring else {
+            missing.extend(ring.as_ref().err().map(|reason| format!("{node} did not report its ring ({reason})")));
+            continue;
         };
         views.entry(ring.view).or_insert(*node);
 
@@ -61,8 +58,7 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
 
         if required.settled {
             let changing = ring.members.iter().filter(|member| member.phase.is_changing());
-            missing
-                .extend(changing.map(|member| format!("{} is {} as {node} sees it", member.node, member.phase.name())));
+            missing.extend(changing.map(|it| format!("{} is {} as {node} sees it", it.node, it.phase.name())));
             if ring.ranges_unsure > 0 {
                 missing.push(format!("{node} has not yet verified {} of its ranges", ring.ranges_unsure));
             }

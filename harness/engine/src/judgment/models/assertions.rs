@@ -3,24 +3,19 @@
 //! An *invariant* (`always`, `unreachable`) fails a run. A *goal* (`sometimes`, `reachable`, or an
 //! `always` that must be evaluated) never does, because another run of the batch may reach it.
 
-use hearsay_checkers::Verdict;
+use hearsay_checkers::{Judgement, Verdict};
 use hearsay_support::counted;
 use hearsay_workloads::ASSERTIONS;
 
-use super::programs::{Failure, holds, unknown, violated};
-use crate::facts::Assertions;
+use super::programs::{Failure, unknown, violated};
 use crate::record::facts::assertions::FailedAssertion;
-use crate::record::seconds;
-use crate::report::types::JudgedVerdict;
+use crate::record::{Assertions, seconds};
+use crate::report::JudgedVerdict;
 
 /// The prefix of a goal's name in the evidence of a verdict and in the checks of a batch.
 pub const GOAL_PREFIX: &str = "reached: ";
 
 impl Assertions {
-    pub(crate) fn has_invariant_of(&self, source: &str) -> bool {
-        self.evaluated_by.contains(source)
-    }
-
     /// Returns a note that names the goals that the run did not reach.
     pub(crate) fn note(&self) -> Option<String> {
         const NAMED_MAX: usize = 10;
@@ -48,7 +43,8 @@ impl Assertions {
             }
             None => {
                 let count = counted(self.by_message.len() as u64, "assertion");
-                holds(ASSERTIONS, vec![format!("The processes reported {count} and no failure.")])
+                Verdict::new(ASSERTIONS)
+                    .because(Judgement::Holds, format!("The processes reported {count} and no failure."))
             }
         });
         verdict.evidence.extend(self.by_message.iter().filter_map(|(message, assertion)| {

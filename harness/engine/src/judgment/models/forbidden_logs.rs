@@ -8,7 +8,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
+use hearsay_checkers::internal::Properties;
+use hearsay_checkers::{Judgement, Reason, Verdict};
 use hearsay_core::NodeId;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::Password;
@@ -16,9 +17,9 @@ use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher};
 use hearsay_support::counted;
 use hearsay_support::internal::{OrderBy, SortedMap};
 
+use crate::judgment::Run;
 use crate::record::escape_controls;
-use crate::schedule::load::spread;
-use crate::schedule::non_members::all_nodes;
+use crate::schedule::{all_nodes, spread};
 
 /// A longer line is not checked, which bounds the memory for a log without line breaks.
 const LINE_BYTES_MAX: usize = 16 << 20;
@@ -34,6 +35,9 @@ pub(crate) const MATCH_SUFFIX: &str = "_match_ms";
 const SAMPLED_TIMES_MAX: usize = 16;
 
 const ESCAPE: char = '\x1b';
+
+pub(super) const PROPERTIES: Properties =
+    Properties { counts: &[("lines_checked", "forbidden-line")], ..super::OF_EVENTS };
 
 /// Checks the logs of a run as they are written. All times are relative to one arbitrary instant.
 #[derive(Debug)]
@@ -199,25 +203,19 @@ impl Findings {
             let pattern = redact(pattern);
             if position < SHOWN_MAX {
                 let more = if *count > 1 { format!(", the first of {count}") } else { String::new() };
-                verdict.explanation.push(format!(
-                    "{node} logged a line that matches `{pattern}` {} (logs/{node}.log:{}{more}): {}",
-                    describe_time(first.time),
-                    first.number,
-                    first.text
-                ));
+                let place = format!("{} (logs/{node}.log:{}{more})", describe_time(first.time), first.number);
+                verdict
+                    .explanation
+                    .push(format!("{node} logged a line that matches `{pattern}` {place}: {}", first.text));
             }
 
-            let kind = kind_of(&pattern);
-            match verdict.kinds.iter_mut().find(|known| known.kind == kind) {
-                Some(known) => known.count += count,
-                None => verdict.kinds.push(KindCount { kind, count: *count }),
-            }
+            verdict.found(&kind_of(&pattern), *count);
             verdict.violations += count;
         }
 
         let gaps = self.gaps.iter().take(SHOWN_MAX).map(|(node, reason)| format!("The log of {node} {reason}."));
-        verdict.evidence.insert("lines_checked".to_owned(), self.lines_checked as f64);
-        verdict.evidence.insert("lines_allowed".to_owned(), self.lines_allowed as f64);
+        verdict.count("lines_checked", self.lines_checked);
+        verdict.count("lines_allowed", self.lines_allowed);
 
         if verdict.violations > 0 {
             verdict.judgement = Judgement::Violated;
@@ -227,20 +225,20 @@ impl Findings {
                 0 => String::new(),
                 lines => format!(", except {} that `allowed_logs` permits", counted(lines, "line")),
             };
-            verdict.judgement = Judgement::Holds;
-            verdict.explanation.push(format!(
-                "Checked {} of output from {}. No line matches {}{exceptions}.",
-                counted(self.lines_checked, "line"),
-                counted(logs, "node"),
-                patterns.join(" or ")
-            ));
+            let checked = format!("{} of output from {}", counted(self.lines_checked, "line"), counted(logs, "node"));
+            let sentence = format!("Checked {checked}. No line matches {}{exceptions}.", patterns.join(" or "));
+            verdict = verdict.because(Judgement::Holds, sentence);
         } else {
-            verdict.evidence.insert(Reason::NotObserved.name().to_owned(), 1.0);
-            verdict.explanation.push("No forbidden line was found, but some output could not be checked.".to_owned());
+            verdict = verdict
+                .unknown(Reason::NotObserved, "No forbidden line was found, but some output could not be checked.");
         }
         verdict.explanation.extend(gaps);
         verdict
     }
+}
+
+pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
+    run.record.outcome.log_verdict.clone().or_else(|| Some(unchecked()))
 }
 
 /// Returns the verdict of a run whose logs were not checked.

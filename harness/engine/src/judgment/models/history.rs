@@ -1,18 +1,17 @@
 //! Checks the models of the checkers' registry.
 
 use hearsay_checkers::gossip::{Facts, check_acknowledged_writes, check_final_state};
-use hearsay_checkers::internal::{Timing, check_availability};
+use hearsay_checkers::internal::check_availability;
 use hearsay_checkers::{
-    Case, CheckOptions, Judgement, Reason, STALENESS, Semantics, Verdict, check_staleness, checkers, implies, judge,
-    judge_with_semantics, opportunities,
+    Case, CheckOptions, Judgement, Reason, STALENESS, Semantics, Verdict, check_staleness, checkers, find, implies,
+    judge, judge_with_semantics, opportunities,
 };
 use hearsay_plan::internal::Plan;
 
 use super::properties;
 use super::repairs::count_repairs;
-use crate::judgment::prevented::prevented_operations;
-use crate::judgment::run::Run;
-use crate::record::semantics::replicas::facts_of;
+use crate::judgment::{Run, prevented_operations};
+use crate::record::facts_of;
 
 /// The prefix of the evidence that counts the opportunities for an anomaly.
 pub(crate) const OPPORTUNITIES_PREFIX: &str = "opportunities_";
@@ -23,7 +22,7 @@ type ReplicaCheck = fn(&Case, &CheckOptions, &Facts<'_>) -> Verdict;
 pub(super) fn check(run: &Run<'_>, model: &str, semantics: &Semantics) -> Option<Verdict> {
     let options = run.options(model);
     let Some(plan) = run.plan else { return judge(run.case, &[model], &options).ok()?.pop() };
-    if properties(model).timing == Timing::Rate {
+    if find(model).is_some_and(|checker| checker.name == "availability") {
         let options = plan.workload.command().map_or(options, |spec| spec.check_options().unwrap_or_default());
         let prevented = Vec::from_iter(prevented_operations(run).iter().map(|prevented| prevented.due));
         return Some(check_availability(run.case, &options, &prevented));
@@ -84,13 +83,17 @@ pub(crate) fn is_vacuous(verdict: &Verdict) -> bool {
         && !verdict.evidence.contains_key("keys_repaired")
 }
 
+/// Returns whether the run had no opportunity for some anomaly of a model.
+pub(crate) fn lacks_opportunity(verdict: &Verdict) -> bool {
+    verdict.evidence.iter().any(|(name, count)| name.starts_with(OPPORTUNITIES_PREFIX) && *count == 0.0)
+}
+
 /// Adds the number of opportunities for each anomaly, if only the clients' operations can show a violation.
 pub(crate) fn add_counts(run: &Run<'_>, verdict: &mut Verdict) {
     let Some(plan) = run.plan_with_clients().filter(|plan| !plan.abilities().lists_entries) else { return };
     if properties(&verdict.checker).checks_values && (verdict.judgement == Judgement::Holds || is_vacuous(verdict)) {
         for found in opportunities(run.case, &verdict.checker).iter().flat_map(|found| &found.counts) {
-            let name = format!("{OPPORTUNITIES_PREFIX}{}", found.anomaly.replace('-', "_"));
-            verdict.evidence.insert(name, found.count as f64);
+            verdict.count(format!("{OPPORTUNITIES_PREFIX}{}", found.anomaly.replace('-', "_")), found.count);
         }
         count_repairs(plan, run.case, verdict);
     }

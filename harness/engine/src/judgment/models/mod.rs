@@ -9,6 +9,7 @@ pub(crate) mod polls;
 pub(crate) mod preload;
 pub(crate) mod programs;
 pub(crate) mod repairs;
+
 mod restarts;
 pub(crate) mod steps;
 
@@ -20,13 +21,12 @@ use hearsay_plan::internal::{PRELOAD, Plan};
 use hearsay_support::internal::OrderBy;
 use hearsay_workloads::{ASSERTIONS, COMMAND, Expectation, LIMITS, MEMBERSHIP, MODEL_PROGRAM, RESTARTS};
 
-use super::run::{Expectations, Run};
-use crate::record::problem::ProblemKind;
-use crate::record::{Records, RunRecord};
-use crate::report::types::JudgedVerdict;
-use crate::schedule::polls::Topic;
+use super::{Expectations, Run};
+use crate::record::{ProblemKind, Records, RunRecord};
+use crate::report::JudgedVerdict;
+use crate::schedule::Topic;
 
-pub(crate) use history::{OPPORTUNITIES_PREFIX, add_counts, check_history, is_vacuous};
+pub(crate) use history::{OPPORTUNITIES_PREFIX, add_counts, check_history, is_vacuous, lacks_opportunity};
 
 /// A model that only a run can check.
 struct RunModel {
@@ -41,11 +41,7 @@ const OF_EVENTS: Properties = Properties { timing: Timing::Event, ..OF_RECORDS }
 
 /// Reports list the models of records last, in this order.
 const RUN_MODELS: [RunModel; 9] = [
-    RunModel {
-        name: COMMAND,
-        properties: Properties { checks_values: false, ..Properties::DEFAULT },
-        check: programs::check,
-    },
+    RunModel { name: COMMAND, properties: Properties { needs: Needs::History, ..OF_RECORDS }, check: programs::check },
     RunModel { name: MEMBERSHIP, properties: polls::MEMBERSHIP_PROPERTIES, check: |_| None },
     RunModel { name: MODEL_PROGRAM, properties: Properties::DEFAULT, check: |_| None },
     RunModel {
@@ -55,21 +51,9 @@ const RUN_MODELS: [RunModel; 9] = [
     },
     RunModel { name: ASSERTIONS, properties: OF_RECORDS, check: |run| Some(run.facts.assertions.verdict()) },
     RunModel { name: STEPS, properties: OF_RECORDS, check: |run| Some(steps::check(&steps::due_steps(run))) },
-    RunModel {
-        name: RESTARTS,
-        properties: OF_EVENTS,
-        check: |run| Some(restarts::check(&run.record.outcome.problems)),
-    },
-    RunModel {
-        name: FORBIDDEN_LOGS,
-        properties: Properties { counts: &[("lines_checked", "forbidden-line")], ..OF_EVENTS },
-        check: |run| Some(run.record.outcome.log_verdict.clone().unwrap_or_else(forbidden_logs::unchecked)),
-    },
-    RunModel {
-        name: LIMITS,
-        properties: Properties { timing: Timing::Count, ..OF_RECORDS },
-        check: |run| Some(limits::check(&run.plan?.limits, &run.record.outcome.counted)),
-    },
+    RunModel { name: RESTARTS, properties: OF_EVENTS, check: |run| Some(restarts::check(run)) },
+    RunModel { name: FORBIDDEN_LOGS, properties: forbidden_logs::PROPERTIES, check: forbidden_logs::check },
+    RunModel { name: LIMITS, properties: Properties { timing: Timing::Count, ..OF_RECORDS }, check: limits::check },
 ];
 
 /// The length from which a history is checked against several models in parallel.

@@ -5,11 +5,10 @@ use hearsay_checkers::internal::Properties;
 use hearsay_checkers::{Semantics, Verdict};
 use hearsay_plan::internal::Plan;
 
-use crate::judgment::run::Run;
-use crate::record::Records;
-use crate::record::observation::Observation;
-use crate::record::semantics::replicas::facts_of;
-use crate::schedule::polls::{Topic, setup};
+use crate::judgment::Run;
+use crate::record::{Observation, Records, facts_of};
+use crate::schedule::Topic;
+use crate::schedule::polls::setup;
 
 pub(super) const MEMBERSHIP_PROPERTIES: Properties = Properties {
     checks_values: false,

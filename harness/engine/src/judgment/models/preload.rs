@@ -1,11 +1,11 @@
 //! Turns the facts of a preload into the verdict `preload`.
 
 use hearsay_checkers::internal::{Properties, Timing};
-use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
+use hearsay_checkers::{Judgement, Reason, Verdict};
 use hearsay_plan::internal::PRELOAD;
 use hearsay_support::counted;
 
-use crate::facts::{Defect, PreloadCheck, PreloadFacts};
+use crate::record::{Defect, PreloadFacts};
 
 /// The number of nodes that an explanation lists.
 const NODES_MAX: usize = 8;
@@ -40,14 +40,11 @@ pub(crate) fn check(facts: Option<&PreloadFacts>) -> Verdict {
     let Some((facts, check)) = facts.and_then(|facts| Some((facts, facts.check.as_ref()?))) else {
         return verdict.unknown(Reason::NotObserved, "The run has no final check of preloaded keys.");
     };
-    let counts = [
-        ("keys_preloaded", facts.keys.into()),
-        ("keys_checked", check.keys.into()),
-        ("keys_overwritten", facts.overwrites.saturating_sub(facts.optional_overwrites)),
-        ("keys_deleted", facts.deletes.saturating_sub(facts.optional_deletes)),
-        ("faults_during_transfers", facts.faults_during_transfers.len() as u64),
-    ];
-    verdict.evidence.extend(counts.map(|(name, count)| (name.to_owned(), count as f64)));
+    verdict.count("keys_preloaded", facts.keys.into());
+    verdict.count("keys_checked", check.keys.into());
+    verdict.count("keys_overwritten", facts.overwrites.saturating_sub(facts.optional_overwrites));
+    verdict.count("keys_deleted", facts.deletes.saturating_sub(facts.optional_deletes));
+    verdict.count("faults_during_transfers", facts.faults_during_transfers.len() as u64);
 
     for (defect, findings) in &check.findings {
         let (kind, title) = defect.names();
@@ -56,12 +53,14 @@ pub(crate) fn check(facts: Option<&PreloadFacts>) -> Verdict {
         let rest = (findings.counts.len() > NODES_MAX).then(|| format!("{count} on all nodes together"));
         verdict.explanation.push(format!("{title}: {}.", Vec::from_iter(nodes.chain(rest)).join(", ")));
         verdict.explanation.extend(findings.examples.iter().cloned());
-        verdict.kinds.push(KindCount { kind: kind.to_owned(), count });
+        verdict.found(kind, count);
         verdict.violations += count;
     }
     let silent = check.silent.iter().take(NODES_MAX);
     let silent: String = silent.map(|(node, reason)| format!(" {node} did not return all keys ({reason}).")).collect();
-    let scope = scope(facts, check);
+    let sample = if check.keys < facts.keys { format!("a sample of {} of ", check.keys) } else { String::new() };
+    let source = if check.is_local { "on every replica" } else { "in ordinary reads through each node" };
+    let scope = format!("{sample}{} {source}", counted(facts.keys.into(), "preloaded key"));
     let optional = facts.optional_overwrites + facts.optional_deletes;
     let exemption = format!(
         " It did not require {}, which a correct system could have lost with a disk or through a wrong clock.",
@@ -69,21 +68,16 @@ pub(crate) fn check(facts: Option<&PreloadFacts>) -> Verdict {
     );
     let exemption = if optional > 0 { &exemption } else { "" };
     if verdict.violations > 0 {
-        verdict.explanation.push(format!("The check covered {scope}.{exemption}{silent}"));
         verdict.liveness = !check.is_permanent && !check.findings.contains_key(&Defect::Unwritten);
-        Verdict { judgement: Judgement::Violated, ..verdict }
+        verdict.because(Judgement::Violated, format!("The check covered {scope}.{exemption}{silent}"))
     } else if check.is_incomplete {
         verdict.unknown(Reason::NotObserved, format!("The check of the preloaded keys is incomplete.{silent}"))
     } else {
-        verdict.explanation.push(format!("No key is lost, stale or resurrected among {scope}.{exemption}{silent}"));
-        Verdict { judgement: Judgement::Holds, ..verdict }
+        verdict.because(
+            Judgement::Holds,
+            format!("No key is lost, stale or resurrected among {scope}.{exemption}{silent}"),
+        )
     }
-}
-
-fn scope(facts: &PreloadFacts, check: &PreloadCheck) -> String {
-    let sample = if check.keys < facts.keys { format!("a sample of {} of ", check.keys) } else { String::new() };
-    let source = if check.is_local { "on every replica" } else { "in ordinary reads through each node" };
-    format!("{sample}{} {source}", counted(facts.keys.into(), "preloaded key"))
 }
 
 /// Returns the note of a report about the preload.

@@ -1,15 +1,14 @@
 //! Checks the exits of the drivers and the checks of the `command` workload. A program reports a violation only with a
 //! failed test or with one of the campaign's exit codes.
 
-use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
+use hearsay_checkers::{Judgement, Reason, Verdict};
 use hearsay_support::counted;
 use hearsay_support::internal::OrderBy;
 use hearsay_workloads::{COMMAND, CommandSpec};
 
 use super::forbidden_logs::MATCH_TIMES;
-use crate::facts::{Ending, ProgramExit};
-use crate::judgment::run::Run;
-use crate::record::seconds;
+use crate::judgment::Run;
+use crate::record::{Ending, ProgramExit, seconds};
 
 /// A failure that a program reported.
 pub(crate) struct Failure {
@@ -22,16 +21,13 @@ pub(crate) struct Failure {
 pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
     let spec = run.plan?.workload.command()?;
     let failures = run.facts.programs.iter().flat_map(|exit| failures_of(spec, exit));
-    Some(violated(COMMAND, failures.collect()).unwrap_or_else(|| holds(COMMAND, vec![summary(&run.facts.programs)])))
+    let pass = || Verdict::new(COMMAND).because(Judgement::Holds, summary(&run.facts.programs));
+    Some(violated(COMMAND, failures.collect()).unwrap_or_else(pass))
 }
 
-pub(crate) fn holds(checker: &str, explanation: Vec<String>) -> Verdict {
-    Verdict { judgement: Judgement::Holds, explanation, ..Verdict::new(checker) }
-}
-
+/// Returns an unknown verdict with several paragraphs.
 pub(crate) fn unknown(checker: &str, explanation: Vec<String>) -> Verdict {
-    let evidence = [(Reason::NotObserved.name().to_owned(), 1.0)].into();
-    Verdict { judgement: Judgement::Unknown, evidence, ..holds(checker, explanation) }
+    Verdict { explanation, ..Verdict::new(checker).unknown(Reason::NotObserved, "") }
 }
 
 /// Returns a violation that explains the first failure of each kind, or `None` without failures.
@@ -40,15 +36,11 @@ pub(crate) fn violated(checker: &str, mut failures: Vec<Failure>) -> Option<Verd
     failures.order_by_key(|failure| failure.time);
     let evidence = [(MATCH_TIMES[0].to_owned(), failures.first()?.time as f64 / 1e6)].into();
     let violations = failures.len() as u64;
-    let mut verdict = Verdict { judgement: Judgement::Violated, violations, evidence, ..holds(checker, Vec::new()) };
+    let mut verdict = Verdict { judgement: Judgement::Violated, violations, evidence, ..Verdict::new(checker) };
 
     for Failure { kind, explanation, .. } in failures {
-        if let Some(known) = verdict.kinds.iter_mut().find(|known| known.kind == kind) {
-            known.count += 1;
-        } else {
-            verdict.kinds.push(KindCount { kind, count: 1 });
-            verdict.explanation.push(explanation);
-        }
+        verdict.explanation.extend(verdict.kinds.iter().all(|known| known.kind != kind).then_some(explanation));
+        verdict.found(&kind, 1);
     }
     verdict.explanation.truncate(EXPLAINED_MAX);
     Some(verdict)

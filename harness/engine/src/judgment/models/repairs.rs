@@ -12,9 +12,9 @@ use hearsay_plan::internal::{Fault, Plan, separates_nodes};
 use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap};
 use hearsay_workloads::internal::{Setting, WorkloadSpec};
 
-use crate::record::spans::final_reads_from;
+use crate::record::final_reads_from;
+use crate::schedule::Load;
 use crate::schedule::final_reads::ATTEMPTS_MAX;
-use crate::schedule::load::Load;
 
 /// The time after an add in which its replication may be in flight.
 const REPLICATION_LAG: u64 = 200 * NS_PER_MS;
@@ -74,8 +74,8 @@ pub(super) fn count_repairs(plan: &Plan, case: &Case, verdict: &mut Verdict) {
     let is_pass = verdict.checker == "eventual" && verdict.judgement == Judgement::Holds && !case.faults.is_empty();
     let Some(run) = is_pass.then(|| CollectionRun::of(plan, case)).flatten() else { return };
     let repaired = run.witnesses().iter().filter(|witness| witness.was_repaired_before(&run.final_reads)).count();
-    verdict.evidence.insert("keys_repaired".to_owned(), repaired as f64);
-    verdict.evidence.insert("keys_caught_up".to_owned(), run.count_caught_up() as f64);
+    verdict.count("keys_repaired", repaired as u64);
+    verdict.count("keys_caught_up", run.count_caught_up() as u64);
 }
 
 /// Returns whether an add to a collection was acknowledged during a partition.

@@ -1,24 +1,19 @@
 //! Checks that no node exited unexpectedly. Histories do not record exits, so the verdict is
 //! derived from the run's problems.
 
-use hearsay_checkers::{Judgement, KindCount, Verdict};
+use hearsay_checkers::{Judgement, Verdict};
 use hearsay_workloads::RESTARTS;
 
-use crate::record::problem::{Problem, ProblemKind};
+use crate::judgment::Run;
+use crate::record::ProblemKind;
 
-pub(super) fn check(problems: &[Problem]) -> Verdict {
-    let exits = problems.iter().filter(|problem| problem.kind == ProblemKind::NodeDied);
-    let mut verdict =
-        Verdict { explanation: exits.map(|problem| problem.message.clone()).collect(), ..Verdict::new(RESTARTS) };
-    let count = verdict.explanation.len() as u64;
-    verdict.evidence.insert("ended_by_itself".to_owned(), count as f64);
-    if count == 0 {
-        return Verdict {
-            judgement: Judgement::Holds,
-            explanation: vec!["No node exited unexpectedly.".to_owned()],
-            ..verdict
-        };
+pub(super) fn check(run: &Run<'_>) -> Verdict {
+    let exits = run.record.outcome.problems.iter().filter(|problem| problem.kind == ProblemKind::NodeDied);
+    let mut verdict = Verdict { violations: exits.clone().count() as u64, ..Verdict::new(RESTARTS) };
+    verdict.count("ended_by_itself", verdict.violations);
+    if verdict.violations == 0 {
+        return verdict.because(Judgement::Holds, "No node exited unexpectedly.");
     }
-    let kinds = vec![KindCount { kind: "ended-by-itself".to_owned(), count }];
-    Verdict { judgement: Judgement::Violated, violations: count, kinds, ..verdict }
+    verdict.found("ended-by-itself", verdict.violations);
+    exits.fold(verdict, |verdict, exit| verdict.because(Judgement::Violated, &exit.message))
 }

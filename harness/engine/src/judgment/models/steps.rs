@@ -1,12 +1,12 @@
 //! Turns the results of the steps of a scenario into the verdict `steps`.
 
-use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
+use hearsay_checkers::{Judgement, Reason, Verdict};
 use hearsay_plan::internal::steps::STEPS;
 use hearsay_support::counted;
 use hearsay_workloads::{Expectation, RESTARTS};
 
-use crate::facts::{StepReport, StepStatus};
-use crate::judgment::run::Run;
+use crate::judgment::Run;
+use crate::record::{StepReport, StepStatus};
 
 /// Returns the steps that had to take place. An exit that the scenario expects ends the run at its step.
 pub(crate) fn due_steps(run: &Run<'_>) -> Vec<StepReport> {
@@ -25,23 +25,18 @@ pub(crate) fn check(steps: &[StepReport]) -> Verdict {
     if steps.is_empty() {
         return verdict.unknown(Reason::NotObserved, "The run has no results of steps.");
     }
-    let done = steps.iter().filter(|step| step.status == StepStatus::Done).count();
-    verdict.evidence.insert("steps".to_owned(), steps.len() as f64);
-    verdict.evidence.insert("steps_done".to_owned(), done as f64);
+    let done = steps.iter().filter(|step| step.status == StepStatus::Done).count() as u64;
+    verdict.count("steps", steps.len() as u64);
+    verdict.count("steps_done", done);
 
     // A step states the correct result only for the situation that the earlier steps have to create.
     let valid = steps.iter().take_while(|step| has_had_effect(step));
     let wrong = Vec::from_iter(valid.filter(|step| step.status == StepStatus::Violated));
-    if !wrong.is_empty() {
-        let describe = |step: &&StepReport| format!("{} found a wrong result: {}.", step.title(), step.result);
-        let violations = wrong.len() as u64;
-        return Verdict {
-            judgement: Judgement::Violated,
-            explanation: wrong.iter().take(1).map(describe).collect(),
-            kinds: vec![KindCount { kind: "wrong-result".to_owned(), count: violations }],
-            violations,
-            ..verdict
-        };
+    if let Some(step) = wrong.first() {
+        verdict.violations = wrong.len() as u64;
+        verdict.found("wrong-result", verdict.violations);
+        return verdict
+            .because(Judgement::Violated, format!("{} found a wrong result: {}.", step.title(), step.result));
     }
 
     let first_with = |status| steps.iter().find(|step| step.status == status);
@@ -52,6 +47,5 @@ pub(crate) fn check(steps: &[StepReport]) -> Verdict {
     if let Some(step) = first_with(StepStatus::NotReached) {
         return verdict.unknown(Reason::NotObserved, format!("{} was not complete when the run ended.", step.title()));
     }
-    let explanation = vec![format!("Every step had its intended effect ({}).", counted(done as u64, "step"))];
-    Verdict { judgement: Judgement::Holds, explanation, ..verdict }
+    verdict.because(Judgement::Holds, format!("Every step had its intended effect ({}).", counted(done, "step")))
 }

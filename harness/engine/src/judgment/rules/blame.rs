@@ -7,22 +7,18 @@
 
 use hearsay_checkers::{Judgement, Reason, Verdict};
 use hearsay_plan::internal::steps::STEPS;
-use hearsay_workloads::{Expectation, RESTARTS};
+use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 
 use super::delays::{delays_explain, undelayed_violation};
 use super::failure::Failure;
-use super::parts::{check_again, record_before};
+use super::parts::{check_again, early_excess, record_before};
 use super::programs::written_violation_before;
 use crate::exit::Outcome;
-use crate::facts::{Incident, StepStatus};
 use crate::judgment::models::forbidden_logs::first_match_time;
 use crate::judgment::models::properties;
-use crate::judgment::run::{Findings, Run};
-use crate::record::facts::incidents::Cause;
-use crate::record::facts::runtimes::Severity;
-use crate::record::overload::NOTE_PREFIX;
-use crate::record::problem::{Problem, ProblemKind};
-use crate::record::seconds;
+use crate::judgment::{Findings, Run};
+use crate::record::{Cause, Incident, NOTE_PREFIX, Problem, ProblemKind, Severity, StepStatus, seconds};
+use crate::schedule::may_stop_nodes;
 
 /// Withdraws the failures that a cause explains.
 pub(super) fn withdraw_failures(run: &Run<'_>, findings: &mut Findings, cause: Cause) {
@@ -37,7 +33,8 @@ pub(super) fn withdraw_failures(run: &Run<'_>, findings: &mut Findings, cause: C
     };
     let Some(reason) = reason else { return };
     if cause.loses_data() {
-        findings.trusted_until = incidents().map(|it| onset(run, it)).fold(findings.trusted_until, u64::min);
+        let Some(onset) = incidents().filter_map(|it| onset(run, it)).min() else { return };
+        findings.trusted_until = onset.min(findings.trusted_until);
     }
 
     let mut is_blamed = false;
@@ -85,31 +82,30 @@ fn explains(run: &Run<'_>, cause: Cause, failure: Failure, verdict: Option<&Verd
     }
 }
 
-/// Returns the time from which an incident can have harmed the nodes. Data is lost only when a node stops, but a disk
-/// can overflow at any time.
-fn onset(run: &Run<'_>, incident: &Incident) -> u64 {
+/// Returns the time from which an incident can have harmed the nodes, if it can have. Data is lost only when a node
+/// stops, but a disk can overflow at any time.
+fn onset(run: &Run<'_>, incident: &Incident) -> Option<u64> {
     let planned = |id: &str| run.plan?.faults.iter().find(|planned| planned.id == id);
-    let stops = run.case.faults.iter().filter(|window| planned(&window.id).is_none_or(|it| it.fault.pairs().is_none()));
+    let stops = run.case.faults.iter().filter(|window| planned(&window.id).is_none_or(|it| may_stop_nodes(&it.fault)));
     let first_stop = stops.map(|window| window.from).min().filter(|_| incident.cause != Cause::RefusedWriteExposed);
-    incident.time.or(first_stop).unwrap_or(0)
+    let has_no_stop = incident.cause == Cause::SyncNotHonored && run.plan.is_some() && !run.case.phases.is_empty();
+    incident.time.or(first_stop).or((!has_no_stop).then_some(0))
 }
 
 /// Returns a violation of the same model that had occurred before `end`.
 fn violation_before(run: &Run<'_>, verdict: &Verdict, end: u64) -> Option<Verdict> {
-    let wrong_step =
-        run.facts.steps.iter().find(|step| step.status == StepStatus::Violated && verdict.checker == STEPS);
+    let wrong_step = run.facts.steps.iter().find(|it| it.status == StepStatus::Violated && verdict.checker == STEPS);
     if let Some(time) = first_match_time(verdict).or(wrong_step.and_then(|step| step.to)) {
         return (time < end).then(|| verdict.clone());
     }
 
-    let mut earlier = match run.written_history().filter(|_| properties(&verdict.checker).checks_values) {
+    let earlier = match run.written_history().filter(|_| properties(&verdict.checker).checks_values) {
         Some(history) => written_violation_before(run, &verdict.checker, history.start?.saturating_add(end)),
+        None if verdict.checker == LIMITS => early_excess(run, verdict),
         None => check_again(run, record_before(run, end), &verdict.checker, run.options(&verdict.checker)),
     }?;
-    earlier
-        .explanation
-        .push(format!("This occurred before {}, so no data that Hearsay lost can explain it.", seconds(end)));
-    Some(earlier)
+    let sentence = format!("This occurred before {}, so no data that Hearsay lost can explain it.", seconds(end));
+    Some(earlier.because(Judgement::Violated, sentence))
 }
 
 fn withdrawn(verdict: &Verdict, cause: Cause, reason: &str) -> Verdict {
@@ -120,8 +116,7 @@ fn withdrawn(verdict: &Verdict, cause: Cause, reason: &str) -> Verdict {
         _ => format!("This failure may have occurred because {reason}."),
     };
     let explanation = [&["The following may not be the system's fault.".to_owned()], &verdict.explanation[..]].concat();
-    Verdict { explanation, violations: 0, liveness: false, kinds: Vec::new(), ..verdict.clone() }
-        .unknown(Reason::NotObserved, sentence)
+    Verdict { explanation, ..super::cleared(verdict) }.unknown(Reason::NotObserved, sentence)
 }
 
 /// Turns the exits of a run whose workload never began into errors of its setup. For a Maelstrom node, the start is

@@ -2,21 +2,17 @@
 
 use std::ops::Range;
 
-use hearsay_checkers::{Case, CheckOptions, EventType, Outcome, Verdict};
+use hearsay_checkers::{CheckOptions, Judgement, OpIndex, Outcome, Verdict};
 use hearsay_plan::internal::Plan;
-use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
+use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::LIMITS;
 use hearsay_workloads::internal::Setting;
 
 use super::failure::Failure;
-use super::parts::{check_again, record_before};
-use crate::judgment::keys::check_each_key;
+use super::parts::{check_again, early_excess, record_without};
 use crate::judgment::models::forbidden_logs::{MATCH_SUFFIX, first_match_time};
-use crate::judgment::prevented::prevented_operations;
-use crate::judgment::run::Run;
-use crate::record::delays::{BACKLOG_MAX, REACTION_MAX, SECOND, TIMER_MIN};
-use crate::record::facts::runtimes::Severity;
-use crate::record::spans::{Span, load_end};
+use crate::judgment::{Run, prevented_operations};
+use crate::record::{BACKLOG_MAX, REACTION_MAX, SECOND, Severity, Span, TIMER_MIN, load_end};
 use crate::schedule::load::availability;
 
 /// Returns whether the delays can cause this failure in a correct system. A problem has no `verdict`.
@@ -37,7 +33,7 @@ pub(super) fn delays_explain(run: &Run<'_>, plan: &Plan, failure: Failure, verdi
         Failure::Undetected => false,
         Failure::MissingData | Failure::NotConverged => delays.extension_exhausted,
         Failure::Unavailable => explains_failed_operations(run, plan),
-        Failure::Lease => verdict.is_some_and(|verdict| explains_expiry(run, plan, verdict)),
+        Failure::Lease => !expired_holds(run, plan).is_empty(),
         // One expired timer can change a count by any amount.
         Failure::Count | Failure::Lag => delays.lost(0..delays.ended) >= TIMER_MIN,
         Failure::NotReady => delays.covers(0..delays.ended, 50),
@@ -50,21 +46,28 @@ pub(super) fn delays_explain(run: &Run<'_>, plan: &Plan, failure: Failure, verdi
 pub(super) fn undelayed_violation(run: &Run<'_>, failure: Failure, verdict: &Verdict, end: u64) -> Option<Verdict> {
     let plan = run.plan.filter(|_| !run.records.delays.lacks_times())?;
     let model = verdict.checker.as_str();
-    let mut remaining = match failure {
+    let remaining = match failure {
         Failure::Lag => undelayed_lag(run, model, end, true).or_else(|| undelayed_lag(run, model, end, false)),
         Failure::Lease => {
-            let record = record_before(run, end);
-            let verdicts = check_each_key(plan, &Run::new(run.plan, &record), model, &run.options(model));
-            verdicts.into_iter().map(|(_, verdict)| verdict).find(|verdict| !explains_expiry(run, plan, verdict))
+            check_again(run, record_without(run, end, &expired_holds(run, plan))?, model, run.options(model))
         }
-        Failure::Count if model == LIMITS => {
-            let counts = &run.record.undelayed_counts;
-            plan.limits.iter().any(|(name, (_, max))| counts.get(name) > Some(max)).then(|| verdict.clone())
-        }
+        Failure::Count if model == LIMITS => early_excess(run, verdict),
         _ => None,
     }?;
-    remaining.explanation.push("The machine delayed the run, but those delays cannot explain this.".to_owned());
-    Some(remaining)
+    Some(remaining.because(Judgement::Violated, "The machine delayed the run, but those delays cannot explain this."))
+}
+
+/// Returns the operations of each hold of a lock that a delay can have ended, from its `acquire` to its `release`.
+fn expired_holds(run: &Run<'_>, plan: &Plan) -> SortedSet<OpIndex> {
+    let mut operations = Vec::from_iter(run.spans());
+    operations.order_by_key(|span| (span.process, span.key));
+    let is_expired = |hold: &&[&Span<'_>]| {
+        let release = hold.iter().find(|span| span.f == "release" && span.is_ok());
+        may_expire(run, plan, hold[0].time.start..release.map_or(run.records.delays.ended, |span| span.time.end))
+    };
+    let holds =
+        operations.chunk_by(|one, next| (one.process, one.key) == (next.process, next.key) && next.f != "acquire");
+    holds.filter(is_expired).flatten().map(|span| span.index).collect()
 }
 
 /// Checks the bounds on staleness without the reads that may lack a delayed write. With `is_strict`, any delay counts.
@@ -96,18 +99,9 @@ fn undelayed_lag(run: &Run<'_>, model: &str, end: u64, is_strict: bool) -> Optio
     };
     let omitted: SortedSet<_> =
         run.spans().iter().filter(|it| it.f == "read").filter(is_doubtful).map(|it| it.index).collect();
-    let mut record = record_before(run, end);
-    let Case { history, recording, .. } = record.case.as_mut()?.to_mut();
-    history.operations.retain(|operation| !omitted.contains(&operation.index));
-    if let Some(recording) = recording {
-        let reads = recording.operations().ok()?.all.into_iter().filter(|read| omitted.contains(&read.index()));
-        for position in Vec::from_iter(reads.filter_map(|read| read.ended)) {
-            recording.records[position as usize].kind = EventType::Fail;
-        }
-    }
-
     let staleness_ms_max = options.staleness_ms_max.map(|bound_ms| bound_ms + (slack / NS_PER_MS) as f64);
-    let verdict = check_again(run, record, model, CheckOptions { staleness_ms_max, ..options })?;
+    let verdict =
+        check_again(run, record_without(run, end, &omitted)?, model, CheckOptions { staleness_ms_max, ..options })?;
     (is_strict || verdict.kinds.iter().any(|found| found.kind == "too-stale")).then_some(verdict)
 }
 
@@ -131,18 +125,12 @@ fn explains_failed_operations(run: &Run<'_>, plan: &Plan) -> bool {
     })
 }
 
-/// Returns whether a lease or a session can have expired shortly before or during the operations
-/// of a counterexample.
-fn explains_expiry(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> bool {
-    let delays = &run.records.delays;
-    let involved = Vec::from_iter(run.spans().iter().filter(|operation| verdict.operations.contains(&operation.index)));
-    let from = involved.iter().map(|operation| operation.time.start).min().unwrap_or(0);
-    let to = involved.iter().map(|operation| operation.time.end).max().unwrap_or(delays.ended);
-
+/// Returns whether a lease or a session can have expired shortly before or during a period.
+fn may_expire(run: &Run<'_>, plan: &Plan, period: Range<u64>) -> bool {
     // The requests of the holder use a part of the lease too, so half of its margin is enough.
     let settings = &plan.workload.load().settings;
     let margin_ms =
         settings.get(Setting::Lease).map(|lease| lease.saturating_sub(settings.get(Setting::Hold).unwrap_or(0)));
     let needed = margin_ms.map_or(TIMER_MIN, |margin_ms| margin_ms * NS_PER_MS / 2);
-    delays.lost(from.saturating_sub(REACTION_MAX)..to) > needed
+    run.records.delays.lost(period.start.saturating_sub(REACTION_MAX)..period.end) > needed
 }

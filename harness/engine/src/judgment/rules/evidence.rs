@@ -7,14 +7,14 @@ use hearsay_plan::subject::WriteOrder;
 use hearsay_workloads::Expectation;
 use hearsay_workloads::internal::Setting;
 
+use super::cleared;
 use crate::exit::Outcome;
 use crate::judgment::models::repairs::{has_partitioned_add, witnesses};
 use crate::judgment::models::steps::{due_steps, has_had_effect};
-use crate::judgment::models::{OPPORTUNITIES_PREFIX, is_vacuous, uses_write_order};
-use crate::judgment::notes::has_fallen_back;
-use crate::judgment::run::{Findings, Run};
-use crate::report::types::JudgedVerdict;
-use crate::schedule::load::spread;
+use crate::judgment::models::{is_vacuous, lacks_opportunity, uses_write_order};
+use crate::judgment::{Findings, Run, has_fallen_back};
+use crate::report::JudgedVerdict;
+use crate::schedule::spread;
 
 /// The number of reads that [`single_version`] tries.
 const CHANGED_READS_MAX: usize = 32;
@@ -38,11 +38,8 @@ pub(super) fn no_repair(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
 
 /// Refuses the pass of a model that could not have failed.
 pub(super) fn no_opportunity(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
-    let is_missing = |(name, count): (&String, &f64)| name.starts_with(OPPORTUNITIES_PREFIX) && *count == 0.0;
     let is_open = verdict.judgement == Judgement::Holds || is_vacuous(verdict);
-    let plan = run
-        .plan
-        .filter(|plan| is_open && plan.pass_criteria().opportunities && verdict.evidence.iter().any(is_missing))?;
+    let plan = run.plan.filter(|plan| is_open && plan.pass_criteria().opportunities && lacks_opportunity(verdict))?;
     let counts = opportunities(run.case, &verdict.checker)?.counts;
     if counts.iter().any(|found| found.is_essential && found.count > 0) || has_fallen_back(plan, run.case) {
         return None;
@@ -62,7 +59,7 @@ pub(super) fn missing_versions(run: &Run<'_>, verdict: &Verdict) -> Option<Verdi
     let reason = "The subject has `write_order: version`, but its client reported no version. Add `version` \
         to the client's responses, or remove `write_order`.";
     (lacks_versions && verdict.judgement == Judgement::Holds)
-        .then(|| Verdict { explanation: Vec::new(), ..verdict.clone() }.unknown(Reason::NotObserved, reason))
+        .then(|| cleared(verdict).unknown(Reason::NotObserved, reason))
 }
 
 /// Turns a register model without evidence into a pass if a read that had found no value would violate it.
@@ -83,20 +80,16 @@ pub(super) fn single_version(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict
         judge_with_semantics(&changed, &verdict.checker, &run.options(&verdict.checker), run.semantics())
             .is_ok_and(|it| it.judgement == Judgement::Violated)
     };
-    spread(&Vec::from_iter((0..history.operations.len()).filter(is_read)), CHANGED_READS_MAX)
-        .into_iter()
-        .find(|at| matters(*at))?;
-    let explanation = vec!["No read missed a value that it had to return.".to_owned()];
-    let mut pass = Verdict { judgement: Judgement::Holds, explanation, ..verdict.clone() };
-    pass.evidence.remove(Reason::NothingToJudge.name());
-    Some(pass)
+    let reads = spread(&Vec::from_iter((0..history.operations.len()).filter(is_read)), CHANGED_READS_MAX);
+    let sentence = "No read missed a value that it had to return.";
+    reads.into_iter().any(matters).then(|| cleared(verdict).because(Judgement::Holds, sentence))
 }
 
 /// A scenario that has not taken place is never a pass, and it does not show that an expected violation is gone.
 pub(super) fn missed_step(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
     let steps = due_steps(run);
-    if verdicts.iter().all(|it| it.verdict.checker != STEPS) || (!steps.is_empty() && steps.iter().all(has_had_effect))
-    {
+    let has_taken_place = !steps.is_empty() && steps.iter().all(has_had_effect);
+    if has_taken_place || verdicts.iter().all(|it| it.verdict.checker != STEPS) {
         return;
     }
     for JudgedVerdict { expectation, outcome, verdict } in verdicts {

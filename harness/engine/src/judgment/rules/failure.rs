@@ -9,11 +9,10 @@ use hearsay_workloads::internal::Setting;
 use hearsay_workloads::{Expectation, RESTARTS};
 
 use super::final_reads::only_lacks_data;
+use crate::judgment::Run;
 use crate::judgment::models::properties;
-use crate::judgment::run::Run;
-use crate::record::facts::runtimes::Severity;
-use crate::record::problem::{Problem, ProblemKind};
-use crate::report::types::JudgedVerdict;
+use crate::record::{Problem, ProblemKind, Severity};
+use crate::report::JudgedVerdict;
 
 /// The built-in clients whose locks expire only if the workload sets `lease`.
 const CLIENTS_WITHOUT_EXPIRY: [&str; 4] = ["etcd", "postgres", "redis", "redis-sentinel"];

@@ -14,9 +14,9 @@ use hearsay_support::internal::{SortedMap, SortedSet};
 use hearsay_workloads::DataType;
 use hearsay_workloads::internal::WorkloadSpec;
 
+use crate::judgment::Run;
 use crate::judgment::models::properties;
-use crate::judgment::run::Run;
-use crate::record::spans::final_reads_from;
+use crate::record::final_reads_from;
 
 /// Returns whether the final reads decide if a model lacks data.
 fn is_decided_at_end(model: &str) -> bool {
@@ -79,17 +79,11 @@ fn rests_on_reads(run: &Run<'_>, model: &str) -> bool {
 
 /// Withdraws the report of missing data if no final read succeeded.
 pub(super) fn no_final_reads(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
-    if verdict.judgement != Judgement::Violated
-        || !rests_on_reads(run, &verdict.checker)
-        || !only_lacks_data(None, verdict)
-    {
-        return None;
-    }
-    let mut withdrawn = without_reads(verdict, lack_of_reads(run, false)?);
-    withdrawn
-        .explanation
-        .push("The earlier operations show missing data, which the system might still have applied:".into());
-    withdrawn.explanation.extend_from_slice(&verdict.explanation);
+    let lacks_data = verdict.judgement == Judgement::Violated && only_lacks_data(None, verdict);
+    let reason = (lacks_data && rests_on_reads(run, &verdict.checker)).then(|| lack_of_reads(run, false))??;
+    let mut withdrawn = without_reads(verdict, reason);
+    let sentence = "The earlier operations show missing data, which the system might still have applied:";
+    withdrawn.explanation.extend([sentence.to_owned()].into_iter().chain(verdict.explanation.iter().cloned()));
     Some(withdrawn)
 }
 
@@ -166,9 +160,7 @@ fn require_every_node(case: &Case, verdict: &Verdict) -> Option<Verdict> {
 }
 
 fn without_reads(verdict: &Verdict, reason: String) -> Verdict {
-    let cleared =
-        Verdict { liveness: false, explanation: Vec::new(), violations: 0, kinds: Vec::new(), ..verdict.clone() };
-    cleared.unknown(Reason::NotObserved, format!("{reason}, so it is unknown which writes survived."))
+    super::cleared(verdict).unknown(Reason::NotObserved, format!("{reason}, so it is unknown which writes survived."))
 }
 
 /// Returns the reason why the final reads do not suffice.

@@ -6,6 +6,8 @@ use hearsay_checkers::{Case, FaultWindow, Judgement, KindCount, Verdict, dsl};
 use hearsay_plan::campaign::internal::parse;
 use hearsay_plan::internal::{Plan, make_plan};
 use hearsay_support::internal::NS_PER_MS;
+use hearsay_workloads::internal::{CommandWorkload, WorkloadSpec};
+use hearsay_workloads::{CommandSpec, Expectation};
 use serde_json::{Value, json};
 
 use crate::facts::{Ending, Facts, Incident, ProgramExit, StepReport, StepStatus};
@@ -42,12 +44,15 @@ impl Fixture {
 
     /// Returns a run with one driver, some checks, and faults at 10 and 20 nanoseconds.
     pub(crate) fn of_programs(checks: usize, model: &str) -> Fixture {
-        let check = if checks > 0 { ", check: [c]" } else { "" };
-        let campaign = format!(
-            "subject: etcd\nworkload: {{command: {{run: [d]{check}}}}}\nphases: {{warmup: 1s}}\nexpect: {{{model}: holds}}"
-        );
+        let mut spec = CommandSpec::default();
+        spec.run = vec![Vec::new()];
+        spec.check = vec![Vec::new(); checks];
+        spec.copies = 1;
+        spec.violation_codes = vec![1];
         let faults = [10, 20].map(|from| FaultWindow { id: String::new(), name: String::new(), from, to: from + 5 });
-        let mut fixture = Fixture::new(&campaign, "");
+        let mut fixture = Fixture::new("subject: etcd\nworkload: {register: {}}\nphases: {warmup: 1s}", "");
+        fixture.plan.workload = WorkloadSpec::Command(CommandWorkload::new(spec, "/".into()).into());
+        fixture.plan.expect = [(model.to_owned(), Expectation::Holds)].into();
         fixture.record.case = Some(Cow::Owned(Case { faults: faults.into(), ..Case::default() }));
         fixture
     }

@@ -9,7 +9,7 @@ use hearsay_plan::internal::Plan;
 use hearsay_support::internal::OrderBy;
 use hearsay_workloads::DataKind;
 
-use crate::judgment::run::Run;
+use crate::judgment::Run;
 
 const CHECKER: &str = "broadcast";
 const ASSUMPTION: &str = "The periodic exchange is off, so a restarted or new node must deliver only the messages \

@@ -7,12 +7,11 @@
 use std::cell::LazyCell;
 
 use hearsay_checkers::internal::{Needs, OrderOfWrites};
-use hearsay_checkers::{Case, CheckOptions, Judgement, Reason, Verdict, depends_on_sessions, judge};
+use hearsay_checkers::{Case, CheckOptions, Judgement, Reason, depends_on_sessions, judge};
 
 use crate::judgment::models::properties;
-use crate::judgment::notes::add_note;
-use crate::judgment::run::Run;
-use crate::report::types::JudgedVerdict;
+use crate::judgment::{Run, add_note};
+use crate::report::JudgedVerdict;
 
 /// Returns whether a model depends on the sessions of a run or on its order of writes.
 pub fn needs_run_evidence(model: &str) -> bool {
@@ -43,7 +42,7 @@ pub(crate) fn qualify_passes<'a>(
     for JudgedVerdict { verdict, .. } in verdicts.filter(|judged| judged.verdict.judgement == Judgement::Holds) {
         if needs_run_evidence(&verdict.checker) && !*is_linearizable {
             let reason = format!("The history alone shows no violation. {lack} {help}");
-            *verdict = Verdict { explanation: Vec::new(), ..verdict.clone() }.unknown(Reason::NotObserved, reason);
+            *verdict = super::cleared(verdict).unknown(Reason::NotObserved, reason);
         } else {
             add_note(verdict, lack);
         }

@@ -16,11 +16,9 @@ pub(crate) mod unexercised;
 
 use hearsay_checkers::Verdict;
 
-use super::run::{Findings, Run};
-use crate::record::facts::incidents::Cause;
-use crate::record::problem::{Problem, ProblemKind};
-use crate::report::expectations::required_outcome;
-use crate::report::types::{AppliedRule, JudgedVerdict, RuleEffect};
+use super::{Findings, Run};
+use crate::record::{Cause, Problem, ProblemKind};
+use crate::report::{AppliedRule, JudgedVerdict, RuleEffect, required_outcome};
 
 pub use table::RULES;
 
@@ -33,12 +31,12 @@ pub struct Rule {
     pub effect: RuleEffect,
     /// The condition, as the manual states it.
     pub condition: &'static str,
-    action: Action,
+    pub(crate) action: Action,
 }
 
 /// The implementation of a rule.
 #[derive(Clone, Copy, Debug)]
-enum Action {
+pub(crate) enum Action {
     /// Returns the new verdict of a model, if the rule applies to it.
     Revise(fn(&Run<'_>, &Verdict) -> Option<Verdict>),
     /// Changes verdicts that depend on each other.
@@ -58,11 +56,11 @@ impl Rule {
     pub(crate) fn revises_models(&self) -> bool {
         matches!(self.action, Action::Revise(_) | Action::ReviseAll(_))
     }
+}
 
-    #[cfg_attr(without_legacy, allow(dead_code, reason = "only released functions call it"))]
-    pub(crate) fn assigns_blame(&self) -> bool {
-        matches!(self.action, Action::Blame(_))
-    }
+/// Returns a verdict without its findings, for a rule that replaces them. The evidence remains.
+fn cleared(verdict: &Verdict) -> Verdict {
+    Verdict { liveness: false, explanation: Vec::new(), violations: 0, kinds: Vec::new(), ..verdict.clone() }
 }
 
 /// Applies the selected rules in the order of the table, and names each rule that changes a finding.
@@ -93,9 +91,7 @@ pub(crate) fn apply(run: &Run<'_>, findings: &mut Findings, selects: fn(&Rule) -
             }
         }
 
-        for (judged, old) in
-            findings.verdicts.iter_mut().zip(old_verdicts).filter(|(judged, old)| state(judged) != *old)
-        {
+        for (judged, old) in findings.verdicts.iter_mut().zip(old_verdicts).filter(|(new, old)| state(new) != *old) {
             if judged.outcome == old.3 {
                 judged.outcome = required_outcome(judged.expectation, &judged.verdict);
             }
@@ -104,11 +100,8 @@ pub(crate) fn apply(run: &Run<'_>, findings: &mut Findings, selects: fn(&Rule) -
         if models.is_empty() && old_problems != (findings.problems.len(), findings.derived.len()) {
             models.push(None);
         }
-        findings.rules.extend(models.into_iter().map(|model| AppliedRule {
-            rule: rule.name.to_owned(),
-            effect: rule.effect,
-            model,
-        }));
+        let applied = |model| AppliedRule { rule: rule.name.to_owned(), effect: rule.effect, model };
+        findings.rules.extend(models.into_iter().map(applied));
     }
 }
 

@@ -3,14 +3,14 @@
 use std::borrow::Cow;
 
 use hearsay_checkers::internal::Needs;
-use hearsay_checkers::{CheckOptions, Judgement, Operation, Outcome, Verdict};
+use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, OpIndex, Operation, Outcome, Verdict};
+use hearsay_support::internal::SortedSet;
 use hearsay_workloads::Expectation;
 
 use super::Rule;
-use crate::facts::Facts;
 use crate::judgment::models::{check_all, properties};
-use crate::judgment::run::{Findings, Run};
-use crate::record::RunRecord;
+use crate::judgment::{Findings, Run};
+use crate::record::{Facts, RunRecord};
 use crate::schedule::final_reads::PHASE;
 
 /// Returns the record that the run would have left if it had crashed at `end`.
@@ -35,6 +35,26 @@ pub(super) fn record_before(run: &Run<'_>, end: u64) -> RunRecord<'static> {
         }
     }
     RunRecord { case: Some(Cow::Owned(case)), records: Cow::Owned(records), ..RunRecord::default() }
+}
+
+/// Returns a record before `end` in which some operations have failed.
+pub(super) fn record_without(run: &Run<'_>, end: u64, omitted: &SortedSet<OpIndex>) -> Option<RunRecord<'static>> {
+    let mut record = record_before(run, end);
+    let Case { history, recording, .. } = record.case.as_mut()?.to_mut();
+    history.operations.retain(|operation| !omitted.contains(&operation.index));
+    if let Some(recording) = recording {
+        let operations = recording.operations().ok()?.all.into_iter().filter(|it| omitted.contains(&it.index()));
+        for position in Vec::from_iter(operations.filter_map(|operation| operation.ended)) {
+            recording.records[position as usize].kind = EventType::Fail;
+        }
+    }
+    Some(record)
+}
+
+/// Returns the verdict on the limits if a counter had exceeded its maximum before the first delay or incident.
+pub(super) fn early_excess(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
+    let counts = &run.records.early_counts;
+    run.plan?.limits.iter().any(|(name, (_, max))| counts.get(name) > Some(max)).then(|| verdict.clone())
 }
 
 /// Returns the violation of a model in another record of the run, if it stands under the rules about single models.

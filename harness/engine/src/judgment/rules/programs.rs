@@ -10,11 +10,10 @@ use hearsay_support::internal::NS_PER_MS;
 use hearsay_workloads::{ASSERTIONS, COMMAND, CommandSpec, Expectation};
 
 use super::traffic::{missing_traffic, no_contact};
-use crate::facts::{Ending, ProgramExit};
+use crate::judgment::Run;
 use crate::judgment::models::programs::{Failure, failures_of, unknown, violated};
 use crate::judgment::models::properties;
-use crate::judgment::run::Run;
-use crate::record::seconds;
+use crate::record::{Ending, ProgramExit, seconds};
 
 /// Revises the verdict on the programs, if it has the given judgement.
 pub(super) fn weigh_exits(run: &Run<'_>, verdict: &Verdict, judgement: Judgement) -> Option<Verdict> {
@@ -121,9 +120,7 @@ fn missing_evidence(run: &Run<'_>, plan: &Plan, spec: &CommandSpec) -> Option<St
     let Run { case, facts, .. } = run;
     let ended = facts.programs.iter().filter(|exit| exit.ending != Ending::Cancelled).count();
     if ended == 0 || ended < spec.run.len() * usize::from(spec.copies) + spec.check.len() {
-        return Some(
-            "The programs did not finish, because the run ended early or the cluster did not recover.".to_owned(),
-        );
+        return Some("The programs did not finish, because the run ended early or the cluster did not recover.".into());
     }
 
     let mut drivers = facts.programs.iter().filter(|exit| !exit.is_check);
@@ -158,7 +155,7 @@ fn missing_evidence(run: &Run<'_>, plan: &Plan, spec: &CommandSpec) -> Option<St
     // The assertions of a node may have run only at its start, so they count only if the campaign relies on them.
     let relies_on_assertions = plan.expect.get(ASSERTIONS).is_some_and(|it| *it != Expectation::Any);
     let has_assertions = (relies_on_assertions && !facts.assertions.evaluated_by.is_empty())
-        || drivers.clone().any(|exit| facts.assertions.has_invariant_of(&exit.name));
+        || drivers.clone().any(|exit| facts.assertions.evaluated_by.contains(&exit.name));
     let has_other_judge = !spec.check.is_empty() || has_assertions || models.any(|(_, it)| *it != Expectation::Any);
     let has_passed = |exit: &ProgramExit| exit.succeeded >= Some(last_fault);
     let stopped = drivers.clone().find(|exit| exit.ending == Ending::Stopped && !has_passed(exit));

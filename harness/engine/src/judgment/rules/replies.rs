@@ -10,11 +10,10 @@ use hearsay_checkers::{Judgement, KindCount, OpIndex, Reason, Verdict};
 use hearsay_plan::internal::steps::STEPS;
 use hearsay_workloads::Expectation;
 
+use crate::judgment::Run;
 use crate::judgment::models::properties;
-use crate::judgment::run::Run;
-use crate::record::reply_error::{CORRUPT_AT_NODE, ReplyError};
-use crate::record::spans::Span;
-use crate::report::types::JudgedVerdict;
+use crate::record::{CORRUPT_AT_NODE, ReplyError, Span};
+use crate::report::JudgedVerdict;
 
 /// Makes the models violated that a corrupt reply affects, and at least one model.
 pub(super) fn corrupt_replies(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
@@ -45,9 +44,8 @@ pub(super) fn corrupt_replies(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
     }
     let is_named = verdicts.iter().any(|judged| judged.verdict.kinds.iter().any(|found| found.kind == CORRUPT_KIND));
     let is_violated = |verdict: &Verdict| verdict.judgement == Judgement::Violated;
-    if let Some(verdict) =
-        verdicts.into_iter().map(|judged| &mut judged.verdict).min_by_key(|it| is_violated(it)).filter(|_| !is_named)
-    {
+    let candidates = verdicts.into_iter().map(|judged| &mut judged.verdict).filter(|_| !is_named);
+    if let Some(verdict) = candidates.min_by_key(|it| is_violated(it)) {
         let mut violation = corrupt.violation(&verdict.checker);
         if is_violated(verdict) {
             violation.explanation.append(&mut verdict.explanation);
@@ -62,15 +60,11 @@ pub(super) fn malformed_results(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
     let malformed =
         run.plan_with_clients().and_then(|_| Marked::find(run, |error| ReplyError::MalformedResult.decode(error)));
     let Some(Marked { all, name, detail }) = malformed else { return };
-    let sentence = format!(
-        "{name} has a malformed result ({} in total): {detail}. See docs/reference/client-protocol.md.",
-        all.len()
-    );
-    for JudgedVerdict { verdict, .. } in
-        affected(verdicts).into_iter().filter(|it| it.verdict.judgement != Judgement::Violated)
-    {
-        *verdict = Verdict { operations: vec![all[0]], ..Verdict::new(&verdict.checker) }
-            .unknown(Reason::Malformed, &sentence);
+    let help = "See docs/reference/client-protocol.md.";
+    let sentence = format!("{name} has a malformed result ({} in total): {detail}. {help}", all.len());
+    for judged in affected(verdicts).into_iter().filter(|it| it.verdict.judgement != Judgement::Violated) {
+        judged.verdict = Verdict::new(&judged.verdict.checker).unknown(Reason::Malformed, &sentence);
+        judged.verdict.operations.push(all[0]);
     }
 }
 

@@ -4,9 +4,8 @@ use hearsay_plan::internal::Plan;
 use hearsay_support::internal::NS_PER_MS;
 use hearsay_workloads::CommandSpec;
 
-use crate::facts::{DriverTraffic, Ending, Facts};
-use crate::judgment::run::Run;
-use crate::record::seconds;
+use crate::judgment::Run;
+use crate::record::{DriverTraffic, Ending, Facts, seconds};
 
 /// A request that was sent this many nanoseconds before a fault can be in flight during the fault.
 const IN_FLIGHT: u64 = 1_000_000_000;

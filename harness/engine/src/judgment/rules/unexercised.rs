@@ -13,14 +13,11 @@ use hearsay_plan::internal::steps::STEPS;
 use hearsay_workloads::internal::{Setting, WorkloadSpec};
 use hearsay_workloads::{DataType, Expectation};
 
-use crate::judgment::run::{Findings, Run};
-use crate::record::problem::{Problem, ProblemKind};
-use crate::record::seconds;
-use crate::record::spans::{Span, final_reads_from, spans};
-use crate::report::expectations::outcome_of;
+use crate::judgment::{Findings, Run};
+use crate::record::{Problem, ProblemKind, Span, final_reads_from, seconds, spans};
+use crate::report::outcome_of;
 use crate::schedule::final_reads::PHASE;
-use crate::schedule::load::Load;
-use crate::schedule::polls::Topic;
+use crate::schedule::{Load, Topic};
 
 /// This many successes are always enough.
 const SUFFICIENT_SUCCESSES: u64 = 10;
@@ -48,9 +45,8 @@ struct Attempts<'a> {
 /// Returns the plan and the operations of the workload and the final reads, unless the run already has a result. A
 /// counterexample is valid however many other operations failed. A step may be meant to fail.
 fn workload<'r, 'a>(run: &'r Run<'a>, findings: &Findings) -> Option<(&'a Plan, Vec<&'r Span<'a>>)> {
-    let plan = run
-        .plan
-        .filter(|plan| plan.runs_workload() && !findings.has_violation() && run.spans().iter().any(Span::is_ok))?;
+    let is_open = !findings.has_violation() && run.spans().iter().any(Span::is_ok);
+    let plan = run.plan.filter(|plan| is_open && plan.runs_workload())?;
     let slots = Load::from_plan(plan).slots();
     let steps = plan.workload_sessions()..plan.sessions();
     let is_step =
@@ -76,15 +72,10 @@ pub(super) fn untested_operations(run: &Run<'_>, findings: &Findings) -> Vec<Str
 }
 
 /// `planned` is the number of planned operations, or `None` if one success of each kind is enough.
-fn describe_untested(
-    operations: &[&Span<'_>],
-    load_ended: u64,
-    planned: Option<u64>,
-    failures_min: u64,
-) -> Vec<String> {
+fn describe_untested(spans: &[&Span<'_>], load_ended: u64, planned: Option<u64>, failures_min: u64) -> Vec<String> {
     // Final reads must not hide that the reads of the workload failed.
     let mut kinds: BTreeMap<(&str, bool), Attempts<'_>> = BTreeMap::new();
-    for span in operations {
+    for span in spans {
         // Successful read-only transactions must not hide that every transaction that writes failed.
         let multi_step = span.first_write().and(Some(MULTI_STEP)).filter(|_| span.steps.len() > 1 && planned.is_some());
         let is_final = span.time.start >= load_ended && planned.is_some();
@@ -109,7 +100,7 @@ fn describe_untested(
         }
     }
 
-    let successes = operations.iter().filter(|span| span.is_ok() && span.time.start < load_ended).count() as u64;
+    let successes = spans.iter().filter(|span| span.is_ok() && span.time.start < load_ended).count() as u64;
     if let Some(planned) = planned.filter(|planned| messages.is_empty() && are_too_few(successes, *planned)) {
         messages.push(format!(
             "only {successes} of {planned} planned operations succeeded, which is too few for a pass; lengthen the \
@@ -137,14 +128,10 @@ pub(super) fn untested_upgrades(run: &Run<'_>, findings: &Findings) -> Vec<Strin
     let first_fault = run.case.faults.iter().map(|fault| fault.from).min().unwrap_or(0);
 
     // The last polls of `membership` test every version.
-    let planned = plan
-        .faults
-        .iter()
-        .filter(|it| matches!(it.fault, Fault::Upgrade { .. }) && Topic::from_plan(plan) != Some(Topic::Views));
+    let has_views = Topic::from_plan(plan) == Some(Topic::Views);
+    let upgrades = plan.faults.iter().filter(|it| matches!(it.fault, Fault::Upgrade { .. }) && !has_views);
     let mut messages = Vec::new();
-    for FaultWindow { id, to, .. } in
-        planned.filter_map(|planned| run.case.faults.iter().find(|it| it.id == planned.id))
-    {
+    for FaultWindow { id, to, .. } in upgrades.filter_map(|it| run.case.faults.iter().find(|fault| fault.id == it.id)) {
         if last_test < Some(*to) && plan.pass_criteria().coverage {
             messages.push(format!(
                 "no {} succeeded after {id} (upgrade) ended at {}, so the new version was not tested; raise its `for` \
@@ -153,11 +140,10 @@ pub(super) fn untested_upgrades(run: &Run<'_>, findings: &Findings) -> Vec<Strin
                 seconds(*to)
             ));
         } else {
-            messages.extend(refused_operations(&operations, first_fault..*to).into_iter().map(|operations| {
-                format!(
-                    "{operations} succeeded before {id} (upgrade) but never after it, so the new version was not tested"
-                )
-            }));
+            let finding =
+                format!("succeeded before {id} (upgrade) but never after it, so the new version was not tested");
+            messages
+                .extend(refused_operations(&operations, first_fault..*to).iter().map(|it| format!("{it} {finding}")));
         }
     }
     messages
@@ -197,9 +183,8 @@ pub(super) fn refuse_stall(run: &Run<'_>, findings: &mut Findings) {
     let Some((plan, mut writes)) = workload(run, findings).filter(|_| run.is_entire) else { return };
     writes.retain(|span| is_write(plan, span));
     let mut stuck = stuck_node(run.case, &writes);
-    for Stall { message, .. } in
-        stalled_cluster(plan, run.case, &writes).into_iter().chain(stuck.take_if(|_| plan.is_paced()))
-    {
+    let stalls = [stalled_cluster(plan, run.case, &writes), stuck.take_if(|_| plan.is_paced())];
+    for Stall { message, .. } in stalls.into_iter().flatten() {
         findings.add(Problem { kind: ProblemKind::OperationNeverSucceeded, message });
     }
     findings.notes.extend(stuck.map(|stall| stall.message));

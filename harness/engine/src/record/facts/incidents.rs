@@ -5,7 +5,7 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::record::problem::{Problem, ProblemKind};
+use crate::record::{Problem, ProblemKind};
 
 /// An event for which the system under test is not responsible.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,6 +41,15 @@ pub(crate) enum Cause {
 }
 
 impl Cause {
+    /// Returns the kind of the problems that report this cause.
+    pub(crate) fn problem_kind(self) -> ProblemKind {
+        match self {
+            Cause::SyncNotHonored => ProblemKind::SyncNotHonored,
+            Cause::HarnessFailed => ProblemKind::Harness,
+            _ => ProblemKind::DidNotEnd,
+        }
+    }
+
     /// Returns whether the harness may have damaged data. That can only break a model, so it
     /// casts doubt on expected violations too, and none on a pass.
     pub(crate) fn loses_data(self) -> bool {
@@ -63,30 +72,23 @@ pub struct Incident {
 
 impl From<Fact> for Incident {
     fn from(fact: Fact) -> Incident {
-        let failed = |message| (Cause::HarnessFailed, ProblemKind::Harness, message);
-        let (cause, kind, message) = match fact {
-            Fact::KilledAtStop(node, timeout) => (
-                Cause::KilledAtStop,
-                ProblemKind::DidNotEnd,
-                format!(
-                    "Hearsay cut a shutdown short: it killed {node} after {:.1} s, which may have lost data; raise \
-                     `stop_timeout` in the subject file",
-                    timeout.as_secs_f64()
-                ),
-            ),
-            Fact::RefusedWriteExposed(node) => (
-                Cause::RefusedWriteExposed,
-                ProblemKind::DidNotEnd,
-                format!(
-                    "the disk of {node} overflowed: a refused write may have stayed readable in the page cache; raise \
-                     the disk's `size`"
-                ),
-            ),
-            Fact::StoreFull(details) => failed(format!("the store is full: {details}")),
-            Fact::NotLaunched(details) => failed(format!("a node could not be launched: {details}")),
-            Fact::SyncNotHonored(details) => (Cause::SyncNotHonored, ProblemKind::SyncNotHonored, details),
+        let (cause, message) = match fact {
+            Fact::KilledAtStop(node, timeout) => {
+                let kill = format!("it killed {node} after {:.1} s, which may have lost data", timeout.as_secs_f64());
+                (
+                    Cause::KilledAtStop,
+                    format!("Hearsay cut a shutdown short: {kill}; raise `stop_timeout` in the subject file"),
+                )
+            }
+            Fact::RefusedWriteExposed(node) => {
+                let risk = "a refused write may have stayed readable in the page cache; raise the disk's `size`";
+                (Cause::RefusedWriteExposed, format!("the disk of {node} overflowed: {risk}"))
+            }
+            Fact::StoreFull(details) => (Cause::HarnessFailed, format!("the store is full: {details}")),
+            Fact::NotLaunched(details) => (Cause::HarnessFailed, format!("a node could not be launched: {details}")),
+            Fact::SyncNotHonored(details) => (Cause::SyncNotHonored, details),
         };
-        Incident { cause, time: None, problem: Problem { kind, message } }
+        Incident { cause, time: None, problem: Problem { kind: cause.problem_kind(), message } }
     }
 }
 

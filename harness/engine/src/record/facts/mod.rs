@@ -26,7 +26,6 @@ mod traffic;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::path::PathBuf;
 
 use hearsay_core::NodeId;
 use serde::{Deserialize, Serialize};
@@ -47,6 +46,7 @@ pub use {
     traffic::{DriverTraffic, Periods},
 };
 
+const FILE: &str = "facts.json";
 /// The contents of `facts.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -88,7 +88,7 @@ pub struct Facts {
 
 impl Facts {
     pub(crate) fn recorded(run: &RunDirectory) -> Result<Option<Facts>, StoreError> {
-        load_json(&path(run))
+        load_json(&run.path().join(FILE))
     }
 
     /// Writes the file. Even empty facts are saved, because only old runs lack the file.
@@ -96,17 +96,13 @@ impl Facts {
     /// # Errors
     /// Returns an error if the file cannot be written.
     pub fn save(&self, run: &RunDirectory) -> Result<(), StoreError> {
-        write_json(&path(run), self)
+        write_json(&run.path().join(FILE), self)
     }
 
     /// Returns the first of the most severe exits. It decides who is to blame for all of them.
     pub fn main_exit(&self) -> Option<&Exit> {
         self.exits.iter().min_by_key(|exit| Reverse(exit.severity))
     }
-}
-
-fn path(run: &RunDirectory) -> PathBuf {
-    run.path().join("facts.json")
 }
 
 #[cfg(test)]

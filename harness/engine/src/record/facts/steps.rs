@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 /// The result of one step. Times are in nanoseconds since the start of the run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepReport {
     /// The position among the steps, starting at 1.
     pub number: usize,
@@ -26,7 +26,7 @@ pub struct StepReport {
 }
 
 /// The way in which a step ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StepStatus {
     /// The step had its intended effect.
@@ -36,6 +36,7 @@ pub enum StepStatus {
     /// The step checks a result, and the result was wrong.
     Violated,
     /// The scenario ended before the step did.
+    #[default]
     NotReached,
 }
 

@@ -10,7 +10,7 @@ use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::WriteOrder;
 
 use super::Records;
-use crate::record::semantics::write_order::orders_writes_by_time;
+use write_order::orders_writes_by_time;
 
 /// Returns the sessions of a run and the knowledge about its order of writes.
 pub(crate) fn derive_semantics(plan: &Plan, case: &Case, records: &Records) -> Semantics {

@@ -14,9 +14,7 @@ use hearsay_support::internal::{NS_PER_MS, SortedMap};
 
 use super::write_order::clocks_by_node;
 use crate::record::Records;
-use crate::schedule::load::{Load, keys_of};
-use crate::schedule::non_members::all_nodes;
-use crate::schedule::polls::OPAQUE_FAULTS;
+use crate::schedule::{Load, all_nodes, keys_of, may_stop_nodes};
 
 /// The shipped CouchDB client. Released subject files that run it have no `deletes` key.
 const COUCHDB_CLIENT: &str = "{scripts}/couchdb.py";
@@ -42,7 +40,7 @@ pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, records: &Records, semantic
         let mut outage = if is_aimed { Outage::default() } else { outage(plan, fault) };
         outage.period = window.from..window.to;
         outage.separates = separates_nodes(fault);
-        if fault.restarts() || fault.changes_ring() || OPAQUE_FAULTS.contains(&fault.kind()) {
+        if may_stop_nodes(fault) {
             // A subject's node may repair its peers when it starts.
             let started = fault.processes().into_iter().chain(fault.ring_change().and_then(|it| it.joining_node()));
             let nodes =

@@ -11,9 +11,8 @@ use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Client, SessionScope};
 use hearsay_support::internal::{SortedMap, SortedSet};
 
-use crate::record::reply_error::{NO_RESPONSE, PROGRAM_ENDED, ReplyError};
-use crate::record::spans::{Span, spans};
-use crate::schedule::load::Load;
+use crate::record::{NO_RESPONSE, PROGRAM_ENDED, ReplyError, Span, spans};
+use crate::schedule::Load;
 
 /// The sessions that an operation ends.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,12 +46,11 @@ fn lost_state(client: &Client, step: &Span<'_>, is_old_run: bool) -> Ends {
     let has =
         |kind: ReplyError, old_words| kind.decode(error).is_some() || (is_old_run && error.starts_with(old_words));
     let has_ended = has(ReplyError::ClientEnded, PROGRAM_ENDED);
+    let was_killed = has_ended || has(ReplyError::NoResponse, NO_RESPONSE);
     match client {
         _ if step.outcome != Outcome::Info => Ends::Nothing,
         Client::Program { shared: true, .. } if has_ended => Ends::AllSessions,
-        Client::Program { shared: false, .. } if has_ended || has(ReplyError::NoResponse, NO_RESPONSE) => {
-            Ends::OwnSession
-        }
+        Client::Program { shared: false, .. } if was_killed => Ends::OwnSession,
         // Maelstrom defines a session as a process, and the ZooKeeper client opens a new session.
         Client::Maelstrom(_) => Ends::OwnSession,
         _ if client.built_in() == Some("zookeeper") => Ends::OwnSession,
@@ -77,9 +75,8 @@ pub fn likely_sessions(case: &Case) -> BTreeMap<OpIndex, ProcessId> {
 
     let mut successors: SortedMap<u64, usize> = SortedMap::new();
     for retired in last_steps.values().filter(|step| step.outcome == Outcome::Info).take(SAMPLED) {
-        for (process, _) in
-            first_steps.iter().filter(|(it, first)| **it > process_of(retired) && **first > retired.index)
-        {
+        let later = first_steps.iter().filter(|(_, first)| **first > retired.index).map(|(process, _)| process);
+        for process in later.filter(|process| **process > process_of(retired)) {
             *successors.entry(process - process_of(retired)).or_default() += 1;
         }
     }

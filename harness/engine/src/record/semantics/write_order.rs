@@ -12,8 +12,7 @@ use hearsay_plan::subject::WriteOrder;
 use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
 use hearsay_workloads::DataKind;
 
-use crate::record::observation::Observation;
-use crate::record::spans::final_reads_from;
+use crate::record::{Observation, final_reads_from};
 
 /// The longest injection of a clock fault. The recorded fault begins once the skew is confirmed.
 const INJECTION_MAX: u64 = 10_000 * NS_PER_MS;
@@ -130,10 +129,8 @@ pub(super) fn replacements(observations: &[Observation]) -> BTreeMap<String, Vec
     for observation in observations {
         match observation {
             Observation::Faults { faults, .. } => {
-                for faults in [previous_faults.replace(faults), Some(faults)].into_iter().flatten() {
-                    running.retain(|node| {
-                        !faults.other && !faults.down.contains(node) && !faults.restarting.contains(node)
-                    });
+                for it in previous_faults.replace(faults).into_iter().chain([faults]) {
+                    running.retain(|node| !it.other && !it.down.contains(node) && !it.restarting.contains(node));
                 }
             }
             Observation::Answer { node, added, removed, .. } if !running.insert(*node) => {

@@ -7,16 +7,10 @@ use hearsay_plan::internal::steps::{IntendedOutcome, Operation, is_read};
 use hearsay_plan::internal::{Plan, topology_at};
 use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
 
-use crate::execution::Context;
-use crate::execution::client::steps::{Copies, NO_VALUE};
-use crate::execution::deadline::{Deadline, Pauses};
-use crate::execution::observer::view_of_own_node;
 use crate::execution::probe::convergence::{format_entry, undelivered_hints};
-use crate::record::observation::Reply;
-use crate::record::seconds;
-use crate::schedule::load::keys_of;
-use crate::schedule::polls::Topic;
-use crate::schedule::{list, tombstones_collected};
+use crate::execution::{Context, Copies, Deadline, NO_VALUE, Pauses, inspect};
+use crate::record::{Reply, seconds};
+use crate::schedule::{Topic, keys_of, list, tombstones_collected};
 
 /// The time for which a subject's nodes may all lack an acknowledged change, before the change counts as lost.
 const VISIBLE_WITHIN: u64 = 5_000 * NS_PER_MS;
@@ -110,12 +104,9 @@ fn common_values(nodes: &[NodeId], copies: Vec<Copies>) -> Result<Copies, String
     let mut first: SortedMap<String, (NodeId, String)> = SortedMap::new();
     for (node, copies) in nodes.iter().zip(copies) {
         for (key, value) in copies {
-            match first.get(&key) {
-                Some((other, expected)) if *expected != value => {
-                    return Err(format!("{other} had {expected} and {node} had {value} for {key}"));
-                }
-                Some(_) => {}
-                None => drop(first.insert(key, (*node, value))),
+            let (other, expected) = first.entry(key.clone()).or_insert_with(|| (*node, value.clone()));
+            if *expected != value {
+                return Err(format!("{other} had {expected} and {node} had {value} for {key}"));
             }
         }
     }
@@ -124,16 +115,11 @@ fn common_values(nodes: &[NodeId], copies: Vec<Copies>) -> Result<Copies, String
 
 /// Returns the messages that a node has delivered. A view is returned only if it has exactly the given `nodes`.
 async fn items(context: Context<'_>, topic: Topic, node: NodeId, nodes: &[NodeId]) -> Result<Copies, String> {
-    let Context { plan, environment, .. } = context;
-    let timeout = std::time::Duration::from_millis(plan.workload.client_timeout_ms());
-    let items = match environment.primitives().nodes_tell() {
-        true => view_of_own_node(plan, environment.primitives(), node).await,
-        false => match environment.inspect(node, topic, &[], timeout).await {
-            Reply::Items(items) => Ok(items),
-            Reply::Silent(reason) | Reply::Invalid(reason) => Err(reason),
-        },
+    let timeout = std::time::Duration::from_millis(context.plan.workload.client_timeout_ms());
+    let items = match inspect(context, node, topic, &[], timeout).await {
+        Reply::Items(items) => items,
+        Reply::Silent(reason) | Reply::Invalid(reason) => return Err(format!("{node} could not be read: {reason}")),
     };
-    let items = items.map_err(|reason| format!("{node} could not be read: {reason}"))?;
     let number = |item: Item| if let Item::Number(number) = item { Some(number) } else { None };
     let mut numbers: SortedSet<u64> = items.into_iter().filter_map(number).collect();
     if topic == Topic::Views {
@@ -147,11 +133,8 @@ async fn items(context: Context<'_>, topic: Topic, node: NodeId, nodes: &[NodeId
 }
 
 /// Returns the data of Hearsay's own nodes. Each node has an entry for every key of which it is a replica.
-async fn scan(
-    Context { plan, environment, probe }: Context<'_>,
-    nodes: &[NodeId],
-    planned_ms: u64,
-) -> Result<Vec<Copies>, String> {
+async fn scan(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result<Vec<Copies>, String> {
+    let Context { plan, environment, probe } = context;
     let kind = plan.workload.kind();
     let is_whole = probe.injector.in_force().is_empty() && nodes.len() == probe.members().len();
     if is_whole && plan.cluster.stores_hints() {

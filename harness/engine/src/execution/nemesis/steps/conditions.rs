@@ -8,10 +8,9 @@ use hearsay_support::counted;
 use hearsay_support::internal::NS_PER_MS;
 
 use super::{Effect, Position, Script, nodes};
-use crate::execution::client::pace::Pace;
-use crate::execution::nemesis::Nemesis;
+use crate::execution::{Nemesis, Pace};
 use crate::record::{escape_controls, seconds};
-use crate::schedule::non_members::all_nodes;
+use crate::schedule::all_nodes;
 
 impl<'a> Nemesis<'a> {
     pub(super) async fn await_condition(

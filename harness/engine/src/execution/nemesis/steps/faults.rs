@@ -6,10 +6,9 @@ use hearsay_plan::internal::{Plan, PlannedFault};
 use hearsay_support::internal::{NS_PER_MS, SortedMap};
 
 use super::{Effect, nodes};
-use crate::execution::nemesis::Nemesis;
-use crate::facts::{StepReport, StepStatus};
-use crate::record::outcome::FaultReport;
-use crate::schedule::timeline::FaultStep;
+use crate::execution::Nemesis;
+use crate::record::{FaultReport, StepReport, StepStatus};
+use crate::schedule::FaultStep;
 
 /// The longest wait for a recovery while other faults are active, which may prevent it.
 const OVERLAPPED_RECOVERY: u64 = 10_000 * NS_PER_MS;
@@ -52,12 +51,10 @@ impl Nemesis<'_> {
         &mut self,
         step: &Step,
         id: &str,
-        target: Option<&NodeChoice>,
+        at: Option<&NodeChoice>,
     ) -> HarnessResult<Effect> {
         let index = self.index_of(id);
-        if !self.triggers.has(index)
-            && let Err(reason) = self.aim(step, index, target).await
-        {
+        if let Err(reason) = self.aim(step, index, at.filter(|_| !self.triggers.has(index))).await {
             return Ok(Effect::Missed(reason));
         }
         let aimed =
@@ -82,14 +79,8 @@ impl Nemesis<'_> {
         })
     }
 
-    pub(super) async fn heal_step(&mut self, step: &Step, ids: &[String]) -> HarnessResult<Effect> {
-        self.heal_faults(step, &Vec::from_iter(ids.iter().map(|id| self.index_of(id)))).await
-    }
-
-    async fn heal_faults(&mut self, step: &Step, indexes: &[usize]) -> HarnessResult<Effect> {
-        for &index in indexes {
-            self.take_step(FaultStep::Heal, index, &[]).await?;
-        }
+    pub(super) async fn heal_faults(&mut self, step: &Step, indexes: &[usize]) -> HarnessResult<Effect> {
+        self.heal_all(indexes.iter().copied()).await?;
         let description = Vec::from_iter(indexes.iter().map(|index| self.plan.faults[*index].id.as_str())).join(", ");
         if !step.waits {
             return Ok(Effect::Done(description));
@@ -111,13 +102,6 @@ impl Nemesis<'_> {
         Ok(unhealed.map_or(Effect::Done(description), |report| {
             Effect::Missed(format!("{}: {}", report.id, report.heal_evidence.trim_end_matches('.')))
         }))
-    }
-
-    pub(super) async fn heal_remaining_faults(&mut self) -> HarnessResult<()> {
-        for index in Vec::from_iter(self.ledger.injected.keys().copied()) {
-            self.take_step(FaultStep::Heal, index, &[]).await?;
-        }
-        Ok(())
     }
 }
 

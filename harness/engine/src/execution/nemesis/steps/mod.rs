@@ -22,7 +22,7 @@ mod requests;
 use std::cell::RefCell;
 use std::pin::pin;
 
-use futures::future::{Either, select};
+use futures::future::{FutureExt, select};
 use hearsay_core::NodeId;
 use hearsay_faults::{Endpoint, HarnessResult};
 use hearsay_plan::internal::steps::{Step, Task};
@@ -30,8 +30,8 @@ use hearsay_support::internal::NS_PER_MS;
 
 use super::backups::repair;
 use super::{Nemesis, ScheduleEnd};
-use crate::execution::environment::unless_ended;
-use crate::facts::{StepReport, StepStatus};
+use crate::execution::unless_ended;
+use crate::record::{StepReport, StepStatus};
 use crate::schedule::list;
 use agreement::Agreement;
 use requests::Requests;
@@ -91,10 +91,7 @@ impl<'a> Nemesis<'a> {
             number: index + 1,
             line: step.line,
             step: text,
-            status: StepStatus::NotReached,
-            from: None,
-            to: None,
-            result: String::new(),
+            ..StepReport::default()
         };
         let script = Script {
             reports: RefCell::new(plan.steps.iter().zip(plan.step_texts()).enumerate().map(unreached).collect()),
@@ -103,10 +100,9 @@ impl<'a> Nemesis<'a> {
         };
 
         environment.phase("steps", None);
-        let end = match select(pin!(self.take_steps(&script)), pin!(script.follow_requests(environment))).await {
-            Either::Left((end, _)) => end,
-            Either::Right((error, _)) => Err(error),
-        };
+        let (end, _) = select(pin!(self.take_steps(&script)), pin!(script.follow_requests(environment).map(Err)))
+            .await
+            .factor_first();
         environment.facts().steps = script.reports.take();
         end
     }
@@ -137,7 +133,7 @@ impl<'a> Nemesis<'a> {
 
         // An open operation may depend on the end of a fault.
         self.disarm();
-        self.heal_remaining_faults().await?;
+        self.heal_all(0..self.plan.faults.len()).await?;
         if self.wait_for(self.begin_wait(0), script.requests.all_ended()).await.is_none() {
             return Ok(ScheduleEnd::Interrupted);
         }
@@ -153,7 +149,9 @@ impl<'a> Nemesis<'a> {
         Ok(match &step.task {
             Task::Operation(_) | Task::Command(_) => self.request(script, step, position.index).await,
             Task::Inject { fault, target } => self.inject_step(step, fault, target.as_ref()).await?,
-            Task::Heal { faults } => self.heal_step(step, faults).await?,
+            Task::Heal { faults } => {
+                self.heal_faults(step, &Vec::from_iter(faults.iter().map(|id| self.index_of(id)))).await?
+            }
             Task::Backup { fault } => self.back_up(self.index_of(fault)).await.map(|()| Effect::Done(String::new()))?,
             Task::Repair { node } => self.repair_step(step, *node).await,
             Task::Workload { runs } => self.switch_workload(step, *runs).await,
@@ -175,7 +173,7 @@ impl<'a> Nemesis<'a> {
         if reachable.is_empty() {
             return Effect::Missed(format!("{node} could reach no peer"));
         }
-        let repaired = repair(self.environment.primitives(), node, &away, self.limit_of(step));
+        let repaired = repair(self.environment, node, &away, self.limit_of(step));
         match self.wait_for(self.begin_wait(0), repaired).await {
             Some(true) if away.is_empty() => Effect::Done(String::new()),
             Some(true) => Effect::Done(format!("without {}", list(away.iter()))),

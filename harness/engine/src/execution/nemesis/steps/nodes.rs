@@ -6,10 +6,7 @@ use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use hearsay_plan::internal::steps::NodeChoice;
 
-use crate::execution::Context;
-use crate::execution::deadline::{Deadline, Pauses};
-use crate::execution::nemesis::Nemesis;
-use crate::execution::probe::ClusterProbe;
+use crate::execution::{ClusterProbe, Context, Deadline, Nemesis, Pauses};
 use crate::record::seconds;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -24,11 +21,8 @@ impl Nemesis<'_> {
 }
 
 /// Returns the chosen node. It waits for a leader for at most `limit` nanoseconds, and the error describes that wait.
-pub(super) async fn find(
-    choice: &NodeChoice,
-    Context { plan, environment, probe }: Context<'_>,
-    limit: u64,
-) -> Result<NodeId, String> {
+pub(super) async fn find(choice: &NodeChoice, context: Context<'_>, limit: u64) -> Result<NodeId, String> {
+    let Context { plan, environment, probe } = context;
     if let NodeChoice::Node(node) = choice {
         return Ok(*node);
     }

@@ -20,13 +20,8 @@ use hearsay_support::internal::{OrderBy, SortedMap};
 use serde_json::Value;
 
 use super::{Effect, Script, nodes};
-use crate::execution::Context;
-use crate::execution::client::steps::{StepRequest, StepResponse};
-use crate::execution::deadline::Deadline;
-use crate::execution::environment::Environment;
-use crate::execution::nemesis::Nemesis;
-use crate::record::reply_error::ReplyError;
-use crate::record::{escape_controls, seconds};
+use crate::execution::{Context, Deadline, Environment, Nemesis, StepRequest, StepResponse};
+use crate::record::{ReplyError, escape_controls, seconds};
 
 /// The first pause between two attempts. Each further pause is twice as long, up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(100);
@@ -160,11 +155,8 @@ impl<'a> Nemesis<'a> {
 impl Sender<'_> {
     /// Waits before another attempt. Returns `false` if the scenario has ended meanwhile.
     async fn pause(&self, attempts: u32) -> bool {
-        self.context
-            .environment
-            .primitives()
-            .sleep(PAUSE_MAX.min(PAUSE_MIN * 2_u32.saturating_pow(attempts - 1)))
-            .await;
+        let pause = PAUSE_MAX.min(PAUSE_MIN * 2_u32.saturating_pow(attempts - 1));
+        self.context.environment.primitives().sleep(pause).await;
         !self.has_given_up.get()
     }
 
@@ -244,8 +236,5 @@ fn annotate(mut effect: Effect, attempts: u32, elapsed: u64) -> Effect {
 
 fn shortened(text: &str) -> String {
     let text = escape_controls(text);
-    match text.char_indices().nth(SHOWN_MAX) {
-        Some((end, _)) => format!("{} [...]", &text[..end]),
-        None => text,
-    }
+    text.char_indices().nth(SHOWN_MAX).map(|(end, _)| format!("{} [...]", &text[..end])).unwrap_or(text)
 }
