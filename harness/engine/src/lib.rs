@@ -24,7 +24,7 @@ pub use execution::client;
 pub use execution::probe::{ClusterProbe, convergence, proof, settled};
 #[cfg(not(without_legacy))]
 pub use legacy::*;
-pub use record::fault_line::FaultLine;
+pub use record::faults::FaultLine;
 pub use record::outcome::{RunOutcome, UnstartedOperations};
 pub use record::{Records, facts, metrics, overload, sightings};
 pub use version::{COMMIT, commit, set_commit};
@@ -44,8 +44,8 @@ pub mod internal {
     pub use crate::judgment::models::forbidden_logs::{LogChecker, first_match_line, first_match_time, visible_text};
     pub use crate::judgment::models::repairs::{Witness, needs_witnesses, witnesses};
     pub use crate::judgment::models::{needs_more_than_case, validate};
+    pub use crate::judgment::rules::evidence::needs_run_evidence;
     pub use crate::judgment::rules::final_reads::{checks_final_state, is_data_missing};
-    pub use crate::judgment::rules::missing_plan::needs_run_evidence;
     pub use crate::judgment::rules::unexercised::{Stall, stalled_writes};
     pub use crate::judgment::rules::{RULES, Rule};
     pub use crate::judgment::run::{Expectations, options_of};
@@ -53,11 +53,11 @@ pub mod internal {
     pub use crate::record::delays::Delays;
     pub use crate::record::facts::incidents::Fact;
     pub use crate::record::facts::runtimes::{is_bug, is_crash, is_fatal_signal};
+    pub use crate::record::faults::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
     pub use crate::record::histories::store_history;
     pub use crate::record::observation::{Faults, Observation, Reply, load_observations};
     pub use crate::record::reply_error::ReplyError;
     pub use crate::record::semantics::sessions::likely_sessions;
-    pub use crate::record::unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
     pub use crate::record::{RunRecord, escape_controls, shell_word};
     pub use crate::report::about::about;
     pub use crate::report::coverage::{Coverage, Gap, ModelCoverage, describe_opportunities};
@@ -65,7 +65,7 @@ pub mod internal {
     pub use crate::report::expectations::outcome_of;
     pub use crate::report::old_facts::reports_data_loss;
     pub use crate::report::results::Results;
-    pub use crate::report::staleness::StalenessMeasurement;
+    pub use crate::report::results::StalenessMeasurement;
     pub use crate::report::types::{AppliedRule, PreventedOperations, RuleEffect, RunReport};
     pub use crate::schedule::polls::Topic;
     pub use crate::schedule::roles::NodeRoles;

@@ -39,6 +39,8 @@ pub enum Bug {
     AcknowledgesWithoutMajority,
     /// A restarted node never finishes its start.
     HangsAtRestart,
+    /// A node acknowledges the updates of preloaded keys, and drops them.
+    DropsOldUpdates,
 }
 
 impl Bug {
@@ -57,6 +59,7 @@ impl Bug {
             Bug::TokenPerNode | Bug::TokenLostOnReconnect => has_registers && !has_leader,
             Bug::ReadsWithoutLeader | Bug::AcknowledgesWithoutMajority => has_registers && has_leader,
             Bug::HangsAtRestart => true,
+            Bug::DropsOldUpdates => has_registers,
         }
     }
 }

@@ -38,3 +38,29 @@ fn a_wait_for_convergence_that_runs_out_is_no_pass() {
     let broken = run(&with_bug(Bug::NoAntiEntropy, Case::default()), &scenario);
     assert_ne!(broken.report.outcome, Outcome::AsExpected, "{}", broken.text());
 }
+
+#[test]
+fn a_restore_excuses_no_loss_from_before_its_backup() {
+    let scenario = |steps: &str| {
+        let steps =
+            scenario(&format!("workload: start ; {steps} ; restore: {{target: n1, for: 300ms}}"), "convergence");
+        format!("preload: {{keys: 100, changes: 40}}\nworkload: {{register: {{rate: 30, clients: 3}}}}\n{steps}")
+    };
+    let broken = with_bug(Bug::DropsOldUpdates, Case::default());
+    let late_backup = scenario("wait: 2s ; backup: n1 ; wait: 500ms");
+    run(&Case::default(), &late_backup).expect(Outcome::AsExpected);
+    run(&broken, &late_backup).expect(Outcome::Violation).expect_text("Stale keys");
+
+    let early_backup = scenario("backup: n1 ; wait: 2s");
+    run(&broken, &early_backup).expect(Outcome::AsExpected).expect_text("`unsettled-change` grants an exemption");
+}
+
+#[test]
+fn the_success_rate_of_a_scenario_counts_from_its_first_fault() {
+    let scenario = |fault: &str| {
+        let steps = scenario(&format!("workload: start ; wait: 60s ; {fault} ; wait: 60s"), "availability");
+        format!("workload: {{register: {{rate: 30, clients: 3, success_in_faults: 90%}}}}\n{steps}")
+    };
+    run(&Case::default(), &scenario("partition: {target: n1, for: 4s}")).expect(Outcome::AsExpected);
+    run(&Case::default(), &scenario("crash: {target: [n1, n2, n3], for: 4s}")).expect(Outcome::Violation);
+}

@@ -50,6 +50,8 @@ pub(crate) struct Observer<'a> {
     state: RefCell<State>,
 }
 
+type Keys = Vec<Rc<str>>;
+
 /// The progress of the wait for an agreement.
 #[derive(Default)]
 struct Watch {
@@ -118,8 +120,7 @@ impl<'a> Observer<'a> {
             blocked: active.blocked.iter().filter_map(between_nodes).collect(),
             restarting: active.down,
             paused: active.paused,
-            other: planned
-                .any(|planned| OPAQUE_FAULTS.contains(&planned.fault.kind()) || planned.fault.may_separate_nodes()),
+            other: planned.any(|it| OPAQUE_FAULTS.contains(&it.fault.kind()) || it.fault.may_separate_nodes()),
         };
         if faults.for_checkers() == *self.state.borrow().faults() {
             return Ok(());
@@ -160,22 +161,14 @@ impl<'a> Observer<'a> {
 
             // A large answer is slow, and the node must have time for its clients.
             let took = Duration::from_nanos(self.environment.now().saturating_sub(began));
-            self.environment
-                .primitives()
-                .sleep(if has_answered { self.interval.max(took) } else { self.interval })
-                .await;
+            let pause = if has_answered { self.interval.max(took) } else { self.interval };
+            self.environment.primitives().sleep(pause).await;
         }
     }
 
     /// Polls a node once and returns whether it answered. It reads the registers in the sorted `scope`, or
     /// else all that the plan changes until `horizon`.
-    async fn poll(
-        &self,
-        node: NodeId,
-        timeout: Duration,
-        horizon: u64,
-        scope: Option<Vec<Rc<str>>>,
-    ) -> HarnessResult<bool> {
+    async fn poll(&self, node: NodeId, timeout: Duration, horizon: u64, scope: Option<Keys>) -> HarnessResult<bool> {
         let asked = self.environment.now();
         let was_serving = self.state.borrow().is_serving(Node(node.0));
         let keys = scope.clone().unwrap_or_else(|| self.keys().all(horizon));
@@ -193,11 +186,8 @@ impl<'a> Observer<'a> {
                     None => self.state.borrow().difference(Node(node.0), items),
                 };
                 if scope.is_some() {
-                    self.record(&Observation::Scope {
-                        time,
-                        node,
-                        keys: keys.iter().map(ToString::to_string).collect(),
-                    })?;
+                    let keys = keys.iter().map(ToString::to_string).collect();
+                    self.record(&Observation::Scope { time, node, keys })?;
                 }
                 Observation::Answer { time, asked, node, added, removed }
             }
@@ -293,18 +283,11 @@ impl<'a> Observer<'a> {
 }
 
 /// Asks a node for its local state. Hearsay's own nodes are asked only for their views.
-pub(crate) async fn inspect(
-    context: Context<'_>,
-    node: NodeId,
-    topic: Topic,
-    keys: &[&str],
-    timeout: Duration,
-) -> Reply {
-    let primitives = context.environment.primitives();
-    if !primitives.nodes_tell() {
-        return context.environment.inspect(node, topic, keys, timeout).await;
+pub(crate) async fn inspect(run: Context<'_>, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {
+    match run.environment.primitives() {
+        own if own.nodes_tell() => view_of_own_node(run.plan, own, node).await.map_or_else(Reply::Silent, Reply::Items),
+        _ => run.environment.inspect(node, topic, keys, timeout).await,
     }
-    view_of_own_node(context.plan, primitives, node).await.map_or_else(Reply::Silent, Reply::Items)
 }
 
 /// Returns the members that one of Hearsay's nodes considers alive. With gossip, these are the

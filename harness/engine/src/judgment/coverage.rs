@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_checkers::internal::{OrderOfWrites, Properties};
+use hearsay_checkers::record::Record;
 use hearsay_checkers::{Case, EventType, Function, Judgement, Verdict, opportunities};
 use hearsay_plan::internal::Plan;
 use hearsay_workloads::internal::Setting;
@@ -102,9 +103,11 @@ fn blind_spots(plan: &Plan, case: &Case, verdict: &Verdict, counts: &BTreeMap<St
     let Properties { checks_values, write_order, .. } = properties(model);
     let lacks = |name: &str| counts.get(name) == Some(&0);
     let setting = |setting| plan.workload.load().settings.get(setting);
+    let has_long_lease = setting(Setting::Lease) >= setting(Setting::Hold).or(Some(0));
     let deadline_ms = plan.phases.healed_ms + plan.phases.converge_within_ms;
     let has_blind_writes = plan.workload.data_type() == Some(DataType::RwRegister);
     let mut records = case.recording.iter().flat_map(|recording| &recording.records);
+    let is_refusal = |record: &Record| record.kind == EventType::Fail && &*record.f == "cas";
     let ignores_refusals = model == "linearizable" && !evidence.contains_key("refusals_judged");
 
     let of_any_system = [
@@ -114,22 +117,10 @@ fn blind_spots(plan: &Plan, case: &Case, verdict: &Verdict, counts: &BTreeMap<St
     let without_final_state = [
         (evidence.get("converged_after_ms") > Some(&(deadline_ms as f64)), "deadline", LATE_AGREEMENT),
         (lacks("missed-delete") && has_deletes(case) && model == "convergence", "missed-delete", NO_MISSED_DELETE),
-        (
-            plan.faults.is_empty() && setting(Setting::Lease) >= setting(Setting::Hold).or(Some(0)),
-            "lease-expiry",
-            NO_EXPIRY,
-        ),
+        (plan.faults.is_empty() && has_long_lease, "lease-expiry", NO_EXPIRY),
         (has_blind_writes && checks_values && write_order != OrderOfWrites::RealTime, "lost-blind-write", BLIND_WRITES),
-        (
-            ignores_refusals && records.any(|it| it.kind == EventType::Fail && &*it.f == "cas"),
-            "wrong-refusal",
-            NO_REFUSAL,
-        ),
+        (ignores_refusals && records.any(is_refusal), "wrong-refusal", NO_REFUSAL),
     ];
-    let spots = without_final_state.into_iter().filter(|_| !plan.abilities().lists_entries);
-    of_any_system
-        .into_iter()
-        .chain(spots)
-        .filter_map(|(applies, name, text)| applies.then(|| gap(name, text)))
-        .collect()
+    let spots = of_any_system.iter().chain(without_final_state.iter().filter(|_| !plan.abilities().lists_entries));
+    spots.filter_map(|(applies, name, text)| applies.then(|| gap(name, text))).collect()
 }

@@ -7,7 +7,7 @@ use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::{Step, Task};
 use hearsay_support::internal::SortedMap;
 
-use crate::record::{RunRecord, Span, load_end, phases_until, spans};
+use crate::record::{RunRecord, Span, StepReport, load_end, phases_until, spans};
 use crate::schedule::final_reads::PHASE;
 use crate::schedule::recovery_limit;
 
@@ -24,12 +24,10 @@ pub(super) fn divide_scenario(plan: &Plan, record: &mut RunRecord<'_>) {
     let load =
         operations.first().zip(operations.last()).map(|(first, last)| Some(first.time.start)..Some(last.time.start));
     let is_command = |step: &Step| matches!(step.task, Task::Command(_)) && !step.is_check();
-    let has_commands = steps
-        .clone()
-        .any(|(step, report)| is_command(step) && load.iter().any(|it| report.from < it.end && report.to > it.start));
-    let disturbing = steps.filter(|(step, _)| {
-        matches!(step.task, Task::Inject { .. } | Task::Heal { .. }) || (has_commands && is_command(step))
-    });
+    let meets_load = |step: &StepReport| load.iter().any(|it| step.from < it.end && step.to > it.start);
+    let has_commands = steps.clone().any(|(step, report)| is_command(step) && meets_load(report));
+    let is_fault = |step: &Step| matches!(step.task, Task::Inject { .. } | Task::Heal { .. });
+    let disturbing = steps.filter(|(step, _)| is_fault(step) || (has_commands && is_command(step)));
     let periods = disturbing.filter_map(|(_, report)| Some(report.from?..report.to.unwrap_or(ended)));
     let periods = periods.chain(case.faults.iter().map(|fault| fault.from..fault.to));
     let began = periods.clone().map(|period| period.start).min().unwrap_or(ended);

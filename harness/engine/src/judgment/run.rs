@@ -22,7 +22,7 @@ use crate::schedule::tombstones_collected;
 pub type Expectations = BTreeMap<String, Expectation>;
 
 /// Returns the options for a model.
-pub type OptionsOf<'a> = &'a dyn Fn(&str) -> CheckOptions;
+pub(crate) type OptionsOf<'a> = &'a dyn Fn(&str) -> CheckOptions;
 
 static NO_CASE: LazyLock<Case> = LazyLock::new(Case::default);
 

@@ -14,7 +14,7 @@ use hearsay_plan::internal::Plan;
 use crate::client::Failover;
 use crate::facts::Facts;
 use crate::internal;
-use crate::record::fault_line::FaultLine;
+use crate::record::faults::FaultLine;
 use crate::record::metrics::Sample;
 use crate::record::observation::{Observation, Reply};
 use crate::record::outcome::{RunOutcome, UnstartedOperations};

@@ -8,7 +8,7 @@ use hearsay_workloads::Expectation;
 
 use super::judgment::judge_models;
 use crate::judgment::notes::add_note;
-use crate::judgment::rules::missing_plan::qualify_passes;
+use crate::judgment::rules::evidence::qualify_passes;
 use crate::report::{JudgedVerdict, RunReport, outcome_of, required_outcome};
 use crate::v2::judge::{build_report, options_of};
 use crate::{Records, RunOutcome};

@@ -42,12 +42,7 @@ impl<'a> Sample<'a> {
             incarnation: status.incarnation,
             ready: status.ready,
             keys: status.keys,
-            state_digest: status
-                .state_digest
-                .iter()
-                .flat_map(|byte| [byte >> 4, byte & 15])
-                .filter_map(|it| char::from_digit(it.into(), 16))
-                .collect(),
+            state_digest: status.state_digest.map(|byte| format!("{byte:02x}")).concat(),
             counters: &status.counters,
             overlay: status.overlay.as_deref(),
         });

@@ -2,7 +2,7 @@
 
 pub(crate) mod delays;
 pub mod facts;
-pub(crate) mod fault_line;
+pub(crate) mod faults;
 pub(crate) mod histories;
 pub mod metrics;
 pub(crate) mod observation;
@@ -13,8 +13,6 @@ pub(crate) mod reply_error;
 pub(crate) mod semantics;
 pub mod sightings;
 pub(crate) mod spans;
-pub(crate) mod unavailable;
-pub(crate) mod versions;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -35,19 +33,20 @@ pub(crate) use facts::{
     Assertions, CrashLog, Defect, DriverTraffic, Ending, Exit, Facts, Findings, Incident, PreloadCheck, PreloadFacts,
     ProgramExit, StepReport, StepStatus,
 };
-pub(crate) use fault_line::FaultLine;
+
+pub(crate) use faults::{FAULT_INJECTION, FaultLine, UnavailableFault, UnavailableFaults};
 pub(crate) use histories::{HistoryError, ProgramHistory, read_histories, time_range};
 pub(crate) use metrics::Sample;
 pub(crate) use observation::{Faults, Observation, Reply};
-pub(crate) use outcome::{FaultReport, MARK_PREFIX, RunOutcome, Simulation, UnstartedOperations, phases_until};
+pub(crate) use outcome::{
+    FaultReport, MARK_PREFIX, RunOutcome, Simulation, UnstartedOperations, VersionSpan, phases_until,
+};
 pub(crate) use overload::{NOTE_PREFIX, Overload};
 pub(crate) use problem::{Problem, ProblemKind};
 pub(crate) use reply_error::{CORRUPT_AT_NODE, NO_RESPONSE, PROGRAM_ENDED, ReplyError};
 pub(crate) use semantics::derive_semantics;
 pub(crate) use semantics::replicas::facts_of;
 pub(crate) use spans::{Span, final_reads_from, load_end, spans};
-pub(crate) use unavailable::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
-pub(crate) use versions::VersionSpan;
 
 /// The record of a complete or partial run.
 #[derive(Debug, Default)]
@@ -158,6 +157,11 @@ pub fn shell_word(path: &Path) -> String {
 /// Replaces the control characters in a program's output with escapes such as `\t` and `\u{1b}`.
 pub fn escape_controls(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
+}
+
+/// Cuts a text after `length` characters, and marks the cut.
+pub(crate) fn truncated(text: &str, length: usize) -> String {
+    text.char_indices().nth(length).map_or_else(|| text.to_owned(), |(end, _)| format!("{} [...]", &text[..end]))
 }
 
 /// Formats nanoseconds as seconds.

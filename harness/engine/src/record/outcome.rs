@@ -1,11 +1,13 @@
 //! The in-memory results of a run, which complement the files in its directory.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use hearsay_checkers::{FaultWindow, FinalState, Phase, Verdict};
+use hearsay_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::{Problem, ProblemKind, VersionSpan};
+use super::{Problem, ProblemKind};
 use crate::store::Observed;
 
 /// The results of a run, before its history is checked.
@@ -104,10 +106,8 @@ impl RunOutcome {
         for fault in self.faults.clone().into_iter().filter(|fault| !fault.left_out) {
             let title = format!("{} ({})", fault.id, fault.name);
             if !fault.bit {
-                self.problem(
-                    ProblemKind::FaultDidNotBite,
-                    format!("{title} did not take effect: {}", fault.bit_evidence),
-                );
+                let message = format!("{title} did not take effect: {}", fault.bit_evidence);
+                self.problem(ProblemKind::FaultDidNotBite, message);
             } else if !fault.healed {
                 let message = format!("could not verify that {title} was healed: {}", fault.heal_evidence);
                 self.problem(ProblemKind::HealNotProven, message);
@@ -146,3 +146,26 @@ pub(crate) fn phases_until(warmup: u64, healed: Option<u64>, ended: u64) -> Vec<
 
 /// The prefix of coverage probe counters in a node's status.
 pub const MARK_PREFIX: &str = "mark_";
+
+/// A period in which a node ran one version of the subject.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct VersionSpan {
+    /// The node, such as `n1`.
+    pub node: String,
+    /// The output of the subject's `version` command, or another description of the version.
+    pub version: String,
+    /// Whether this is the version of the subject's `upgrade` key.
+    pub upgraded: bool,
+    /// The start of the period, in nanoseconds since the start of the run.
+    pub from: u64,
+    /// The end of the period.
+    pub to: u64,
+}
+
+impl VersionSpan {
+    /// Creates a period from its start and end.
+    pub fn new(node: NodeId, version: String, upgraded: bool, time: Range<u64>) -> VersionSpan {
+        VersionSpan { node: node.to_string(), version, upgraded, from: time.start, to: time.end }
+    }
+}

@@ -32,14 +32,12 @@ impl Overload {
 
     /// Returns the note for the report.
     pub fn note(&self) -> String {
-        let seconds = |milliseconds: u64| milliseconds as f64 / 1e3;
+        let [starved, duration, stall] =
+            [self.starved_ms, self.duration_ms, self.longest_stall_ms].map(|ms| ms as f64 / 1e3);
         format!(
-            "{NOTE_PREFIX}: processes mostly waited for a CPU during {:.0} of {:.0} s, and the longest stall lasted \
-             {:.1} s. Latencies are inflated, and deadlines were extended by the lost time. Lower --jobs, or \
-             use a less busy machine",
-            seconds(self.starved_ms),
-            seconds(self.duration_ms),
-            seconds(self.longest_stall_ms)
+            "{NOTE_PREFIX}: processes mostly waited for a CPU during {starved:.0} of {duration:.0} s, and the longest \
+             stall lasted {stall:.1} s. Latencies are inflated, and deadlines were extended by the lost time. Lower \
+             --jobs, or use a less busy machine"
         )
     }
 }

@@ -8,13 +8,12 @@ pub mod marks;
 pub(crate) mod old_facts;
 pub(crate) mod operations;
 pub(crate) mod results;
-pub(crate) mod staleness;
 pub(crate) mod stored;
 pub(crate) mod types;
 
-pub use crate::record::outcome::{FaultReport, Simulation};
+pub use crate::record::outcome::{FaultReport, Simulation, VersionSpan};
 pub use crate::record::problem::{Problem, ProblemKind};
-pub use crate::record::versions::VersionSpan;
+
 pub use expectations::required_outcome;
 pub use operations::PhaseOperations;
 pub use types::JudgedVerdict;
@@ -24,5 +23,5 @@ pub use crate::legacy::report::{RunReport, operations_by_phase, operations_of_ca
 
 pub(crate) use coverage::{Coverage, Gap, ModelCoverage};
 pub(crate) use operations::count_by_phase;
-pub(crate) use staleness::StalenessMeasurement;
+pub(crate) use results::StalenessMeasurement;
 pub(crate) use types::{AppliedRule, PreventedOperations, RuleEffect};

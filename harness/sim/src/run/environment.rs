@@ -83,7 +83,7 @@ pub(crate) struct State {
     pub(crate) metrics: Vec<u8>,
     /// The nodes' answers to polls.
     pub(crate) observations: Vec<Observation>,
-    pub(crate) facts: Facts,
+
     /// The wakers of futures that wait for a time, by wait ID.
     timers: BTreeMap<u64, Waker>,
     /// The wakers of futures that wait for a condition, by wait ID.
@@ -174,6 +174,7 @@ pub(crate) struct Simulation<'a> {
     plan: &'a Plan,
     load: Load,
     pub(crate) state: RefCell<State>,
+    pub(crate) facts: RefCell<Facts>,
     pub(crate) backups: RefCell<hearsay_faults::Backups<crate::disk::Backup>>,
 }
 
@@ -199,13 +200,21 @@ impl<'a> Simulation<'a> {
             fault_lines: Vec::new(),
             metrics: Vec::new(),
             observations: Vec::new(),
-            facts: Facts::default(),
+
             timers: BTreeMap::new(),
             conditions: SortedMap::new(),
             probes: SortedMap::new(),
             next_wait_id: 0,
         };
-        Simulation { failover, pace, plan, load, state: RefCell::new(state), backups: RefCell::default() }
+        Simulation {
+            failover,
+            pace,
+            plan,
+            load,
+            state: RefCell::new(state),
+            backups: RefCell::default(),
+            facts: RefCell::default(),
+        }
     }
 
     /// Runs a future to completion, advancing the world whenever the future waits.
@@ -517,7 +526,7 @@ impl internal::Recorder for Simulation<'_> {
     }
 
     fn facts(&self) -> RefMut<'_, Facts> {
-        RefMut::map(self.state.borrow_mut(), |state| &mut state.facts)
+        self.facts.borrow_mut()
     }
 }
 

@@ -176,7 +176,7 @@ fn run_plan(
 
     let simulation = Simulation::new(plan, world);
     let ran = simulation.drive(hearsay_engine::internal::run(plan, &simulation));
-    let mut simulated = collect_results(simulation.state.into_inner(), ran);
+    let mut simulated = collect_results(simulation.state.into_inner(), simulation.facts.into_inner(), ran);
     if !plan.limits.is_empty() {
         simulated.ran.counted = sampled_counters(simulated.metrics.as_slice());
     }
@@ -193,8 +193,8 @@ fn join_configurations(plan: &Plan) -> BTreeMap<NodeId, Joining> {
 }
 
 /// Converts the final state of a run into its files and the input for the checkers.
-fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
-    let State { mut world, recording, fault_lines, metrics, observations, mut facts, .. } = state;
+fn collect_results(state: State, mut facts: Facts, mut ran: RunOutcome) -> Simulated {
+    let State { mut world, recording, fault_lines, metrics, observations, .. } = state;
     if let Some((node, panic)) = world.died() {
         let message = format!("{node} exited unexpectedly: {panic}");
         ran.problem(ProblemKind::NodeDied, &message);

@@ -2,6 +2,7 @@
 
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
+use hearsay_plan::internal::Preload;
 use hearsay_subjects::Answer;
 use hearsay_subjects::internal::Request;
 use serde_json::Value;
@@ -116,6 +117,13 @@ impl Store {
         self.last_stamp = (self.now.as_micros() as u64).max(self.last_stamp + 1);
         let cell = Cell { key, element: if request.f == "add" { self.last_stamp } else { 0 } };
         let write = Write { cell, stamp: self.last_stamp, value: request.value.clone() };
+        if self.has(Bug::DropsOldUpdates)
+            && Preload::index_of(request.key.as_bytes()).is_some()
+            && self.promised.contains_key(&cell)
+        {
+            self.note_effect(format!("{node} dropped an update of {}", request.key));
+            return Ok(Response { result: Value::Null, version: Some(write) });
+        }
         self.keep_hint(available[0], cell);
         let mut copies = 0;
         for replica in available {

@@ -11,7 +11,6 @@ mod schedule;
 mod sessions;
 pub(crate) mod steps;
 mod values;
-mod write_service;
 
 #[cfg(not(without_legacy))]
 pub use crate::legacy::marks::*;

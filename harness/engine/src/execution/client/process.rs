@@ -23,7 +23,7 @@ use hearsay_support::internal::SortedMap;
 use hearsay_workloads::{Action, DataKind};
 
 use super::collections::{Collections, Content};
-use super::publish::{Received, decode_read, process_name, publish, read_request};
+use super::publish::{decode_read, process_name, publish, read_request};
 use super::schedule::{Due, Schedule};
 use super::values::{FOREIGN_VALUE, decode_value, encode_value_of};
 use crate::record::ReplyError;
@@ -208,13 +208,8 @@ impl ClientProcess {
             }
             (_, Ok(ClientResponse::OptionSet { .. })) => (EventType::Ok, event.value, None),
             (Function::Read, Ok(answer @ (ClientResponse::Deliveries { .. } | ClientResponse::Options { .. }))) => {
-                let mut corrupt = None;
-                match decode_read(&event.key, event.node.as_deref().unwrap_or_default(), answer, &mut corrupt) {
-                    Ok(Received::Published(numbers, node)) => {
-                        (event.items, event.node) = (Some(Items::Numbers(numbers)), Some(node));
-                        (EventType::Ok, None, corrupt)
-                    }
-                    Ok(Received::Shared(value)) => (EventType::Ok, value, corrupt),
+                match decode_read(&mut event, answer) {
+                    Ok(()) => (EventType::Ok, event.value, event.error.take()),
                     Err(message) => (EventType::Fail, None, Some(message)),
                 }
             }

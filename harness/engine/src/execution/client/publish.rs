@@ -6,6 +6,7 @@
 //! - An option is published as `schema.tN`. Options are durable and survive restarts.
 //! - Shared options are named `schema.sharedN` and are read individually.
 
+use hearsay_checkers::{Event, Items};
 use hearsay_core::{ClientRequest, ClientResponse, Key, KnownMember, LocalEntry, NodeId, Value, WallTime};
 use hearsay_support::internal::OrderBy;
 use hearsay_workloads::{DataKind, NEWS};
@@ -14,16 +15,6 @@ use super::values::{FOREIGN_NUMBER, decode_value, encode_value};
 
 /// The maximum number of deliveries, options or members that a node returns in one response.
 const PAGE_LIMIT: u32 = 100_000;
-
-/// The decoded result of a read.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Received {
-    /// The published numbers that a node has, and the name of the node. For broadcasts, the name
-    /// includes the incarnation.
-    Published(Vec<u64>, String),
-    /// The value of a shared option.
-    Shared(Option<u64>),
-}
 
 /// Returns the request that publishes `value` or assigns it to a shared option.
 pub(super) fn publish(kind: DataKind, key: &str, value: u64) -> ClientRequest {
@@ -50,42 +41,31 @@ pub fn looks_at_node(kind: DataKind) -> Vec<ClientRequest> {
     }
 }
 
-/// Decodes the response to a read of `key`. Sets `corrupt` if it has bytes that no client published.
+/// Puts the response to a read in its event, which gets an error if it has bytes that no client published.
 ///
 /// # Errors
 /// Returns a message if the response is incomplete.
-pub(super) fn decode_read(
-    key: &str,
-    node: &str,
-    response: ClientResponse,
-    corrupt: &mut Option<String>,
-) -> Result<Received, String> {
-    let mut decode = |value: &Value| {
-        decode_value(value).unwrap_or_else(|error| {
-            *corrupt = Some(error);
-            FOREIGN_NUMBER
-        })
-    };
-
+pub(super) fn decode_read(event: &mut Event, response: ClientResponse) -> Result<(), String> {
+    let mut decode =
+        |value: &Value| decode_value(value).map_err(|error| event.error = Some(error)).unwrap_or(FOREIGN_NUMBER);
     match response {
         ClientResponse::Deliveries { deliveries, missed, incarnation, .. } => {
             require_complete(missed)?;
-            let numbers = deliveries.iter().map(|delivered| decode(&delivered.payload)).collect();
-            Ok(Received::Published(numbers, process_name(node, incarnation)))
+            event.items = Some(Items::Numbers(deliveries.iter().map(|delivered| decode(&delivered.payload)).collect()));
+            event.node = event.node.as_ref().map(|node| process_name(node, incarnation));
         }
-        ClientResponse::Options { more: true, .. } => Err("the node has more options than one answer holds".to_owned()),
-        ClientResponse::Options { options, .. } => {
+        ClientResponse::Options { options, more: false } => {
             let mut number = |text: &str| decode(&Value(text.as_bytes().to_vec()));
-            if key != NEWS {
-                let shared = options.iter().find(|row| row.name.strip_prefix("schema.") == Some(key));
-                return Ok(Received::Shared(shared.map(|row| number(&row.option.value))));
-            }
             let tables = options.iter().filter(|row| row.name.starts_with("schema.t"));
-            let numbers = tables.map(|row| number(&row.option.value)).collect();
-            Ok(Received::Published(numbers, node.to_owned()))
+            let shared = options.iter().find(|row| row.name.strip_prefix("schema.") == Some(&event.key));
+            match event.key == NEWS {
+                true => event.items = Some(Items::Numbers(tables.map(|row| number(&row.option.value)).collect())),
+                false => event.value = shared.map(|row| number(&row.option.value)),
+            }
         }
-        _ => Err("the node sent a response of the wrong type".to_owned()),
+        _ => return Err("the node has more options than one answer holds".to_owned()),
     }
+    Ok(())
 }
 
 /// Returns the name that histories use for one process of a node.
@@ -102,42 +82,35 @@ pub(super) fn process_name(node: &str, incarnation: u64) -> String {
 /// # Errors
 /// Returns a message if the response is incomplete or reports a failure.
 pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<LocalEntry>, String> {
-    let mut entries: Vec<LocalEntry> = match response {
+    let entry =
+        |key: &[u8], stamp, value| LocalEntry { key: Key(key.to_vec()), stamp: WallTime(stamp), value: Some(value) };
+    let mut entries = Vec::new();
+    match response {
         ClientResponse::Deliveries { deliveries, missed, .. } => {
             require_complete(missed)?;
-            let entry = |payload: Value| LocalEntry {
-                key: Key([b"broadcast ", payload.0.as_slice()].concat()),
-                stamp: WallTime(0),
-                value: Some(payload),
-            };
-            deliveries.into_iter().map(|delivered| entry(delivered.payload)).collect()
-        }
-        ClientResponse::Options { options, more: false } => options
-            .into_iter()
-            .map(|row| LocalEntry {
-                // Clients name shared options without the prefix.
-                key: Key(row.name.trim_start_matches("schema.").as_bytes().to_vec()),
-                stamp: WallTime(row.option.version << 16 | u64::from(row.option.origin.0)),
-                value: Some(Value(row.option.value.into_bytes())),
-            })
-            .collect(),
-        ClientResponse::Members { members, more: false } => {
-            let entry = |field: &str, subject: NodeId, stamp: u64, value: u64| LocalEntry {
-                key: Key(format!("member {subject} {field}").into_bytes()),
-                stamp: WallTime(stamp),
-                value: Some(encode_value(value)),
-            };
-            let mut entries = Vec::new();
-            for KnownMember { member, down } in members {
-                entries.push(entry("incarnation", member.node, member.incarnation, member.incarnation));
-                entries.push(entry("state", member.node, member.incarnation, member.state as u64));
-                entries.extend(down.map(|by| entry("marked down", member.node, node.0.into(), by.0.into())));
+            for payload in deliveries.into_iter().map(|delivered| delivered.payload) {
+                entries.push(entry(&[b"broadcast ", payload.0.as_slice()].concat(), 0, payload));
             }
-            entries
+        }
+        ClientResponse::Options { options, more: false } => {
+            for row in options {
+                // Clients name shared options without the prefix.
+                let name = row.name.trim_start_matches("schema.").as_bytes();
+                let stamp = row.option.version << 16 | u64::from(row.option.origin.0);
+                entries.push(entry(name, stamp, Value(row.option.value.into_bytes())));
+            }
+        }
+        ClientResponse::Members { members, more: false } => {
+            for KnownMember { member, down } in members {
+                let key = |field| format!("member {} {field}", member.node).into_bytes();
+                entries.push(entry(&key("incarnation"), member.incarnation, encode_value(member.incarnation)));
+                entries.push(entry(&key("state"), member.incarnation, encode_value(member.state as u64)));
+                entries.extend(down.map(|by| entry(&key("marked down"), node.0.into(), encode_value(by.0.into()))));
+            }
         }
         ClientResponse::Failed(error) => return Err(error.message),
         _ => return Err(format!("{node} sent an incomplete response, or a response of the wrong type")),
-    };
+    }
 
     entries.order_by(|a, b| a.key.cmp(&b.key));
     entries.dedup_by(|a, b| a.key == b.key);
@@ -145,10 +118,7 @@ pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<Loc
 }
 
 fn require_complete(missed: u64) -> Result<(), String> {
-    if missed > 0 {
-        return Err(format!("the node has forgotten {missed} of its deliveries: publish less"));
-    }
-    Ok(())
+    if missed > 0 { Err(format!("the node has forgotten {missed} of its deliveries: publish less")) } else { Ok(()) }
 }
 
 #[cfg(test)]
@@ -159,8 +129,11 @@ mod tests {
 
     use super::*;
 
-    fn decode_read(key: &str, node: &str, response: ClientResponse) -> Result<Received, String> {
-        super::decode_read(key, node, response, &mut None)
+    /// Returns the completion of a read at n3.
+    fn read(key: &str, response: ClientResponse) -> Result<Event, String> {
+        let line = serde_json::json!({"index": 0, "time": 0, "type": "ok", "process": 0, "f": "read", "key": key, "value": null, "node": "n3"});
+        let mut event = serde_json::from_value(line).unwrap();
+        decode_read(&mut event, response).map(|()| event)
     }
 
     fn deliveries(numbers: &[&str], missed: u64) -> ClientResponse {
@@ -180,22 +153,21 @@ mod tests {
 
     #[test]
     fn deliveries_belong_to_a_process_and_options_to_a_node() {
-        let received = decode_read(NEWS, "n3", deliveries(&["7", "9", "7"], 0));
-        assert_eq!(received, Ok(Received::Published(vec![7, 9, 7], "n3#2a".to_owned())));
+        let published = |response| read(NEWS, response).map(|event| (event.items.unwrap(), event.node.unwrap()));
+        assert_eq!(published(deliveries(&["7", "9", "7"], 0)), Ok((Items::Numbers(vec![7, 9, 7]), "n3#2a".to_owned())));
         let rows = [("schema.shared1", "5"), ("schema.t7", "7"), ("read_repair", "async")];
-        assert_eq!(decode_read(NEWS, "n3", options(&rows, false)), Ok(Received::Published(vec![7], "n3".to_owned())));
-        assert_eq!(decode_read("shared1", "n3", options(&rows, false)), Ok(Received::Shared(Some(5))));
-        assert_eq!(decode_read("shared2", "n3", options(&rows, false)), Ok(Received::Shared(None)));
+        assert_eq!(published(options(&rows, false)), Ok((Items::Numbers(vec![7]), "n3".to_owned())));
+        assert_eq!(read("shared1", options(&rows, false)).unwrap().value, Some(5));
+        assert_eq!(read("shared2", options(&rows, false)).unwrap().value, None);
     }
 
     #[test]
     fn corrupt_bytes_are_read_as_a_number_that_no_client_published() {
         for (text, number) in [("7", 7), ("7#", FOREIGN_NUMBER)] {
             for response in [deliveries(&[text], 0), options(&[("schema.t7", text)], false)] {
-                let mut corrupt = None;
-                let received = super::decode_read(NEWS, "n3", response, &mut corrupt);
-                assert!(matches!(received, Ok(Received::Published(numbers, _)) if numbers == [number]));
-                assert_eq!(corrupt.is_some(), number == FOREIGN_NUMBER);
+                let event = read(NEWS, response).unwrap();
+                assert_eq!(event.items, Some(Items::Numbers(vec![number])));
+                assert_eq!(event.error.is_some(), number == FOREIGN_NUMBER);
             }
         }
     }
@@ -207,7 +179,7 @@ mod tests {
             (options(&[], true), "more options"),
             (ClientResponse::Replicas(Vec::new()), "wrong type"),
         ] {
-            assert!(decode_read(NEWS, "n3", response).is_err_and(|error| error.contains(expected)), "{expected}");
+            assert!(read(NEWS, response).is_err_and(|error| error.contains(expected)), "{expected}");
         }
         assert!(entries_of_node(NodeId(1), deliveries(&["7"], 1)).is_err());
         assert!(entries_of_node(NodeId(1), options(&[], true)).is_err());

@@ -9,10 +9,10 @@ use hearsay_faults::internal::Fault;
 use hearsay_plan::internal::{Plan, PlannedFault};
 use hearsay_support::internal::NS_PER_MS;
 
-use super::Nemesis;
 use super::ledger::Obstacle;
 use super::waits::Wait;
-use crate::execution::{Deadline, Environment, Pauses, unless_ended};
+use super::{Nemesis, PlannedStep};
+use crate::execution::{Deadline, Environment, Pauses};
 use crate::schedule::FaultStep;
 
 /// The time that a subject's node may need to prepare an empty disk.
@@ -63,11 +63,9 @@ impl Nemesis<'_> {
     /// Returns `false` if the run ended first.
     pub(super) async fn make_backups(&mut self, until_ms: u64) -> HarnessResult<bool> {
         while let Some((time_ms, index)) = self.backups.due.pop_if(|(time_ms, _)| *time_ms <= until_ms) {
-            let due = time_ms * NS_PER_MS + self.delay();
-            if unless_ended(self.environment, self.record_verifications_until(due)).await.is_none() {
+            if !self.pass_time_until(time_ms * NS_PER_MS + self.delay()).await {
                 return Ok(false);
             }
-
             self.back_up(index).await?;
         }
         Ok(true)
@@ -91,20 +89,15 @@ impl Nemesis<'_> {
     /// shows that it has caught up. Returns the reason if a repair does not complete.
     ///
     /// `upcoming` is the rest of the schedule, starting with that injection.
-    pub(super) async fn repair_restored(
-        &mut self,
-        wait: Wait,
-        upcoming: &[(u64, FaultStep, usize)],
-    ) -> Result<(), Obstacle> {
-        let index = upcoming[0].2;
+    pub(super) async fn repair_restored(&mut self, wait: Wait, upcoming: &[PlannedStep]) -> Result<(), Obstacle> {
+        let index = upcoming[0].index;
         if self.backups.restored.as_ref().is_none_or(BTreeSet::is_empty) || self.fault(index).is_background() {
             return Ok(());
         }
 
         // No other fault is active at the start of a fault that removes data. A ring change may overlap
         // others, so its repair precedes the first fault after the restore.
-        let mut later =
-            upcoming.iter().filter(|(_, step, _)| *step == FaultStep::Inject).map(|step| self.fault(step.2));
+        let mut later = upcoming.iter().filter(|it| it.step == FaultStep::Inject).map(|it| self.fault(it.index));
         let next_risk = later.find(|fault| fault.changes_ring() || !fault.empties().is_empty());
         if self.fault(index).empties().is_empty() && !next_risk.is_some_and(|fault| fault.changes_ring()) {
             return Ok(());

@@ -107,18 +107,17 @@ impl Nemesis<'_> {
         // If the servers use only another protocol, a fault on TCP must not pass for a test of them.
         if spared_connections && healed.get("non_tcp_packets").is_none() {
             report.left_out = true;
+            let is_drop = healed.get("connections_dropped").is_some();
             if healed.get("replies") > Some(0) {
                 self.gaps.kinds_with_replies.push(fault.kind());
                 // Connections that are too short for a drop will remain so.
-                self.gaps
-                    .without_replies
-                    .retain(|other| *other != index || healed.get("connections_dropped").is_none());
+                self.gaps.without_replies.retain(|other| *other != index || !is_drop);
             } else {
                 self.gaps.without_replies.insert(index);
             }
-            report.bit_evidence = match healed.get("connections_dropped") {
-                Some(_) => "skipped: no connection was established".to_owned(),
-                None => format!("skipped: too little traffic ({} replies, none affected)", healed.shown("replies")),
+            report.bit_evidence = match is_drop {
+                true => "skipped: no connection was established".to_owned(),
+                false => format!("skipped: too little traffic ({} replies, none affected)", healed.shown("replies")),
             };
         } else if spared_connections || (may_be_idle && !report.bit && healed.met_no_activity()) {
             self.gaps.idle_faults.push(index);
@@ -133,9 +132,7 @@ impl Nemesis<'_> {
         }
 
         let note = |name| format!("weaker evidence: `{name}` affected only probes, because no node sent such traffic");
-        outcome
-            .notes
-            .extend(self.gaps.met_traffic.iter().filter(|(_, has_met)| !**has_met).map(|(name, _)| note(name)));
+        outcome.notes.extend(self.gaps.met_traffic.iter().filter(|it| !it.1).map(|(name, _)| note(name)));
     }
 
     /// Reports the links on which no fault of some kind affected a connection.
@@ -190,10 +187,8 @@ impl Nemesis<'_> {
                 || (obstacle.is_some() && covered.insert(kind(index)))
             {
                 let help = obstacle.map(|obstacle| format!("; {}", obstacle.help())).unwrap_or_default();
-                let message = format!(
-                    "{} ({}) was not tested, because it was {}{help}",
-                    report.id, report.name, report.bit_evidence
-                );
+                let FaultReport { id, name, bit_evidence, .. } = report;
+                let message = format!("{id} ({name}) was not tested, because it was {bit_evidence}{help}");
                 outcome.problem(ProblemKind::FaultDidNotBite, message);
             }
         }

@@ -3,30 +3,35 @@
 use std::pin::pin;
 
 use futures::StreamExt;
-use futures::future::{Either, select};
+use futures::future::{Either, join, select};
 use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, Step};
 
 use super::ring_changes::note_phases;
-use super::{LIMIT_HELP, Nemesis, Verification};
+use super::{LIMIT_HELP, Nemesis, PlannedStep, Verification};
+use crate::execution::{before, unless_ended};
 use crate::schedule::{FaultStep, NodeRoles, left_before};
 
 impl Nemesis<'_> {
+    pub(super) async fn take_step(&mut self, step: FaultStep, index: usize) -> HarnessResult<()> {
+        self.arm_and_take(step, index, &[]).await
+    }
+
     /// Injects or heals a fault while continuing to poll earlier verifications. A verification that
     /// is not polled could hold a connection that the step needs, which would deadlock the run.
-    /// `upcoming` is the rest of the schedule, including this step.
-    pub(super) async fn take_step(
+    /// `rest` is the rest of the schedule, including this step.
+    pub(super) async fn arm_and_take(
         &mut self,
         step: FaultStep,
         index: usize,
-        upcoming: &[(u64, FaultStep, usize)],
+        rest: &[PlannedStep],
     ) -> HarnessResult<()> {
         let (mut earlier, mut ended) = (std::mem::take(&mut self.verifications), Vec::new());
         let done = {
             let mut stepping = pin!(async {
                 let disrupts = step == FaultStep::Inject && self.fault(index).disrupts_connections();
                 let _suspended = if disrupts { Some(self.probe.suspend_requests().await) } else { None };
-                self.arm_next(upcoming).await?;
+                self.arm_next(rest).await?;
                 match step {
                     FaultStep::Inject => self.inject(index).await,
                     FaultStep::Heal => self.heal(index).await,
@@ -49,7 +54,7 @@ impl Nemesis<'_> {
     /// Heals faults in turn. Healing an inactive fault does nothing.
     pub(super) async fn heal_all(&mut self, indexes: impl IntoIterator<Item = usize>) -> HarnessResult<()> {
         for index in indexes {
-            self.take_step(FaultStep::Heal, index, &[]).await?;
+            self.take_step(FaultStep::Heal, index).await?;
         }
         Ok(())
     }
@@ -105,7 +110,7 @@ impl Nemesis<'_> {
         report.from = Some(if fault.acts_during_injection() { began } else { self.environment.now() });
         report.bit_evidence = fault.effect_summary(&evidence, None);
         report.bit = evidence.bit.unwrap_or(false);
-        self.ledger.log_step(&report, "inject", Some(&evidence), None)?;
+        self.ledger.log(&report, "inject", Some(&evidence), None)?;
         self.ledger.injected.insert(index, evidence);
         self.ledger.reports.insert(index, report);
         Ok(())
@@ -160,7 +165,7 @@ impl Nemesis<'_> {
 
         self.update_failover();
         self.record_idleness(index, &injected, &evidence, &mut report);
-        self.ledger.log_step(&report, "heal", Some(&evidence), None)?;
+        self.ledger.log(&report, "heal", Some(&evidence), None)?;
 
         if evidence.healed == Some(true) {
             let restarted_from = self.ledger.incarnations_before.remove(&index).unwrap_or_default();
@@ -183,12 +188,11 @@ impl Nemesis<'_> {
         Ok(())
     }
 
-    /// Waits until `due` and records the verifications that complete in the meantime.
-    pub(super) async fn record_verifications_until(&mut self, due: u64) {
-        let due = self.environment.sleep_until(due);
-        if let Either::Right(((), due)) = select(due, pin!(self.record_all_verifications())).await {
-            due.await;
-        }
+    /// Waits until `due`, and records the verifications that complete meanwhile. Returns `false` if the run ends first.
+    pub(super) async fn pass_time_until(&mut self, due: u64) -> bool {
+        let environment = self.environment;
+        let verifications = join(self.record_all_verifications(), std::future::pending::<()>());
+        unless_ended(environment, before(verifications, environment.sleep_until(due))).await.is_some()
     }
 
     /// Waits for the verifications in progress, and records each.
@@ -212,7 +216,7 @@ impl Nemesis<'_> {
         if let Some(late) = &late {
             (report.bit, report.bit_evidence) = (true, self.fault(index).effect_summary(late, None));
         }
-        if let Err(error) = self.ledger.log_step(&report, step, late.as_ref(), Some(&text)) {
+        if let Err(error) = self.ledger.log(&report, step, late.as_ref(), Some(&text)) {
             // The report keeps the result. An unwritable store ends the run when the history fails.
             report.heal_evidence = format!("{} ({error})", report.heal_evidence);
         }

@@ -102,20 +102,21 @@ impl<'a> Ledger<'a> {
 
     pub(super) fn skip(&mut self, index: usize, reason: String, evidence: Option<&Evidence>) -> HarnessResult<()> {
         let report = FaultReport { left_out: true, bit_evidence: reason, ..self.new_report(index) };
-        self.log_step(&report, "left-out", evidence, evidence.is_none().then_some(&report.bit_evidence))?;
+        self.log(&report, "left-out", evidence, evidence.is_none().then_some(&report.bit_evidence))?;
         self.reports.insert(index, report);
         Ok(())
     }
 
-    pub(super) fn log_step(
+    /// Appends a line about a fault to `faults.jsonl`.
+    pub(super) fn log(
         &self,
-        report: &FaultReport,
+        of: &FaultReport,
         step: &str,
-        evidence: Option<&Evidence>,
+        data: Option<&Evidence>,
         text: Option<&str>,
     ) -> HarnessResult<()> {
         let line =
-            FaultLine { time: self.environment.now(), fault: &report.id, name: &report.name, step, evidence, text };
+            FaultLine { time: self.environment.now(), fault: &of.id, name: &of.name, step, evidence: data, text };
         self.environment.keep_fault_line(&line)
     }
 }

@@ -42,6 +42,7 @@ use hearsay_support::internal::NS_PER_MS;
 
 use super::{ClusterProbe, Context, Environment, Preloader, Proof, unless_ended};
 use crate::record::RunOutcome;
+use crate::schedule::FaultStep;
 use ledger::Ledger;
 use triggers::Triggers;
 use waits::{LIMIT_HELP, Waits};
@@ -50,6 +51,14 @@ use write_waits::WriteWaits;
 const ABANDONED: &str =
     "the run ended early, because the next change of the members could have destroyed the last copy of data";
 const INCOMPLETE: &str = "the run has no final reads, because the scenario did not reach a change of the members";
+
+/// The injection or the heal of the fault at `index`.
+#[derive(Clone, Copy)]
+struct PlannedStep {
+    at_ms: u64,
+    step: FaultStep,
+    index: usize,
+}
 
 /// The result of verifying the recovery from the fault at `index`.
 struct Verification {
@@ -163,6 +172,10 @@ impl<'a> Nemesis<'a> {
 
     fn now(&self) -> u64 {
         self.environment.now()
+    }
+
+    async fn has_ended(&self) -> bool {
+        unless_ended(self.environment, std::future::ready(())).await.is_none()
     }
 
     /// Heals the active faults, and waits for all verifications unless the run has `ended`.

@@ -31,10 +31,10 @@ impl Nemesis<'_> {
                 }
 
                 let planned_report = self.ledger.reports[&index].clone();
-                self.take_step(FaultStep::Inject, index, &[]).await?;
+                self.take_step(FaultStep::Inject, index).await?;
                 let end = self.now() + self.plan.faults[index].duration_ms * NS_PER_MS;
                 let has_run_ended = self.wait_for(wait, self.environment.sleep_until(end)).await.is_none();
-                self.take_step(FaultStep::Heal, index, &[]).await?;
+                self.take_step(FaultStep::Heal, index).await?;
 
                 let report = self.ledger.reports.get_mut(&index).expect("a repeated fault has a report");
                 if report.left_out {
@@ -54,13 +54,10 @@ impl Nemesis<'_> {
 
     /// Returns whether the callers of a fault are nodes, and no fault of its kind has affected its links.
     fn needs_repetition(&self, index: usize) -> bool {
-        let report = &self.ledger.reports[&index];
         let is_tested =
             self.ledger.reports.iter().any(|(other, it)| it.bit && are_alike(self.fault(*other), self.fault(index)));
         let mut links = self.fault(index).pairs().into_iter().flat_map(|links| links.pairs);
-        report.left_out
-            && !is_tested
-            && !self.triggers.has(index)
-            && links.all(|(_, caller)| *caller != Endpoint::Clients)
+        let is_open = self.ledger.reports[&index].left_out && !is_tested && !self.triggers.has(index);
+        is_open && links.all(|(_, caller)| *caller != Endpoint::Clients)
     }
 }

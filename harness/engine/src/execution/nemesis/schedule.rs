@@ -8,14 +8,19 @@ use rand::Rng;
 
 use super::ledger::Obstacle;
 use super::waits::TOLERANCE_MAX;
-use super::{Nemesis, ScheduleEnd};
+use super::{Nemesis, PlannedStep, ScheduleEnd};
 use crate::execution::{Pace, unless_ended};
 use crate::schedule::{FaultStep, timeline};
 
 impl Nemesis<'_> {
     /// Takes all steps in order.
     pub(super) async fn follow_schedule(&mut self) -> HarnessResult<ScheduleEnd> {
-        let (environment, steps) = (self.environment, timeline(&self.plan.faults));
+        let environment = self.environment;
+        let steps = Vec::from_iter(timeline(&self.plan.faults).into_iter().map(|(at_ms, step, index)| PlannedStep {
+            at_ms,
+            step,
+            index,
+        }));
         if let Some(first_write_ms) = self.first_write_ms()
             && (!self.make_backups(first_write_ms).await?
                 || unless_ended(environment, self.await_first_write(first_write_ms)).await.is_none())
@@ -23,7 +28,7 @@ impl Nemesis<'_> {
             return Ok(ScheduleEnd::Interrupted);
         }
 
-        for (position, &(at_ms, step, index)) in steps.iter().enumerate() {
+        for (position, &PlannedStep { at_ms, step, index }) in steps.iter().enumerate() {
             let upcoming = &steps[position..];
             if !self.make_backups(at_ms).await? {
                 return Ok(ScheduleEnd::Interrupted);
@@ -36,10 +41,10 @@ impl Nemesis<'_> {
                 continue;
             }
 
-            if unless_ended(environment, self.record_verifications_until(self.due(upcoming[0]))).await.is_none() {
+            if !self.pass_time_until(self.due(upcoming[0])).await {
                 return Ok(ScheduleEnd::Interrupted);
             }
-            let gap_ms = steps[..position].last().map_or(0, |(previous_ms, ..)| at_ms - previous_ms);
+            let gap_ms = steps[..position].last().map_or(0, |previous| at_ms - previous.at_ms);
             match step {
                 FaultStep::Inject => self.await_writes(index, gap_ms).await,
                 FaultStep::Heal => self.hold_partition(index).await,
@@ -49,7 +54,7 @@ impl Nemesis<'_> {
                 self.await_transfers(index).await;
                 self.await_second_copies(index, gap_ms).await;
             }
-            if unless_ended(environment, std::future::ready(())).await.is_none() {
+            if self.has_ended().await {
                 return Ok(ScheduleEnd::Interrupted);
             }
             if let Err(obstacle) = safety {
@@ -67,7 +72,7 @@ impl Nemesis<'_> {
                 break;
             }
             // A trigger aims at the recovery, and a paced plan has its own waits.
-            let next_ms = upcoming.get(1).map_or(self.plan.phases.load_ms(), |(next_ms, ..)| *next_ms);
+            let next_ms = upcoming.get(1).map_or(self.plan.phases.load_ms(), |next| next.at_ms);
             let gap_ms = next_ms.saturating_sub(at_ms);
             let aims_at_transfer = upcoming.len() > 1 && self.aims_at_transfer(gap_ms);
             let is_aimed = if step == FaultStep::Heal { aims_at_transfer } else { self.triggers.has(index) };
@@ -82,13 +87,14 @@ impl Nemesis<'_> {
 
     /// Takes the first of the `upcoming` steps, and delays the others if it was slow. Returns `false` if
     /// the cluster then makes no progress.
-    async fn take_planned_step(&mut self, upcoming: &[(u64, FaultStep, usize)]) -> HarnessResult<bool> {
-        let (environment, (_, step, index)) = (self.environment, upcoming[0]);
+    async fn take_planned_step(&mut self, upcoming: &[PlannedStep]) -> HarnessResult<bool> {
+        let environment = self.environment;
+        let PlannedStep { step, index, .. } = upcoming[0];
         // The workload must continue while the heal waits for the names.
         if let (FaultStep::Heal, &Fault::AddressChange { dns_delay_ms, .. }) = (step, self.fault(index)) {
             self.extend_to(self.waits.extension + dns_delay_ms * NS_PER_MS);
         }
-        self.take_step(step, index, upcoming).await?;
+        self.arm_and_take(step, index, upcoming).await?;
         if step == FaultStep::Inject {
             self.disarm();
         }
@@ -99,7 +105,7 @@ impl Nemesis<'_> {
         let mut took = self.now().saturating_sub(self.due(upcoming[0]));
         if step == FaultStep::Inject && self.fault(index).is_procedure() {
             // A procedure is over once it is injected. It is late only by what exceeds its reserved time.
-            self.take_step(FaultStep::Heal, index, &[]).await?;
+            self.take_step(FaultStep::Heal, index).await?;
             took = took.saturating_sub(self.plan.faults[index].duration_ms * NS_PER_MS);
         }
         let has_used_up_fault = step == FaultStep::Inject && took > self.plan.faults[index].duration_ms * NS_PER_MS;
@@ -118,8 +124,12 @@ impl Nemesis<'_> {
         self.waits.extension + self.waits.trigger_delay
     }
 
-    fn due(&self, (at_ms, step, index): (u64, FaultStep, usize)) -> u64 {
-        at_ms * NS_PER_MS + self.offset_ns(step, index) + self.delay()
+    fn due(&self, PlannedStep { at_ms, step, index }: PlannedStep) -> u64 {
+        // Operations start on whole milliseconds, so without an offset faults would always interrupt them at the same
+        // points. It depends only on the fault's id, so that it stays the same when another fault is removed.
+        let id = self.plan.faults[index].id.bytes().fold(0_u64, |id, byte| id << 8 ^ id >> 56 ^ u64::from(byte));
+        let offset = stream(self.plan.seed, "fault-moment", id).next_u64() % NS_PER_MS;
+        at_ms * NS_PER_MS + if step == FaultStep::Inject { offset } else { 0 } + self.delay()
     }
 
     /// Returns the time by which every fault must end, in nanoseconds.
@@ -137,22 +147,8 @@ impl Nemesis<'_> {
         self.delay() > extension && end > self.faults_end() && !self.fault(index).changes_ring()
     }
 
-    fn skip_all(&mut self, steps: &[(u64, FaultStep, usize)], obstacle: &Obstacle) -> HarnessResult<()> {
-        let mut injections = steps.iter().filter(|(_, step, _)| *step == FaultStep::Inject);
-        injections.try_for_each(|(.., index)| self.ledger.skip_for(*index, obstacle.clone()))
-    }
-
-    /// Returns a step's random offset within its millisecond, in nanoseconds.
-    ///
-    /// Operations start on whole milliseconds, so without an offset faults would always interrupt
-    /// them at the same points. The offset is derived from the fault's id, so that it stays the
-    /// same when another fault is removed from the plan.
-    fn offset_ns(&self, step: FaultStep, index: usize) -> u64 {
-        let name =
-            self.plan.faults[index].id.bytes().fold(0_u64, |name, byte| name << 8 ^ name >> 56 ^ u64::from(byte));
-        match step {
-            FaultStep::Inject => stream(self.plan.seed, "fault-moment", name).next_u64() % NS_PER_MS,
-            FaultStep::Heal => 0,
-        }
+    fn skip_all(&mut self, steps: &[PlannedStep], obstacle: &Obstacle) -> HarnessResult<()> {
+        let mut injections = steps.iter().filter(|it| it.step == FaultStep::Inject);
+        injections.try_for_each(|it| self.ledger.skip_for(it.index, obstacle.clone()))
     }
 }

@@ -18,9 +18,10 @@ use hearsay_faults::{Event, HarnessResult, PartitionShape, Step, Trigger};
 use hearsay_plan::internal::{Fault, Plan};
 use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
 
-use super::Nemesis;
 use super::ledger::Obstacle;
-use crate::execution::{before, unless_ended};
+use super::waits::TICK;
+use super::{Nemesis, PlannedStep};
+use crate::execution::{Deadline, Pauses, before, unless_ended};
 use crate::record::{ProblemKind, RunOutcome};
 use crate::schedule::FaultStep;
 
@@ -60,14 +61,10 @@ impl Triggers {
 
 impl Nemesis<'_> {
     /// Arms the trigger of the next injection, if it is due at the same time as the first of `steps`.
-    pub(super) async fn arm_next(&mut self, steps: &[(u64, FaultStep, usize)]) -> HarnessResult<()> {
-        let mut simultaneous = steps.iter().take_while(|(at_ms, ..)| *at_ms == steps[0].0);
-        let Some(&(at_ms, _, index)) = simultaneous.find(|(_, step, _)| *step == FaultStep::Inject) else {
-            return Ok(());
-        };
-        if !self.triggers.has(index) || self.triggers.armed.is_some() {
-            return Ok(());
-        }
+    pub(super) async fn arm_next(&mut self, steps: &[PlannedStep]) -> HarnessResult<()> {
+        let next = steps.iter().take_while(|it| it.at_ms == steps[0].at_ms).find(|it| it.step == FaultStep::Inject);
+        let next = next.filter(|next| self.triggers.has(next.index) && !self.triggers.is_armed());
+        let Some(&PlannedStep { at_ms, index, .. }) = next else { return Ok(()) };
 
         let primitives = self.environment.primitives();
         let mut leader = None;
@@ -99,7 +96,7 @@ impl Nemesis<'_> {
         let (primitives, planned) = (self.environment.primitives(), &self.plan.faults[index]);
         let trigger = self.triggers.planned[&index].clone();
         let report = self.ledger.new_report(index);
-        self.ledger.log_step(&report, "armed", None, Some(&trigger.event.to_string()))?;
+        self.ledger.log(&report, "armed", None, Some(&trigger.event.to_string()))?;
 
         let began = primitives.now();
         let latest = self.faults_end().saturating_sub(planned.duration_ms * NS_PER_MS);
@@ -133,7 +130,7 @@ impl Nemesis<'_> {
         }
 
         let description = format!("triggered on {node} {event}");
-        self.ledger.log_step(&report, "triggered", None, Some(&description))?;
+        self.ledger.log(&report, "triggered", None, Some(&description))?;
         self.triggers.fired.insert(index, description);
         Ok(true)
     }
@@ -145,17 +142,14 @@ impl Nemesis<'_> {
             return primitives.firing().await;
         }
 
-        let (mut previous, mut changes) = (self.triggers.leader, 0);
-        loop {
-            if let Some(leader) = primitives.leader().await.filter(|leader| Some(*leader) != previous) {
-                previous = Some(leader);
-                changes += u32::from(trigger.nodes.contains(&leader));
-                if changes == trigger.occurrence {
-                    return (leader, Event::LeaderChange);
-                }
-            }
-            primitives.sleep(POLL_INTERVAL).await;
-        }
+        let mut previous = self.triggers.leader;
+        let mut changes = 0;
+        let round = async |_| {
+            let leader = primitives.leader().await.filter(|leader| previous.replace(*leader) != Some(*leader))?;
+            changes += u32::from(trigger.nodes.contains(&leader));
+            (changes == trigger.occurrence).then_some((leader, Event::LeaderChange))
+        };
+        Deadline::after(self.environment, trigger.within_ms * NS_PER_MS).poll(Pauses::Every(POLL_INTERVAL), round).await
     }
 
     /// Swaps two nodes in a fault. If it begins a chain of overlapping or adjacent faults that
@@ -204,7 +198,9 @@ impl Nemesis<'_> {
         let deadline = self.faults_end().min(primitives.now() + wait.within_ms * NS_PER_MS);
         let before = primitives.acknowledged_writes();
         while primitives.acknowledged_writes() < before + PROGRESS_WRITES && primitives.now() < deadline {
-            self.record_verifications_until(primitives.now() + POLL_INTERVAL.as_nanos() as u64).await;
+            if !self.pass_time_until(primitives.now() + TICK).await {
+                break;
+            }
         }
         !self.ledger.injected.is_empty() || before == 0 || primitives.acknowledged_writes() > before
     }

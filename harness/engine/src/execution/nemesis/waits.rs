@@ -23,11 +23,11 @@ use hearsay_faults::{ActiveFaults, HarnessResult, Requirements};
 use hearsay_plan::internal::{Plan, separates_nodes};
 use hearsay_support::internal::{NS_PER_MS, SortedMap};
 
-use super::Nemesis;
 use super::ledger::Obstacle;
-use crate::execution::{Deadline, before, unless_ended};
+use super::{Nemesis, PlannedStep};
+use crate::execution::{Deadline, before};
 use crate::record::{ProblemKind, RunOutcome};
-use crate::schedule::{FaultStep, list, recovery_limit};
+use crate::schedule::{list, recovery_limit};
 
 /// The longest wait or step that may leave the later steps at their planned times.
 pub(super) const TOLERANCE_MAX: u64 = 500 * NS_PER_MS;
@@ -178,11 +178,8 @@ impl Nemesis<'_> {
 
     /// Waits until the injection at the start of `upcoming` cannot destroy the last copy of any data.
     /// The wait comes before the first of several overlapping faults, which could prevent the repair.
-    pub(super) async fn await_copies(
-        &mut self,
-        upcoming: &[(u64, FaultStep, usize)],
-    ) -> HarnessResult<Result<(), Obstacle>> {
-        let index = upcoming[0].2;
+    pub(super) async fn await_copies(&mut self, upcoming: &[PlannedStep]) -> HarnessResult<Result<(), Obstacle>> {
+        let index = upcoming[0].index;
         let fault = self.fault(index).clone();
         let wait = self.begin_wait(self.plan.faults[index].duration_ms * NS_PER_MS / 2);
         let is_destructive = self.destroys_data(&fault);
@@ -264,12 +261,12 @@ impl Nemesis<'_> {
 
     /// Lets a moment pass, and extends the run once the wait is long. Returns `false` if the run has ended.
     async fn tick(&mut self, wait: Wait) -> bool {
-        let ticked = unless_ended(self.environment, self.record_verifications_until(self.now() + TICK)).await;
+        let continues = self.pass_time_until(self.now() + TICK).await;
         let waited = self.now().saturating_sub(wait.began);
         if waited > wait.tolerance {
             self.extend_to(wait.extension + waited);
         }
-        ticked.is_some()
+        continues
     }
 
     /// Delays the rest of the schedule, and extends the run if its clients can follow.

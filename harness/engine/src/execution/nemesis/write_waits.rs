@@ -9,7 +9,7 @@ use hearsay_workloads::internal::WorkloadSpec;
 
 use super::waits::{DELIBERATE_GAP_MS, TICK, TOLERANCE_MAX};
 use super::{LIMIT_HELP, Nemesis};
-use crate::execution::unless_ended;
+
 use crate::record::{ProblemKind, RunOutcome};
 use crate::schedule::list;
 
@@ -40,7 +40,7 @@ enum Refusal {
 impl Nemesis<'_> {
     /// Waits until the cluster has acknowledged a write, if the warm-up has time for that.
     pub(super) async fn await_first_write(&mut self, first_write_ms: u64) {
-        self.record_verifications_until(first_write_ms * NS_PER_MS).await;
+        self.pass_time_until(first_write_ms * NS_PER_MS).await;
         let primitives = self.environment.primitives();
         let wait = self.begin_wait(TOLERANCE_MAX);
         let is_served = |_: &Self| primitives.acknowledged_writes() > 0;
@@ -95,7 +95,7 @@ impl Nemesis<'_> {
         if self.plan.abilities().reports_status || self.plan.is_paced() || self.plan.phases.healed_ms == 0 {
             return;
         }
-        unless_ended(self.environment, self.record_verifications_until(self.faults_end())).await;
+        self.pass_time_until(self.faults_end()).await;
         if self.must_await_writes() {
             let wait = self.begin_wait(self.plan.phases.healed_ms * NS_PER_MS / 2);
             let began = self.now();

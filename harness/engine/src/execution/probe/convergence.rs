@@ -57,22 +57,19 @@ pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) 
     for (key, copies) in by_key {
         let name = key.0.escape_ascii();
         let (first_node, first) = copies[0];
-        let all_deleted = copies.iter().all(|(_, entry)| entry.value.is_none());
-        if tombstones_collected && all_deleted {
+        let other = copies.iter().find(|(_, entry)| (entry.stamp, &entry.value) != (first.stamp, &first.value));
+        let is_collected = tombstones_collected && copies.iter().all(|(_, entry)| entry.value.is_none());
+        if is_collected || (other.is_none() && copies.len() == replication) {
             continue;
         }
 
-        if let Some((node, other)) =
-            copies.iter().find(|(_, entry)| (entry.stamp, &entry.value) != (first.stamp, &first.value))
-        {
-            differing.push(format!(
-                "{name}: {first_node} holds {}, {node} holds {}",
-                format_entry(first),
-                format_entry(other)
-            ));
-        } else if copies.len() != replication {
+        let first_text = format_entry(first);
+
+        if let Some((node, other)) = other {
+            differing.push(format!("{name}: {first_node} holds {first_text}, {node} holds {}", format_entry(other)));
+        } else {
             let nodes = format!("{} ({})", counted(copies.len() as u64, "node"), list(copies.iter().map(|it| &it.0)));
-            differing.push(format!("{name}: {} is stored on {nodes}, expected {replication}", format_entry(first)));
+            differing.push(format!("{name}: {first_text} is stored on {nodes}, expected {replication}"));
         }
     }
     differing

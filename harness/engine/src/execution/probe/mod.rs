@@ -78,6 +78,8 @@ pub struct ClusterProbe<'a> {
     clock: Option<&'a dyn Clock>,
 }
 
+/// Some entries in ascending order, and whether more follow.
+type Page = (Vec<LocalEntry>, bool);
 /// The time at which a request was sent, and its result.
 type TimedResult = (u64, Result<(), String>);
 
@@ -172,9 +174,9 @@ impl<'a> ClusterProbe<'a> {
     }
 
     /// Runs `ask` for all `nodes` concurrently.
-    async fn query_each<T, F: Future<Output = T>>(
+    async fn query_each<T>(
         nodes: impl IntoIterator<Item = NodeId>,
-        ask: impl Fn(NodeId) -> F,
+        ask: impl AsyncFn(NodeId) -> T,
     ) -> BTreeMap<NodeId, T> {
         join_all(nodes.into_iter().map(|node| ask(node).map(move |answer| (node, answer)))).await.into_iter().collect()
     }
@@ -242,12 +244,8 @@ impl<'a> ClusterProbe<'a> {
         }
     }
 
-    /// Reads the next page of a node's local entries, and checks that the keys ascend. Also returns whether more follow.
-    pub(crate) async fn scan_page(
-        &self,
-        node: NodeId,
-        after: Option<Key>,
-    ) -> Result<(Vec<LocalEntry>, bool), ScanError> {
+    /// Reads the next page of a node's local entries, and checks that the keys ascend.
+    pub(crate) async fn scan_page(&self, node: NodeId, after: Option<Key>) -> Result<Page, ScanError> {
         let request = ClientRequest::LocalScan { after: after.clone(), limit: SCAN_PAGE };
         let (entries, more) = match self.primitives.ask(node, request).await.map_err(ScanError::Request)? {
             ClientResponse::Entries { entries, more } => (entries, more),

@@ -204,9 +204,8 @@ impl Findings {
             if position < SHOWN_MAX {
                 let more = if *count > 1 { format!(", the first of {count}") } else { String::new() };
                 let place = format!("{} (logs/{node}.log:{}{more})", describe_time(first.time), first.number);
-                verdict
-                    .explanation
-                    .push(format!("{node} logged a line that matches `{pattern}` {place}: {}", first.text));
+                let text = &first.text;
+                verdict.explanation.push(format!("{node} logged a line that matches `{pattern}` {place}: {text}"));
             }
 
             verdict.found(&kind_of(&pattern), *count);

@@ -10,7 +10,6 @@ pub(crate) mod preload;
 pub(crate) mod programs;
 pub(crate) mod repairs;
 
-mod restarts;
 pub(crate) mod steps;
 
 use hearsay_checkers::internal::{Needs, OrderOfWrites, Properties, Timing};
@@ -51,7 +50,7 @@ const RUN_MODELS: [RunModel; 9] = [
     },
     RunModel { name: ASSERTIONS, properties: OF_RECORDS, check: |run| Some(run.facts.assertions.verdict()) },
     RunModel { name: STEPS, properties: OF_RECORDS, check: |run| Some(steps::check(&steps::due_steps(run))) },
-    RunModel { name: RESTARTS, properties: OF_EVENTS, check: |run| Some(restarts::check(run)) },
+    RunModel { name: RESTARTS, properties: OF_EVENTS, check: |run| Some(programs::check_restarts(run)) },
     RunModel { name: FORBIDDEN_LOGS, properties: forbidden_logs::PROPERTIES, check: forbidden_logs::check },
     RunModel { name: LIMITS, properties: Properties { timing: Timing::Count, ..OF_RECORDS }, check: limits::check },
 ];

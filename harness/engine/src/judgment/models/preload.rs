@@ -66,17 +66,14 @@ pub(crate) fn check(facts: Option<&PreloadFacts>) -> Verdict {
         " It did not require {}, which a correct system could have lost with a disk or through a wrong clock.",
         counted(optional, "acknowledged change")
     );
-    let exemption = if optional > 0 { &exemption } else { "" };
+    let scope = format!("{scope}.{}{silent}", if optional > 0 { &exemption } else { "" });
     if verdict.violations > 0 {
         verdict.liveness = !check.is_permanent && !check.findings.contains_key(&Defect::Unwritten);
-        verdict.because(Judgement::Violated, format!("The check covered {scope}.{exemption}{silent}"))
+        verdict.because(Judgement::Violated, format!("The check covered {scope}"))
     } else if check.is_incomplete {
         verdict.unknown(Reason::NotObserved, format!("The check of the preloaded keys is incomplete.{silent}"))
     } else {
-        verdict.because(
-            Judgement::Holds,
-            format!("No key is lost, stale or resurrected among {scope}.{exemption}{silent}"),
-        )
+        verdict.because(Judgement::Holds, format!("No key is lost, stale or resurrected among {scope}"))
     }
 }
 

@@ -1,14 +1,14 @@
-//! Checks the exits of the drivers and the checks of the `command` workload. A program reports a violation only with a
-//! failed test or with one of the campaign's exit codes.
+//! Checks the exits of the nodes, and of the drivers and the checks of the `command` workload. A program reports a
+//! violation only with a failed test or with one of the campaign's exit codes.
 
 use hearsay_checkers::{Judgement, Reason, Verdict};
 use hearsay_support::counted;
 use hearsay_support::internal::OrderBy;
-use hearsay_workloads::{COMMAND, CommandSpec};
+use hearsay_workloads::{COMMAND, CommandSpec, RESTARTS};
 
 use super::forbidden_logs::MATCH_TIMES;
 use crate::judgment::Run;
-use crate::record::{Ending, ProgramExit, seconds};
+use crate::record::{Ending, ProblemKind, ProgramExit, seconds};
 
 /// A failure that a program reported.
 pub(crate) struct Failure {
@@ -92,4 +92,15 @@ fn summary(programs: &[ProgramExit]) -> String {
     let skipped: u64 = results.map(|tests| tests.skipped).sum();
     let tests = (passed > 0).then(|| format!("Tests: {passed} passed, {skipped} skipped."));
     sentences.chain(repeats).chain(tests).collect::<Vec<_>>().join(" ")
+}
+
+pub(super) fn check_restarts(run: &Run<'_>) -> Verdict {
+    let exits = run.record.outcome.problems.iter().filter(|problem| problem.kind == ProblemKind::NodeDied);
+    let mut verdict = Verdict { violations: exits.clone().count() as u64, ..Verdict::new(RESTARTS) };
+    verdict.count("ended_by_itself", verdict.violations);
+    if verdict.violations == 0 {
+        return verdict.because(Judgement::Holds, "No node exited unexpectedly.");
+    }
+    verdict.found("ended-by-itself", verdict.violations);
+    exits.fold(verdict, |verdict, exit| verdict.because(Judgement::Violated, &exit.message))
 }

@@ -1,6 +1,12 @@
 //! The rules that require evidence for a pass, and the exemption for a scenario that has too little.
 
-use hearsay_checkers::{Case, Function, Judgement, Opportunity, Reason, Verdict, judge_with_semantics, opportunities};
+use std::cell::LazyCell;
+
+use hearsay_checkers::internal::{Needs, OrderOfWrites};
+use hearsay_checkers::{
+    Case, CheckOptions, Function, Judgement, Opportunity, Reason, Verdict, depends_on_sessions, judge,
+    judge_with_semantics, opportunities,
+};
 use hearsay_plan::internal::PRELOAD;
 use hearsay_plan::internal::steps::STEPS;
 use hearsay_plan::subject::WriteOrder;
@@ -11,8 +17,8 @@ use super::cleared;
 use crate::exit::Outcome;
 use crate::judgment::models::repairs::{has_partitioned_add, witnesses};
 use crate::judgment::models::steps::{due_steps, has_had_effect};
-use crate::judgment::models::{is_vacuous, lacks_opportunity, uses_write_order};
-use crate::judgment::{Findings, Run, has_fallen_back};
+use crate::judgment::models::{is_vacuous, lacks_opportunity, properties, uses_write_order};
+use crate::judgment::{Findings, Run, add_note, has_fallen_back};
 use crate::report::JudgedVerdict;
 use crate::schedule::spread;
 
@@ -25,7 +31,6 @@ const ONLY_AFTER_READS: &str = "The replicas showed the adds that they had misse
     keys, so the run did not show any anti-entropy. If the system needs longer, raise `phases.converge_within`. If it \
     relies on read repair alone, set `cold_keys: 0` in the workload.";
 
-/// Refuses the pass of a collection if the run was planned to show a repair after a partition, and shows none.
 pub(super) fn no_repair(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let lacks_repair = verdict.judgement == Judgement::Holds && verdict.evidence.get("keys_repaired") == Some(&0.0);
     let plan =
@@ -36,7 +41,6 @@ pub(super) fn no_repair(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     (has_cold_keys && has_partitioned_add(plan, run.case)).then(|| verdict.clone().unknown(Reason::TooLittle, reason()))
 }
 
-/// Refuses the pass of a model that could not have failed.
 pub(super) fn no_opportunity(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let is_open = verdict.judgement == Judgement::Holds || is_vacuous(verdict);
     let plan = run.plan.filter(|plan| is_open && plan.pass_criteria().opportunities && lacks_opportunity(verdict))?;
@@ -52,7 +56,6 @@ pub(super) fn no_opportunity(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict
     Some(revised.unknown(verdict.reason().unwrap_or(Reason::TooLittle), sentence))
 }
 
-/// Refuses a pass that needs the versions of the writes.
 pub(super) fn missing_versions(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let plan = run.plan_with_clients().filter(|plan| uses_write_order(plan, &verdict.checker))?;
     let lacks_versions = plan.subject.as_ref()?.write_order() == WriteOrder::Version && run.records.versions.is_empty();
@@ -112,4 +115,41 @@ pub(super) fn unavailable_faults(run: &Run<'_>, _: &Findings) -> Vec<String> {
     let kinds =
         run.record.unavailable.kinds.iter().filter(|_| run.plan.is_some_and(|plan| plan.pass_criteria().every_fault));
     kinds.map(|fault| fault.explanation.clone()).collect()
+}
+
+/// Returns whether a model depends on the sessions of a run or on its order of writes.
+pub fn needs_run_evidence(model: &str) -> bool {
+    depends_on_sessions(model) || properties(model).write_order == OrderOfWrites::OfSystem
+}
+
+/// A history does not show the sessions or the order of writes. If it is linearizable, one order suits every session.
+pub(super) fn missing_plan(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
+    if run.plan.is_none() && !run.case.phases.is_empty() {
+        let is_own = |it: &&mut JudgedVerdict| {
+            !run.record.given.contains(&it.verdict) && properties(&it.verdict.checker).needs != Needs::Records
+        };
+        let help = "They give the sessions and the order of writes, so check the run with its plan.yaml.";
+        let lack = "The check lacks the run's plan and records.";
+        qualify_passes(run.case, &run.options("linearizable"), lack, help, verdicts.iter_mut().filter(is_own));
+    }
+}
+
+/// Names the `lack` of evidence in each pass, and withdraws the passes that depend on it.
+pub(crate) fn qualify_passes<'a>(
+    case: &Case,
+    options: &CheckOptions,
+    lack: &str,
+    help: &str,
+    verdicts: impl Iterator<Item = &'a mut JudgedVerdict>,
+) {
+    let is_linearizable =
+        LazyCell::new(|| judge(case, &["linearizable"], options).is_ok_and(|it| it[0].judgement == Judgement::Holds));
+    for JudgedVerdict { verdict, .. } in verdicts.filter(|judged| judged.verdict.judgement == Judgement::Holds) {
+        if needs_run_evidence(&verdict.checker) && !*is_linearizable {
+            let reason = format!("The history alone shows no violation. {lack} {help}");
+            *verdict = cleared(verdict).unknown(Reason::NotObserved, reason);
+        } else {
+            add_note(verdict, lack);
+        }
+    }
 }

@@ -50,10 +50,8 @@ pub(super) enum Failure {
 
 impl Failure {
     /// Classifies a verdict. Returns `None` if it is no failure.
-    pub(super) fn of_verdict(
-        run: &Run<'_>,
-        JudgedVerdict { expectation, verdict, .. }: &JudgedVerdict,
-    ) -> Option<Failure> {
+    pub(super) fn of_verdict(run: &Run<'_>, judged: &JudgedVerdict) -> Option<Failure> {
+        let JudgedVerdict { expectation, verdict, .. } = judged;
         if verdict.judgement != Judgement::Violated {
             return (*expectation == Expectation::Violated && verdict.judgement == Judgement::Holds)
                 .then_some(Failure::ViolationNotFound);

@@ -77,7 +77,6 @@ fn rests_on_reads(run: &Run<'_>, model: &str) -> bool {
     is_decided_at_end(model) && has_clients && !run.case.phases.is_empty() && run.case.final_state.is_none()
 }
 
-/// Withdraws the report of missing data if no final read succeeded.
 pub(super) fn no_final_reads(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let lacks_data = verdict.judgement == Judgement::Violated && only_lacks_data(None, verdict);
     let reason = (lacks_data && rests_on_reads(run, &verdict.checker)).then(|| lack_of_reads(run, false))??;
@@ -87,7 +86,6 @@ pub(super) fn no_final_reads(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict
     Some(withdrawn)
 }
 
-/// Refuses a pass if the final reads did not cover every key.
 pub(super) fn unread_key(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let Properties { needs, checks_values, .. } = properties(&verdict.checker);
     let needs_reads = |plan: &Plan| {
@@ -102,7 +100,6 @@ pub(super) fn lagging_node(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> 
     rests_on_reads(run, &verdict.checker).then(|| require_every_node(run.case, verdict))?
 }
 
-/// Makes every model of the values violated if the final reads lack a commit.
 pub(super) fn lost_commit(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let applies = run.plan.is_some_and(checks_commits) && properties(&verdict.checker).checks_values;
     let loss = (applies && verdict.judgement != Judgement::Violated).then(|| run.loss())??;

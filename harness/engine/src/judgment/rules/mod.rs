@@ -2,16 +2,14 @@
 
 mod blame;
 mod delays;
-mod evidence;
+pub(crate) mod evidence;
 mod failure;
 pub(crate) mod final_reads;
 mod late_nodes;
-pub(crate) mod missing_plan;
 mod parts;
 mod programs;
 mod replies;
 mod table;
-mod traffic;
 pub(crate) mod unexercised;
 
 use hearsay_checkers::Verdict;

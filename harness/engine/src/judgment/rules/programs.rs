@@ -9,11 +9,10 @@ use hearsay_plan::internal::Plan;
 use hearsay_support::internal::NS_PER_MS;
 use hearsay_workloads::{ASSERTIONS, COMMAND, CommandSpec, Expectation};
 
-use super::traffic::{missing_traffic, no_contact};
 use crate::judgment::Run;
 use crate::judgment::models::programs::{Failure, failures_of, unknown, violated};
 use crate::judgment::models::properties;
-use crate::record::{Ending, ProgramExit, seconds};
+use crate::record::{DriverTraffic, Ending, Facts, ProgramExit, seconds};
 
 /// Revises the verdict on the programs, if it has the given judgement.
 pub(super) fn weigh_exits(run: &Run<'_>, verdict: &Verdict, judgement: Judgement) -> Option<Verdict> {
@@ -67,7 +66,6 @@ pub(super) fn weigh_exits(run: &Run<'_>, verdict: &Verdict, judgement: Judgement
     revised.filter(|revised| revised != verdict)
 }
 
-/// Withdraws a violation that the missing operations of a killed program could refute.
 pub(super) fn incomplete_history(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let model = verdict.checker.as_str();
     let Properties { needs, refuted_by, checks_values, .. } = properties(model);
@@ -160,18 +158,62 @@ fn missing_evidence(run: &Run<'_>, plan: &Plan, spec: &CommandSpec) -> Option<St
     let has_passed = |exit: &ProgramExit| exit.succeeded >= Some(last_fault);
     let stopped = drivers.clone().find(|exit| exit.ending == Ending::Stopped && !has_passed(exit));
     let undecided = stopped.or(drivers.clone().next_back().filter(|_| !drivers.any(has_passed)));
-    undecided.filter(|_| !has_other_judge).map(|exit| {
-        if let Some(time) = exit.succeeded {
-            let advice = "If it is slow, set `stop: wait` or raise `phases.healed`.";
-            return format!("`{}` last passed at {}, before the last fault. {advice}", exit.name, seconds(time));
+    let ProgramExit { name, succeeded, ending, .. } = undecided.filter(|_| !has_other_judge)?;
+    let advice = "If it is slow, set `stop: wait` or raise `phases.healed`.";
+    Some(match succeeded.map(seconds) {
+        Some(time) => format!("`{name}` last passed at {time}, before the last fault. {advice}"),
+        None if *ending != Ending::Stopped => {
+            format!("`{name}` only generated load, and nothing checked the system. Add a `check`.")
         }
-        if exit.ending != Ending::Stopped {
-            return format!("`{}` only generated load, and nothing checked the system. Add a `check`.", exit.name);
-        }
+        None => format!(
+            "SIGTERM ended `{name}` before it reported a result, and nothing else checked the system. Add a `check` or \
+             an `always` assertion, or set `stop: wait` if the driver ends by itself."
+        ),
+    })
+}
+
+/// A request that was sent this many nanoseconds before a fault can be in flight during the fault.
+const IN_FLIGHT: u64 = 1_000_000_000;
+
+fn required_traffic<'a>(spec: &CommandSpec, facts: &'a Facts) -> Option<&'a DriverTraffic> {
+    facts.driver_traffic.as_ref().filter(|_| !spec.run.is_empty() && !spec.allows_no_traffic)
+}
+
+/// Returns an explanation if no driver ever reached a node.
+pub(super) fn no_contact(spec: &CommandSpec, facts: &Facts) -> Option<String> {
+    let traffic = required_traffic(spec, facts).filter(|traffic| !traffic.reached_node())?;
+    let explanation = if traffic.attempts.overlap(&(0..=u64::MAX)) {
+        "No node accepted a connection from a driver. Check the driver's port and the subject's `ready` check."
+    } else {
+        "No driver sent a packet to a node. A driver must use the name or the address of a node, not `localhost`. If \
+         it starts slowly, raise `phases.warmup`. If it needs no network, set `requires_traffic: false`."
+    };
+    Some(explanation.to_owned())
+}
+
+/// Returns an explanation if the drivers were silent during the faults or after them.
+pub(super) fn missing_traffic(Run { case, facts, .. }: &Run<'_>, plan: &Plan, spec: &CommandSpec) -> Option<String> {
+    let traffic = required_traffic(spec, facts)?;
+    let start = case.faults.iter().map(|fault| fault.from).min()?;
+    let end = case.faults.iter().map(|fault| fault.to).max()?;
+    let [start_text, end_text] = [start, end].map(seconds);
+
+    let during = start.saturating_sub(IN_FLIGHT).min(plan.phases.warmup_ms * NS_PER_MS)..=end;
+    if !traffic.attempts.overlap(&during) && !traffic.exchanges.overlap(&during) {
+        return Some(format!(
+            "No driver contacted a node during the faults, from {start_text} to {end_text}. If the drivers start \
+             slowly, raise `phases.warmup`."
+        ));
+    }
+
+    // A driver with a fixed duration can end while a slow node starts. The check then examines the result.
+    let has_stopped_driver = facts.programs.iter().any(|exit| exit.ending == Ending::Stopped);
+    let after = end..=u64::MAX;
+    let kept_trying = !has_stopped_driver && !spec.check.is_empty() && traffic.attempts.overlap(&after);
+    (!kept_trying && !traffic.exchanges.overlap(&after)).then(|| {
         format!(
-            "SIGTERM ended `{}` before it reported a result, and nothing else checked the system. Add a `check` or an \
-             `always` assertion, or set `stop: wait` if the driver ends by itself.",
-            exit.name
+            "No driver reached a node after the last fault ended at {end_text}. Check that the drivers have timeouts, \
+             reconnect, and run until they are stopped."
         )
     })
 }

@@ -6,7 +6,7 @@
 //! only prevents a pass.
 
 use hearsay_checkers::gossip::CORRUPT_KIND;
-use hearsay_checkers::{Judgement, KindCount, OpIndex, Reason, Verdict};
+use hearsay_checkers::{Judgement, OpIndex, Reason, Verdict};
 use hearsay_plan::internal::steps::STEPS;
 use hearsay_workloads::Expectation;
 
@@ -55,7 +55,6 @@ pub(super) fn corrupt_replies(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
     }
 }
 
-/// Refuses the passes of a run with a malformed result.
 pub(super) fn malformed_results(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
     let malformed =
         run.plan_with_clients().and_then(|_| Marked::find(run, |error| ReplyError::MalformedResult.decode(error)));
@@ -96,14 +95,9 @@ impl<'a> Marked<'a> {
     }
 
     fn violation(&self, model: &str) -> Verdict {
-        let count = self.all.len() as u64;
-        Verdict {
-            judgement: Judgement::Violated,
-            explanation: vec![format!("{} got a successful reply with a corrupt value: {}.", self.name, self.detail)],
-            operations: vec![self.all[0]],
-            violations: count,
-            kinds: vec![KindCount { kind: CORRUPT_KIND.to_owned(), count }],
-            ..Verdict::new(model)
-        }
+        let Marked { all, name, detail } = self;
+        let mut verdict = Verdict { operations: vec![all[0]], violations: all.len() as u64, ..Verdict::new(model) };
+        verdict.found(CORRUPT_KIND, verdict.violations);
+        verdict.because(Judgement::Violated, format!("{name} got a successful reply with a corrupt value: {detail}."))
     }
 }

@@ -3,7 +3,7 @@
 use hearsay_checkers::Judgement;
 
 use super::Action::{self, Blame, Change, Recorded, Refuse, Revise, ReviseAll};
-use super::{Rule, blame, evidence, final_reads, late_nodes, missing_plan, programs, replies, unexercised};
+use super::{Rule, blame, evidence, final_reads, late_nodes, programs, replies, unexercised};
 use crate::record::facts::incidents::Cause;
 use crate::record::problem::ProblemKind::{
     DidNotEnd, FaultDidNotBite, HealNotProven, MarksNotHit, NothingRan, OperationNeverSucceeded, ProtocolError,
@@ -30,7 +30,7 @@ pub const RULES: &[Rule] = &[
         complete part of the history remains."),
     rule("single-version", Exempts, Revise(evidence::single_version),
         "A scenario wrote each key only once, and a read without a value would have violated the model."),
-    rule("missing-plan", RefusesPass, ReviseAll(missing_plan::missing_plan),
+    rule("missing-plan", RefusesPass, ReviseAll(evidence::missing_plan),
         "The run has no `plan.yaml`, the model depends on sessions or on the order of writes, and the history is \
         not linearizable."),
     rule("missing-versions", RefusesPass, Revise(evidence::missing_versions),

@@ -13,9 +13,9 @@ use crate::exit::Outcome::{self, AsExpected, HarnessFailed, NotConverged, Nothin
 use crate::facts::Ending::{Exited, Stopped};
 use crate::facts::{PreloadCheck, PreloadFacts, StepStatus};
 use crate::record::facts::incidents::Fact;
+use crate::record::faults::UnavailableFault;
 use crate::record::problem::ProblemKind;
 use crate::record::reply_error::ReplyError;
-use crate::record::unavailable::UnavailableFault;
 
 /// Two runs that differ in one respect.
 struct Boundary {
@@ -292,4 +292,64 @@ fn each_rule_applies_on_only_one_side_of_its_boundary() {
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+fn with_stall(fixture: Fixture, from_ms: u64) -> Outcome {
+    fixture.with(|it| it.record.records.to_mut().delays = stall(from_ms, 800)).report().outcome
+}
+
+#[test]
+fn a_brief_stall_does_not_excuse_a_constant_lag() {
+    let campaign = "subject: etcd\nworkload: {register: {rate: 2, max_staleness: 1s}}\nphases: {warmup: 1s}\nexpect: {staleness: holds}";
+    let lagging_until = |last: u64| {
+        let second = |at: u64| {
+            let read = if at <= last { at.saturating_sub(2).max(1) } else { at };
+            format!("p0 w x={at} [{at}000..{at}010]\np1 r x={read} [{at}500..{at}510]\n")
+        };
+        Fixture::new(campaign, &(String::from_iter((1..=19).map(second)) + PHASES))
+    };
+    assert_eq!(with_stall(lagging_until(19), 1_100), Violation);
+    assert_eq!(with_stall(lagging_until(3), 1_100), Unknown);
+}
+
+#[test]
+fn a_stall_excuses_only_the_holds_of_a_lock_that_it_can_have_ended() {
+    let campaign = "subject: zookeeper\nworkload: {lock: {rate: 2}}\nphases: {warmup: 1s}\nexpect: {mutex: holds}";
+    let two_holders = |from_ms: u64| {
+        let steps = [(0, ":acquire"), (1, ":acquire"), (1, ":release"), (0, ":release")];
+        let lines = (from_ms..)
+            .step_by(10)
+            .zip(steps)
+            .map(|(time_ms, (process, f))| edn(time_ms, "ok", f).replace(":process 0", &format!(":process {process}")));
+        String::from_iter(lines)
+    };
+    for (times_ms, expected) in [(&[2_000][..], Unknown), (&[2_000, 15_000], Violation), (&[100, 2_000], Violation)] {
+        let history = String::from_iter(times_ms.iter().copied().map(two_holders)) + PHASES;
+        assert_eq!(with_stall(Fixture::new(campaign, &history), 1_100), expected, "{times_ms:?}");
+    }
+}
+
+#[test]
+fn a_counter_that_exceeded_its_limit_before_a_stall_is_a_violation() {
+    for (early, expected) in [(5, Unknown), (6, Violation)] {
+        let fixture = correct().with(|it| {
+            it.plan.limits = [("hints".to_owned(), (0, 5))].into();
+            it.record.outcome.counted = [("hints".to_owned(), 9)].into();
+            it.record.records.to_mut().early_counts = [("hints".to_owned(), early)].into();
+        });
+        assert_eq!(with_stall(fixture, 1_100), expected);
+    }
+}
+
+#[test]
+fn an_unexecuted_sync_excuses_nothing_before_a_node_stops() {
+    let nodes = || vec![NodeId(1)];
+    for (fault, expected) in [(Fault::Crash { nodes: nodes() }, Unknown), (Fault::Pause { nodes: nodes() }, Violation)]
+    {
+        let fixture =
+            stale_read(Fact::SyncNotHonored("no".to_owned()), true).with_facts(|it| it.incidents[0].time = None);
+        let fixture =
+            fixture.with_plan(|plan| plan.faults = vec![PlannedFault::new("f1".to_owned(), 1_000, 1_000, fault)]);
+        assert_eq!(fixture.report().outcome, expected);
+    }
 }

@@ -60,7 +60,6 @@ pub(super) fn nothing_ran(run: &Run<'_>, _: &Findings) -> Vec<String> {
     Vec::from_iter(has_failed.then(|| "no operation succeeded, so there is nothing to check".to_owned()))
 }
 
-/// Describes each kind of operation that was attempted and not tested.
 pub(super) fn untested_operations(run: &Run<'_>, findings: &Findings) -> Vec<String> {
     let Some((plan, mut operations)) = workload(run, findings) else { return Vec::new() };
     // A correct system refuses to release a lock whose lease has expired.

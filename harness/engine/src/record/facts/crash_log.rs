@@ -101,10 +101,8 @@ impl<'a> CrashLog<'a> {
     /// Returns the last message if it is an error or has a stack trace.
     pub(super) fn final_error(&self) -> Option<&'a str> {
         let index = self.lines.iter().rposition(|line| !is_indented(line))?;
-        let ends_traceback = self.lines[..index]
-            .iter()
-            .rfind(|line| !is_indented(line))
-            .is_some_and(|line| line.contains(PYTHON_TRACEBACK));
+        let previous = self.lines[..index].iter().rfind(|line| !is_indented(line));
+        let ends_traceback = previous.is_some_and(|line| line.contains(PYTHON_TRACEBACK));
         let line = self.lines[index];
         let is_error = ends_traceback || rank(line, self.lines.get(index + 1)).is_some();
         (is_error && !HARMLESS_LEVELS.iter().any(|level| line.contains(level))).then_some(line)
@@ -169,10 +167,7 @@ fn is_stack_frame(line: &str) -> bool {
 }
 
 pub(super) fn shorten(line: &str) -> String {
-    match line.char_indices().nth(LINE_CHARACTERS_MAX) {
-        Some((end, _)) => format!("{} [...]", &line[..end]),
-        None => line.to_owned(),
-    }
+    crate::record::truncated(line, LINE_CHARACTERS_MAX)
 }
 
 #[cfg(test)]

@@ -75,10 +75,8 @@ impl From<Fact> for Incident {
         let (cause, message) = match fact {
             Fact::KilledAtStop(node, timeout) => {
                 let kill = format!("it killed {node} after {:.1} s, which may have lost data", timeout.as_secs_f64());
-                (
-                    Cause::KilledAtStop,
-                    format!("Hearsay cut a shutdown short: {kill}; raise `stop_timeout` in the subject file"),
-                )
+                let help = "raise `stop_timeout` in the subject file";
+                (Cause::KilledAtStop, format!("Hearsay cut a shutdown short: {kill}; {help}"))
             }
             Fact::RefusedWriteExposed(node) => {
                 let risk = "a refused write may have stayed readable in the page cache; raise the disk's `size`";

@@ -125,16 +125,8 @@ pub struct ProgramExit {
 impl ProgramExit {
     /// Describes a program that has not started yet.
     pub fn new(name: String, is_check: bool) -> ProgramExit {
-        ProgramExit {
-            name,
-            is_check,
-            starts: 0,
-            ending: Ending::Cancelled,
-            ended: 0,
-            succeeded: None,
-            output: String::new(),
-            tests: None,
-        }
+        let ending = Ending::Cancelled;
+        ProgramExit { name, is_check, starts: 0, ending, ended: 0, succeeded: None, output: String::new(), tests: None }
     }
 
     /// Records the end of a process, and classifies a failure by the crash report in its output.

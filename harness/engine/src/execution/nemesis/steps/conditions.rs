@@ -1,34 +1,37 @@
-//! The steps that wait for a state.
+//! The steps that wait for a state, and the wait for a node that a step names by its part, such as the leader.
 
 use std::time::Duration;
 
 use hearsay_core::NodeId;
+use hearsay_faults::Endpoint;
 use hearsay_plan::internal::steps::{Condition, NodeChoice, Step};
 use hearsay_support::counted;
 use hearsay_support::internal::NS_PER_MS;
 
-use super::{Effect, Position, Script, nodes};
-use crate::execution::{Nemesis, Pace};
+use super::{Effect, Position, Script};
+use crate::execution::{ClusterProbe, Context, Deadline, Nemesis, Pace, Pauses};
 use crate::record::{escape_controls, seconds};
 use crate::schedule::all_nodes;
 
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 impl<'a> Nemesis<'a> {
-    pub(super) async fn await_condition(
+    pub(super) async fn await_state(
         &mut self,
         script: &Script<'a>,
         step: &Step,
-        condition: &Condition,
-        position: Position,
+        goal: &Condition,
+        at: Position,
     ) -> Effect {
         let plan = self.plan;
         let probe = self.probe;
         let wait = self.begin_wait(0);
         let limit = self.limit_of(step);
-        let result = match condition {
+        let result = match goal {
             Condition::Converged { nodes } => {
                 let limit = step.within_ms.unwrap_or(plan.phases.converge_within_ms) * NS_PER_MS;
                 let mut agreement = script.agreement.take();
-                let awaited = agreement.await_next(self.context(), nodes, position.planned_ms, limit);
+                let awaited = agreement.await_next(self.context(), nodes, at.planned_ms, limit);
                 let result = self.wait_for(wait, awaited).await;
                 script.agreement.replace(agreement);
                 result
@@ -38,13 +41,11 @@ impl<'a> Nemesis<'a> {
                 proof.map(|it| it.map(|_| String::new()).map_err(|missing| format!("it had not recovered {missing}")))
             }
             Condition::Leader => {
-                let leader = self.wait_for(wait, nodes::find(&NodeChoice::Leader, self.context(), limit));
+                let leader = self.wait_for(wait, find_node(&NodeChoice::Leader, self.context(), limit));
                 leader.await.map(|found| found.map(|leader| format!("{leader} is the leader")))
             }
             Condition::Finished => self.wait_for(wait, script.requests.all_ended()).await.map(|()| Ok(String::new())),
-            Condition::Log { pattern, nodes } => {
-                Some(self.await_line(pattern, nodes, position.last_action, limit).await)
-            }
+            Condition::Log { pattern, nodes } => Some(self.await_line(pattern, nodes, at.last_action, limit).await),
             Condition::Operations { count } => Some(self.await_successes(*count, step).await),
         };
         result.map_or(Effect::Open, |result| result.map_or_else(Effect::Missed, Effect::Done))
@@ -96,4 +97,42 @@ impl<'a> Nemesis<'a> {
         let count = u64::from(!self.plan.operations.is_empty());
         self.await_successes(count, step).await.map_or_else(Effect::Missed, Effect::Done)
     }
+
+    /// Replaces the name of a fault with its target, which is known since its injection.
+    pub(super) fn with_known_target(&self, choice: &NodeChoice) -> NodeChoice {
+        let NodeChoice::Fault(id) = choice else { return choice.clone() };
+        let target = self.fault(self.index_of(id)).aimed_nodes().first().copied();
+        NodeChoice::Node(target.expect("a valid step names only a fault on one node"))
+    }
+}
+
+/// Returns the chosen node. It waits for a leader for at most `limit` nanoseconds, and the error describes that wait.
+pub(super) async fn find_node(choice: &NodeChoice, context: Context<'_>, limit: u64) -> Result<NodeId, String> {
+    let Context { plan, environment, probe } = context;
+    if let NodeChoice::Node(node) = choice {
+        return Ok(*node);
+    }
+    let deadline = Deadline::after(environment, limit);
+    let round = async |_| {
+        let leader = environment.primitives().leader().await.filter(|leader| is_unaffected(probe, *leader));
+        (leader.is_some() || deadline.has_passed()).then_some(leader)
+    };
+    let Some(leader) = deadline.poll(Pauses::Every(POLL_INTERVAL), round).await else {
+        return Err(format!("no node that the faults leave in service became the leader within {}", seconds(limit)));
+    };
+    if *choice == NodeChoice::Leader {
+        return Ok(leader);
+    }
+
+    let role = |node: NodeId| plan.subject.as_ref().and_then(|subject| subject.role_of(node)).map(|(name, _)| name);
+    let is_follower = |node: &NodeId| *node != leader && role(*node) == role(leader) && is_unaffected(probe, *node);
+    probe.members().into_iter().find(is_follower).ok_or_else(|| "a fault affects every follower".to_owned())
+}
+
+/// Returns whether a node is in service and reaches a majority of the members.
+fn is_unaffected(probe: &ClusterProbe<'_>, node: NodeId) -> bool {
+    let active = probe.active();
+    let members = probe.members();
+    let cut = members.iter().filter(|other| active.cuts(Endpoint::Node(node), Endpoint::Node(**other))).count();
+    !active.absent.contains(&node) && 2 * cut < members.len()
 }

@@ -5,8 +5,10 @@ use hearsay_plan::internal::steps::{NodeChoice, Step, Task, conflict, ends_at_on
 use hearsay_plan::internal::{Plan, PlannedFault};
 use hearsay_support::internal::{NS_PER_MS, SortedMap};
 
-use super::{Effect, nodes};
+use super::Effect;
+use super::conditions::find_node;
 use crate::execution::Nemesis;
+use crate::execution::nemesis::PlannedStep;
 use crate::record::{FaultReport, StepReport, StepStatus};
 use crate::schedule::FaultStep;
 
@@ -33,13 +35,14 @@ impl Nemesis<'_> {
         if let Err(reason) = self.aim(step, index, target.as_ref()).await {
             return Ok(Err(reason));
         }
-        self.arm_next(&[(self.plan.faults[index].at_ms, FaultStep::Inject, index)]).await.map(Ok)
+        let at_ms = self.plan.faults[index].at_ms;
+        self.arm_next(&[PlannedStep { at_ms, step: FaultStep::Inject, index }]).await.map(Ok)
     }
 
     /// Moves a fault to the node that has the chosen part now.
     async fn aim(&mut self, step: &Step, index: usize, target: Option<&NodeChoice>) -> Result<(), String> {
         let Some(choice) = target.map(|choice| self.with_known_target(choice)) else { return Ok(()) };
-        let found = nodes::find(&choice, self.context(), self.limit_of(step));
+        let found = find_node(&choice, self.context(), self.limit_of(step));
         let node = self.wait_for(self.begin_wait(0), found).await.ok_or("the run ended")??;
         if let Some(&planned) = self.fault(index).aimed_nodes().first() {
             self.exchange(index, planned, node);
@@ -47,12 +50,7 @@ impl Nemesis<'_> {
         Ok(())
     }
 
-    pub(super) async fn inject_step(
-        &mut self,
-        step: &Step,
-        id: &str,
-        at: Option<&NodeChoice>,
-    ) -> HarnessResult<Effect> {
+    pub(super) async fn inject_at(&mut self, step: &Step, id: &str, at: Option<&NodeChoice>) -> HarnessResult<Effect> {
         let index = self.index_of(id);
         if let Err(reason) = self.aim(step, index, at.filter(|_| !self.triggers.has(index))).await {
             return Ok(Effect::Missed(reason));
@@ -63,7 +61,7 @@ impl Nemesis<'_> {
             return Ok(Effect::Missed(reason));
         }
 
-        self.take_step(FaultStep::Inject, index, &[]).await?;
+        self.take_step(FaultStep::Inject, index).await?;
         self.disarm();
         let Some(report) = self.ledger.reports.get(&index) else { return Ok(Effect::Open) };
         if report.left_out || self.ledger.injected.get(&index).is_some_and(|evidence| evidence.bit == Some(false)) {

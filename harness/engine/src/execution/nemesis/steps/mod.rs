@@ -3,7 +3,6 @@
 //! ```text
 //! faults.rs      injects and heals faults, with the rest of the nemesis
 //! requests.rs    the operations and commands, which may continue while later steps run
-//! nodes.rs       finds the leader and the other nodes that steps name
 //! conditions.rs  the waits
 //! agreement.rs   compares the nodes for `wait: converged`
 //! ```
@@ -16,7 +15,6 @@
 mod agreement;
 mod conditions;
 mod faults;
-mod nodes;
 mod requests;
 
 use std::cell::RefCell;
@@ -30,7 +28,7 @@ use hearsay_support::internal::NS_PER_MS;
 
 use super::backups::repair;
 use super::{Nemesis, ScheduleEnd};
-use crate::execution::unless_ended;
+
 use crate::record::{StepReport, StepStatus};
 use crate::schedule::list;
 use agreement::Agreement;
@@ -87,22 +85,14 @@ impl<'a> Nemesis<'a> {
     pub(super) async fn follow_steps(&mut self) -> HarnessResult<ScheduleEnd> {
         let plan = self.plan;
         let environment = self.environment;
-        let unreached = |(index, (step, text)): (usize, (&Step, String))| StepReport {
-            number: index + 1,
-            line: step.line,
-            step: text,
-            ..StepReport::default()
-        };
-        let script = Script {
-            reports: RefCell::new(plan.steps.iter().zip(plan.step_texts()).enumerate().map(unreached).collect()),
-            requests: Requests::new(self.context()),
-            agreement: RefCell::default(),
-        };
+        let steps = (1..).zip(plan.steps.iter().map(|step| step.line)).zip(plan.step_texts());
+        let reports = steps.map(|((number, line), step)| StepReport { number, line, step, ..StepReport::default() });
+        let requests = Requests::new(self.context());
+        let script = Script { reports: RefCell::new(reports.collect()), requests, agreement: RefCell::default() };
 
         environment.phase("steps", None);
-        let (end, _) = select(pin!(self.take_steps(&script)), pin!(script.follow_requests(environment).map(Err)))
-            .await
-            .factor_first();
+        let failure = pin!(script.follow_requests(environment).map(Err));
+        let (end, _) = select(pin!(self.take_steps(&script)), failure).await.factor_first();
         environment.facts().steps = script.reports.take();
         end
     }
@@ -122,7 +112,7 @@ impl<'a> Nemesis<'a> {
                 Ok(()) => self.take(script, step, position).await?,
                 Err(reason) => Effect::Missed(reason),
             };
-            if unless_ended(environment, std::future::ready(())).await.is_none() {
+            if self.has_ended().await {
                 return Ok(ScheduleEnd::Interrupted);
             }
             script.record(position.index, effect, self.now());
@@ -148,7 +138,7 @@ impl<'a> Nemesis<'a> {
         let wait = self.begin_wait(0);
         Ok(match &step.task {
             Task::Operation(_) | Task::Command(_) => self.request(script, step, position.index).await,
-            Task::Inject { fault, target } => self.inject_step(step, fault, target.as_ref()).await?,
+            Task::Inject { fault, target } => self.inject_at(step, fault, target.as_ref()).await?,
             Task::Heal { faults } => {
                 self.heal_faults(step, &Vec::from_iter(faults.iter().map(|id| self.index_of(id)))).await?
             }
@@ -159,7 +149,7 @@ impl<'a> Nemesis<'a> {
                 self.wait_for(wait, primitives.sleep_until(self.now() + ms * NS_PER_MS)).await;
                 Effect::Done(String::new())
             }
-            Task::Await { condition } => self.await_condition(script, step, condition, position).await,
+            Task::Await { condition } => self.await_state(script, step, condition, position).await,
         })
     }
 

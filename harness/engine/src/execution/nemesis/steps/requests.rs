@@ -19,9 +19,10 @@ use hearsay_plan::internal::steps::{Command, IntendedOutcome, Operation, Step, T
 use hearsay_support::internal::{OrderBy, SortedMap};
 use serde_json::Value;
 
-use super::{Effect, Script, nodes};
+use super::conditions::find_node;
+use super::{Effect, Script};
 use crate::execution::{Context, Deadline, Environment, Nemesis, StepRequest, StepResponse};
-use crate::record::{ReplyError, escape_controls, seconds};
+use crate::record::{ReplyError, escape_controls, seconds, truncated};
 
 /// The first pause between two attempts. Each further pause is twice as long, up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(100);
@@ -123,7 +124,7 @@ impl<'a> Nemesis<'a> {
             let deadline = Deadline::after(sender.context.environment, limit);
             let mut attempts = 0;
             loop {
-                let node = match nodes::find(&choice, sender.context, limit).await {
+                let node = match find_node(&choice, sender.context, limit).await {
                     Ok(node) => node,
                     Err(reason) => return Ok(Effect::Missed(reason)),
                 };
@@ -235,6 +236,5 @@ fn annotate(mut effect: Effect, attempts: u32, elapsed: u64) -> Effect {
 }
 
 fn shortened(text: &str) -> String {
-    let text = escape_controls(text);
-    text.char_indices().nth(SHOWN_MAX).map(|(end, _)| format!("{} [...]", &text[..end])).unwrap_or(text)
+    truncated(&escape_controls(text), SHOWN_MAX)
 }

@@ -1,11 +1,11 @@
-//! The kinds of faults that a plan contains but the machine cannot inject, such as `links` without
-//! access to a TUN device.
-//!
-//! The environment stores them in the run's directory.
+//! The lines of `faults.jsonl`, and the kinds of faults that the machine could not inject, such as `links` without a
+//! TUN device.
 
 use std::collections::BTreeMap;
 
+use hearsay_faults::Evidence;
 use hearsay_plan::internal::Plan;
+use serde::Serialize;
 
 use crate::exit::Outcome;
 use crate::store::{RunDirectory, StoreError, load_json, write_json};
@@ -70,4 +70,27 @@ impl UnavailableFaults {
 
 fn count_faults(plan: &Plan, kind: &str) -> u64 {
     plan.faults.iter().filter(|planned| planned.fault.kind() == kind).count() as u64
+}
+
+/// A line of `faults.jsonl`.
+#[derive(Debug, Serialize)]
+pub struct FaultLine<'a> {
+    pub(crate) time: u64,
+    pub(crate) fault: &'a str,
+    pub(crate) name: &'a str,
+    pub(crate) step: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) evidence: Option<&'a Evidence>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) text: Option<&'a str>,
+}
+
+impl FaultLine<'_> {
+    /// Returns the contents of the line without its sentences.
+    pub fn facts(&self) -> impl Serialize {
+        let measurements = self.evidence.map(|evidence| {
+            (evidence.took_us, evidence.bit, evidence.healed, &evidence.numbers, evidence.left_out.is_some())
+        });
+        (self.time, self.fault, self.step, measurements)
+    }
 }
