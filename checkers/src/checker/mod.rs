@@ -21,8 +21,10 @@ use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 use case::Case;
 use guarantee::{Evidence, Guarantee};
-use properties::Properties;
+
 use vocabulary::Vocabulary;
+
+pub(crate) use properties::{Needs, OrderOfWrites, Properties, RefutedBy, Timing};
 use workload::Workload;
 
 /// A consistency model and the function that checks it.

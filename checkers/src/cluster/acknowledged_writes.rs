@@ -18,9 +18,8 @@ use super::final_state::{FinalKey, LostChange, final_keys, final_reads_start, fi
 use super::siblings;
 use super::write_order::WriteOrder;
 use crate::checker::case::{Case, FinalState};
-use crate::checker::properties::{OrderOfWrites, Properties};
 use crate::checker::semantics::Semantics;
-use crate::checker::{Checker, Domain, TimeOrder};
+use crate::checker::{Checker, Domain, OrderOfWrites, Properties, TimeOrder};
 use crate::history::by_key::by_key;
 use crate::history::event::{Function, OpIndex, Operation, Outcome};
 use crate::util::text::{counted, format_value, listed};

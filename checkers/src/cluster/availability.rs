@@ -9,8 +9,7 @@
 use hearsay_support::internal::SortedMap;
 
 use crate::checker::case::{Case, Phase};
-use crate::checker::properties::{Properties, Timing};
-use crate::checker::{Checker, Domain, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, TimeOrder, Timing};
 use crate::history::event::Outcome;
 use crate::util::text::{self, counted};
 use crate::verdict::options::CheckOptions;

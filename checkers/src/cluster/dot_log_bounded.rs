@@ -10,8 +10,7 @@
 //! before the last restart are not counted. If there are no dots, the verdict is unknown.
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
-use crate::checker::{Checker, Domain, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, TimeOrder};
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;

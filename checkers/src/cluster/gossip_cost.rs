@@ -9,8 +9,7 @@
 //! deliveries or no limits.
 
 use crate::checker::case::{Case, Gossip};
-use crate::checker::properties::Properties;
-use crate::checker::{Checker, Domain, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, TimeOrder};
 use crate::util::text;
 use crate::verdict::options::{CheckOptions, GossipBounds};
 use crate::verdict::reason::Reason;

@@ -4,8 +4,7 @@
 //! The input is each node's final status. If no hint was ever stored, the verdict is unknown.
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
-use crate::checker::{Checker, Domain, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, TimeOrder};
 use crate::util::text::{self, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;

@@ -7,8 +7,7 @@
 //! unknown.
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
-use crate::checker::{Checker, Domain, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, TimeOrder};
 use crate::util::text::{counted, listed};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;

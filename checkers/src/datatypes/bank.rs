@@ -14,12 +14,11 @@ use std::borrow::Cow;
 use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use crate::checker::case::Case;
-use crate::checker::properties::{Properties, RefutedBy};
 use crate::checker::read_results::{is_read, is_write, results};
 use crate::checker::shape::{Shape, is_acknowledgement};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary, has_invocation};
 use crate::checker::workload::Workload;
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Properties, RefutedBy, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;

@@ -6,9 +6,8 @@
 //! The verdict is unknown if no `echo` was acknowledged.
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};

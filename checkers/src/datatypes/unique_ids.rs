@@ -6,10 +6,9 @@
 use hearsay_support::internal::SortedMap;
 
 use crate::checker::case::Case;
-use crate::checker::properties::{Properties, RefutedBy};
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Properties, RefutedBy, TimeOrder, per_key};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::capitalized;

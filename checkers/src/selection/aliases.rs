@@ -8,8 +8,7 @@
 use super::registry::{self, checkers};
 use super::uncertain_order;
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
-use crate::checker::{Checker, Domain, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, TimeOrder};
 use crate::transactions::level::Level;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;

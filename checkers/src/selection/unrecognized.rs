@@ -12,9 +12,8 @@
 use super::registry::checkers;
 use super::vocabularies;
 use crate::checker::ignorable::is_ignorable;
-use crate::checker::properties::RefutedBy;
 use crate::checker::vocabulary::{Mismatch, Problem, Vocabulary};
-use crate::checker::{Checker, Domain};
+use crate::checker::{Checker, Domain, RefutedBy};
 use crate::history::event::Outcome;
 use crate::history::recording::Recording;
 use crate::history::recording::pairing::RecordedOperation;

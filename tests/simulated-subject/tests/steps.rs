@@ -51,15 +51,17 @@ fn a_restore_excuses_no_loss_from_before_its_backup() {
     run(&Case::default(), &late_backup).expect(Outcome::AsExpected);
     run(&broken, &late_backup).expect(Outcome::Violation).expect_text("Stale keys");
 
-    let early_backup = scenario("backup: n1 ; wait: 2s");
-    run(&broken, &early_backup).expect(Outcome::AsExpected).expect_text("`unsettled-change` grants an exemption");
+    let early_backup = scenario("backup: n1 ; partition: n1 ; wait: 2s");
+    run(&Case::default(), &early_backup)
+        .expect(Outcome::AsExpected)
+        .expect_text("`unsettled-change` grants an exemption");
 }
 
 #[test]
 fn the_success_rate_of_a_scenario_counts_from_its_first_fault() {
     let scenario = |fault: &str| {
         let steps = scenario(&format!("workload: start ; wait: 60s ; {fault} ; wait: 60s"), "availability");
-        format!("workload: {{register: {{rate: 30, clients: 3, success_in_faults: 90%}}}}\n{steps}")
+        format!("workload: {{register: {{rate: 30, clients: 3, mix: {{write: 1}}, success_in_faults: 90%}}}}\n{steps}")
     };
     run(&Case::default(), &scenario("partition: {target: n1, for: 4s}")).expect(Outcome::AsExpected);
     run(&Case::default(), &scenario("crash: {target: [n1, n2, n3], for: 4s}")).expect(Outcome::Violation);

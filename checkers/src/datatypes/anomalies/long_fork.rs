@@ -9,11 +9,10 @@
 use hearsay_support::internal::{OrderBy, SortedMap};
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::{is_long_fork, micro_operations};
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};

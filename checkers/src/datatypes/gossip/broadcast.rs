@@ -29,9 +29,8 @@
 use hearsay_support::internal::{SortedMap, SortedSet};
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::{Process, Record, Recording};

@@ -32,9 +32,8 @@ use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::members::{self, Status, name};
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
 use crate::checker::shape::is_composite;
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::{Process, Record, Recording};

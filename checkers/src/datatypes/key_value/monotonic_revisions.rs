@@ -11,10 +11,9 @@ use hearsay_support::internal::{OrderBy, SortedMap};
 
 use crate::checker::case::Case;
 use crate::checker::per_key::{self, IDLE_KEYS, operation_label};
-use crate::checker::properties::Properties;
 use crate::checker::read_results::is_read;
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::{Checker, Domain, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, TimeOrder};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::registers::from_recording::register_function;

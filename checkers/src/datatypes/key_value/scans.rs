@@ -24,10 +24,9 @@ use std::collections::BTreeMap;
 use hearsay_support::internal::SortedMap;
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
 use crate::checker::read_results::is_read;
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;

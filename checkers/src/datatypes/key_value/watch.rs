@@ -23,9 +23,8 @@ use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use crate::checker::case::Case;
 use crate::checker::per_key::{self, operation_label};
-use crate::checker::properties::Properties;
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::{Checker, Domain, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, TimeOrder};
 use crate::history::event::{Function, Outcome, ProcessId};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;

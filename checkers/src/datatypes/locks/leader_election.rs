@@ -14,10 +14,9 @@ use hearsay_support::internal::SortedMap;
 
 use super::operations::{self, find_field, matches_name};
 use crate::checker::case::Case;
-use crate::checker::properties::{Properties, Timing};
 use crate::checker::vocabulary::{Signature, Vocabulary, is_one_of, normalized_name};
 use crate::checker::workload::Workload;
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Properties, TimeOrder, Timing, per_key};
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;

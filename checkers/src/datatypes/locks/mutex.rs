@@ -14,9 +14,8 @@ use super::check::check_locks;
 use super::holders::Rules;
 use super::operations;
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
 use crate::checker::vocabulary::{Signature, Vocabulary, is_one_of};
-use crate::checker::{Checker, Domain, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, TimeOrder};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 

@@ -22,11 +22,10 @@
 //! Removals are not supported. The verdict is unknown if no read had any required element.
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::datatypes::sets::{set, set_full};
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::Record;

@@ -23,10 +23,9 @@ use super::lifetimes::{
 };
 use super::stack::{NEEDS_SEARCH, search_if_needed};
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
 use crate::checker::vocabulary::{Signature, Vocabulary, normalized_name};
 use crate::checker::workload::Workload;
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;

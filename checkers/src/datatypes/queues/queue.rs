@@ -11,11 +11,10 @@
 use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::checker::workload::Workload;
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;

@@ -16,10 +16,9 @@ use super::lifetimes::{
 };
 use super::nesting::{PushPopTimes, is_nested};
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;

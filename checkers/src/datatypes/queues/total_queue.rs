@@ -15,9 +15,8 @@ use hearsay_support::internal::SortedMap;
 
 use super::queue::{self, Batches};
 use crate::checker::case::Case;
-use crate::checker::properties::{Needs, Properties, Timing};
 use crate::checker::vocabulary::Vocabulary;
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;

@@ -6,8 +6,7 @@
 //! later read the old value. Operations with tied times are concurrent. Values may repeat.
 
 use crate::checker::case::Case;
-use crate::checker::properties::{Properties, RefutedBy};
-use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, RefutedBy, RegisterProperties, TimeOrder};
 use crate::registers::intervals::{Guarantee, check_intervals};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;

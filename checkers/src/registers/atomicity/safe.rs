@@ -6,8 +6,7 @@
 //! concurrent. Values may repeat.
 
 use crate::checker::case::Case;
-use crate::checker::properties::{Properties, RefutedBy};
-use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, RefutedBy, RegisterProperties, TimeOrder};
 use crate::registers::intervals::{Guarantee, check_intervals};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;

@@ -16,8 +16,7 @@ use hearsay_support::internal::SortedSet;
 use hearsay_support::parallel;
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
-use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
 use crate::history::event::{Function, History, Outcome};
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
 use crate::search::check::{PriorCounts, check_two_atomic};

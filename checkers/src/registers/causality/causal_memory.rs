@@ -11,8 +11,7 @@
 //! returned the initial value of the same key.
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
-use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
 use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;

@@ -8,8 +8,7 @@
 //! Unlike in causal memory, the reads of one session do not constrain other sessions.
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
-use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
 use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;

@@ -14,8 +14,7 @@
 //! - No read returns a version of a key that is older than a version that its session has seen.
 
 use crate::checker::case::Case;
-use crate::checker::properties::Properties;
-use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
 use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;

@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures::future::{Either, LocalBoxFuture, select};
+use futures::future::{Either, FutureExt, LocalBoxFuture, select};
 use hearsay_checkers::{Case, FinalState, ReportedVersions};
 use hearsay_core::NodeId;
 use hearsay_faults::{HarnessError, HarnessResult, Primitives};
@@ -213,4 +213,9 @@ pub(crate) async fn unless_ended<T>(environment: &dyn Environment, work: impl Fu
 /// Runs `work` and returns its result, or `None` if `end` completes first. If both are ready, `work` wins.
 pub(crate) async fn before<T>(end: impl Future, work: impl Future<Output = T>) -> Option<T> {
     if let Either::Left((result, _)) = select(pin!(work), pin!(end)).await { Some(result) } else { None }
+}
+
+/// Runs `work` and returns its result. `background` runs until then.
+pub(crate) async fn alongside<T>(background: impl Future, work: impl Future<Output = T>) -> T {
+    select(pin!(work), pin!(background.then(|_| std::future::pending()))).await.factor_first().0
 }

@@ -22,9 +22,9 @@ use std::cell::Cell;
 use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::{Either, LocalBoxFuture, OptionFuture, join3, select};
+use futures::future::{LocalBoxFuture, OptionFuture, join3, select};
 use hearsay_checkers::Phase;
-use hearsay_core::NodeId;
+
 use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::internal::Plan;
 use hearsay_support::internal::NS_PER_MS;
@@ -37,7 +37,7 @@ use client::preload::{Access, NodeClient, PreloadClient, number_in};
 use client::steps::{CommandEnd, Copies, NO_VALUE, StepRequest, StepResponse};
 use client::{CallError, FOREIGN_VALUE, Failover, decode_value, entries_of_node, looks_at_node};
 use deadline::{Clock, Deadline, Pauses};
-use environment::{Environment, before, unless_ended};
+use environment::{Environment, alongside, before, unless_ended};
 use load_end::Stage;
 use nemesis::{Nemesis, ScheduleEnd};
 use observer::{Observer, inspect};
@@ -123,7 +123,7 @@ async fn execute<'a>(
         Execution { plan, environment, probe, preloader: preloader.as_ref(), startup, stage: Cell::new(Stage::Faults) };
     environment.begin_load()?;
     probe.restart_clock().await;
-    let sampling_error = Cell::new(None);
+    let mut sampled = Ok(());
     let phases = async {
         let observer = Observer::new(run.context());
         let end = run.load_under_faults(observer.as_ref(), outcome).await?;
@@ -131,9 +131,8 @@ async fn execute<'a>(
         // The readers would use nodes that have never joined.
         if end == ScheduleEnd::Incomplete { Err(Stop::Ended) } else { run.final_reads(outcome).await }
     };
-    let (Either::Left((ended, _)) | Either::Right((ended, _))) =
-        select(pin!(phases), pin!(run.sample_counters(&sampling_error))).await;
-    outcome.unless_failed(sampling_error.take().map_or(Ok(()), Err));
+    let ended = alongside(async { sampled = run.sample_counters().await }, phases).await;
+    outcome.unless_failed(sampled);
     ended?;
 
     // The counters that a campaign limits do not include this idle time.
@@ -246,8 +245,7 @@ impl<'a> Execution<'a> {
     }
 
     async fn final_reads(&self, outcome: &mut RunOutcome) -> Result<(), Stop> {
-        self.environment
-            .phase(if self.plan.workload.command().is_some() { "final checks" } else { "final reads" }, None);
+        self.environment.phase(self.plan.workload.command().map_or("final reads", |_| "final checks"), None);
         let from = self.now();
         let read = unless_ended(self.environment, self.environment.final_reads()).await.transpose()?;
         outcome.phases.extend(read.map(|()| Phase { name: PHASE.to_owned(), from, to: self.now() }));
@@ -258,9 +256,7 @@ impl<'a> Execution<'a> {
     /// Executes the faults and verifies that the cluster recovers. [`Execution::stage`] follows the progress.
     async fn execute_faults(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<ScheduleEnd> {
         let end = self.execute_and_recover(nemesis).await;
-        if !matches!(self.stage.get(), Stage::Recovered(_)) {
-            self.stage.set(Stage::Failed);
-        }
+        self.stage.update(|stage| if let Stage::Recovered(_) = stage { stage } else { Stage::Failed });
         end
     }
 
@@ -315,26 +311,18 @@ impl<'a> Execution<'a> {
         self.now()
     }
 
-    /// Periodically samples the counters of all available nodes. A `failure` stops only the sampling.
-    async fn sample_counters<T>(&self, failure: &Cell<Option<HarnessError>>) -> T {
-        if !self.environment.primitives().nodes_tell() {
-            return std::future::pending().await;
-        }
-        let interval =
-            self.environment.sample_interval().max(Duration::from_millis(self.plan.phases.load_ms() / SAMPLES_MAX));
-        loop {
+    /// Periodically samples the counters of all available nodes, until a sample cannot be stored.
+    async fn sample_counters(&self) -> HarnessResult<()> {
+        let longest = Duration::from_millis(self.plan.phases.load_ms() / SAMPLES_MAX);
+        while self.environment.primitives().nodes_tell() {
             let mut time = None;
             for nodes in self.probe.present().chunks(SAMPLED_AT_ONCE) {
-                let statuses = self.probe.sampled_statuses(nodes.iter().copied()).await;
-                let time = *time.get_or_insert(self.now());
-                let store =
-                    |(node, status): (&NodeId, _)| self.environment.keep_sample(&Sample::of(time, *node, status));
-                if let Err(error) = statuses.iter().try_for_each(store) {
-                    failure.set(Some(error));
-                    return std::future::pending().await;
+                for (node, status) in self.probe.sampled_statuses(nodes.iter().copied()).await {
+                    self.environment.keep_sample(&Sample::of(*time.get_or_insert(self.now()), node, &status))?;
                 }
             }
-            self.environment.primitives().sleep(interval).await;
+            self.environment.primitives().sleep(self.environment.sample_interval().max(longest)).await;
         }
+        Ok(())
     }
 }

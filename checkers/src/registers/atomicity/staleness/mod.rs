@@ -20,8 +20,7 @@ mod timed;
 use self::bounds::Bounds;
 use self::measurement::Measurement;
 use crate::checker::case::Case;
-use crate::checker::properties::{Properties, Timing};
-use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder, Timing};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 

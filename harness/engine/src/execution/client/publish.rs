@@ -63,7 +63,8 @@ pub(super) fn decode_read(event: &mut Event, response: ClientResponse) -> Result
                 false => event.value = shared.map(|row| number(&row.option.value)),
             }
         }
-        _ => return Err("the node has more options than one answer holds".to_owned()),
+        ClientResponse::Options { .. } => return Err("the node has more options than one answer holds".to_owned()),
+        _ => return Err("the node sent a response of the wrong type".to_owned()),
     }
     Ok(())
 }

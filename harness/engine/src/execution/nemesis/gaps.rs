@@ -56,12 +56,11 @@ impl Nemesis<'_> {
     /// A fault on idle nodes is not a failed injection. But if no fault of its kind took effect, the run has not
     /// tested that kind.
     pub(super) fn skip_idle_faults(&mut self) {
-        let ledger = &mut self.ledger;
-        let effective = ledger.reports.iter().filter(|(_, report)| report.bit);
-        let effective: SortedSet<&str> = effective.map(|(index, _)| ledger.fault(*index).kind()).collect();
-        self.gaps.idle_faults.retain(|index| effective.contains(ledger.fault(*index).kind()));
-        for index in &self.gaps.idle_faults {
-            if let Some(report) = ledger.reports.get_mut(index).filter(|report| report.healed) {
+        let effective = self.ledger.reports.iter().filter(|(_, report)| report.bit);
+        let effective: SortedSet<&str> = effective.map(|(index, _)| self.fault(*index).kind()).collect();
+        for index in std::mem::take(&mut self.gaps.idle_faults) {
+            let is_tested = effective.contains(self.fault(index).kind());
+            if let Some(report) = self.ledger.reports.get_mut(&index).filter(|report| is_tested && report.healed) {
                 report.left_out = true;
                 report.bit_evidence = "skipped: its targets were idle for its entire duration".to_owned();
             }
@@ -88,7 +87,7 @@ impl Nemesis<'_> {
         healed: &Evidence,
         report: &mut FaultReport,
     ) {
-        let fault = self.ledger.fault(index);
+        let fault = &self.fault(index).clone();
         let may_be_idle = self.plan.abilities().reports_status || fault.is_background();
         let may_be_idle = (may_be_idle && injected.bit != Some(false)) || fault.backup_age_ms().is_some();
         let spared_connections =
@@ -172,7 +171,7 @@ impl Nemesis<'_> {
     /// unreached fault if no other fault of its kind took effect.
     fn report_untested_faults(&self, outcome: &mut RunOutcome) {
         let Nemesis { ledger, triggers, .. } = self;
-        let kind = |index: usize| match ledger.fault(index) {
+        let kind = |index: usize| match self.fault(index) {
             fault @ Fault::Custom { .. } => fault.title(),
             fault => fault.kind().to_owned(),
         };
@@ -183,8 +182,7 @@ impl Nemesis<'_> {
             ledger.reports.iter().filter(|(index, report)| report.left_out && !triggers.has(**index))
         {
             let obstacle = ledger.obstacles.get(&index);
-            if matches!(ledger.fault(index), Fault::Upgrade { .. })
-                || (obstacle.is_some() && covered.insert(kind(index)))
+            if matches!(self.fault(index), Fault::Upgrade { .. }) || (obstacle.is_some() && covered.insert(kind(index)))
             {
                 let help = obstacle.map(|obstacle| format!("; {}", obstacle.help())).unwrap_or_default();
                 let FaultReport { id, name, bit_evidence, .. } = report;

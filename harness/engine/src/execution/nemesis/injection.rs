@@ -3,13 +3,13 @@
 use std::pin::pin;
 
 use futures::StreamExt;
-use futures::future::{Either, join, select};
+use futures::future::{Either, select};
 use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, Step};
 
 use super::ring_changes::note_phases;
 use super::{LIMIT_HELP, Nemesis, PlannedStep, Verification};
-use crate::execution::{before, unless_ended};
+use crate::execution::{alongside, unless_ended};
 use crate::schedule::{FaultStep, NodeRoles, left_before};
 
 impl Nemesis<'_> {
@@ -69,11 +69,11 @@ impl Nemesis<'_> {
         }
 
         let (id, fault) = (&planned.id, &self.fault(index).clone());
-        let mut report = self.ledger.new_report(index);
+        let mut report = self.new_report(index);
 
         let only_target = self.probe.non_members.borrow().only_target_of(fault);
         if let Some(node) = only_target.filter(|node| !self.environment.runs(*node)) {
-            return self.ledger.skip(index, format!("skipped: {}", left_before(node)), None);
+            return self.skip(index, format!("skipped: {}", left_before(node)), None);
         }
 
         // A node whose disk is held may not respond.
@@ -92,12 +92,12 @@ impl Nemesis<'_> {
         let evidence = self.probe.injector.inject_fault(self.environment.primitives(), id, fault).await?;
         if let Some(reason) = evidence.left_out.clone() {
             self.environment.fault_ends(id);
-            return self.ledger.skip(index, format!("skipped, so the evidence is weaker: {reason}"), Some(&evidence));
+            return self.skip(index, format!("skipped, so the evidence is weaker: {reason}"), Some(&evidence));
         }
         if let Some(node) = only_target.filter(|_| evidence.bit == Some(false)) {
             self.probe.injector.forget(id);
             self.environment.fault_ends(id);
-            return self.ledger.skip(index, format!("skipped: {}", left_before(node)), None);
+            return self.skip(index, format!("skipped: {}", left_before(node)), None);
         }
 
         self.probe.record_injection(fault, &evidence);
@@ -110,7 +110,7 @@ impl Nemesis<'_> {
         report.from = Some(if fault.acts_during_injection() { began } else { self.environment.now() });
         report.bit_evidence = fault.effect_summary(&evidence, None);
         report.bit = evidence.bit.unwrap_or(false);
-        self.ledger.log(&report, "inject", Some(&evidence), None)?;
+        self.log(&report, "inject", Some(&evidence), None)?;
         self.ledger.injected.insert(index, evidence);
         self.ledger.reports.insert(index, report);
         Ok(())
@@ -123,7 +123,7 @@ impl Nemesis<'_> {
     /// Moves a single-node fault to the leader if the plan asks for that, and returns the leader.
     pub(super) async fn aim_at_leader(&mut self, index: usize) -> Option<NodeId> {
         let planned = &self.plan.faults[index];
-        let node = self.fault(index).only_node().filter(|_| self.ledger.follows_leader(index))?;
+        let node = self.fault(index).only_node().filter(|_| self.follows_leader(index))?;
         let leader = self.environment.primitives().leader().await;
         self.gaps.has_found_leader |= leader.is_some();
         self.triggers.leader = leader;
@@ -165,7 +165,7 @@ impl Nemesis<'_> {
 
         self.update_failover();
         self.record_idleness(index, &injected, &evidence, &mut report);
-        self.ledger.log(&report, "heal", Some(&evidence), None)?;
+        self.log(&report, "heal", Some(&evidence), None)?;
 
         if evidence.healed == Some(true) {
             let restarted_from = self.ledger.incarnations_before.remove(&index).unwrap_or_default();
@@ -191,8 +191,9 @@ impl Nemesis<'_> {
     /// Waits until `due`, and records the verifications that complete meanwhile. Returns `false` if the run ends first.
     pub(super) async fn pass_time_until(&mut self, due: u64) -> bool {
         let environment = self.environment;
-        let verifications = join(self.record_all_verifications(), std::future::pending::<()>());
-        unless_ended(environment, before(verifications, environment.sleep_until(due))).await.is_some()
+        unless_ended(environment, alongside(self.record_all_verifications(), environment.sleep_until(due)))
+            .await
+            .is_some()
     }
 
     /// Waits for the verifications in progress, and records each.
@@ -216,7 +217,7 @@ impl Nemesis<'_> {
         if let Some(late) = &late {
             (report.bit, report.bit_evidence) = (true, self.fault(index).effect_summary(late, None));
         }
-        if let Err(error) = self.ledger.log(&report, step, late.as_ref(), Some(&text)) {
+        if let Err(error) = self.log(&report, step, late.as_ref(), Some(&text)) {
             // The report keeps the result. An unwritable store ends the run when the history fails.
             report.heal_evidence = format!("{} ({error})", report.heal_evidence);
         }

@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use hearsay_core::NodeId;
 use hearsay_faults::internal::Fault;
 use hearsay_faults::{Evidence, HarnessResult};
-use hearsay_plan::internal::Plan;
+
 use hearsay_support::internal::SortedMap;
 
-use super::LIMIT_HELP;
-use crate::execution::Environment;
+use super::{LIMIT_HELP, Nemesis};
 use crate::record::{FaultLine, FaultReport};
 use crate::schedule::targets_in_zones;
 
@@ -40,9 +39,8 @@ impl Obstacle {
     }
 }
 
-pub(super) struct Ledger<'a> {
-    pub(super) plan: &'a Plan,
-    environment: &'a dyn Environment,
+#[derive(Default)]
+pub(super) struct Ledger {
     /// The faults that were redirected to other nodes.
     pub(super) redirected: SortedMap<usize, Fault>,
     /// The nodes' incarnations before each fault that restarts them.
@@ -54,27 +52,15 @@ pub(super) struct Ledger<'a> {
     pub(super) obstacles: SortedMap<usize, Obstacle>,
 }
 
-impl<'a> Ledger<'a> {
-    pub(super) fn new(plan: &'a Plan, environment: &'a dyn Environment) -> Ledger<'a> {
-        Ledger {
-            plan,
-            environment,
-            redirected: SortedMap::new(),
-            incarnations_before: SortedMap::new(),
-            injected: SortedMap::new(),
-            reports: SortedMap::new(),
-            obstacles: SortedMap::new(),
-        }
-    }
-
+impl Nemesis<'_> {
     /// Returns a fault after any redirection.
     pub(super) fn fault(&self, index: usize) -> &Fault {
-        self.redirected.get(&index).unwrap_or(&self.plan.faults[index].fault)
+        self.ledger.redirected.get(&index).unwrap_or(&self.plan.faults[index].fault)
     }
 
     /// Returns the active faults that can keep the cluster from serving.
     pub(super) fn obstructing(&self) -> Vec<usize> {
-        self.injected.keys().copied().filter(|index| !self.fault(*index).is_background()).collect()
+        self.ledger.injected.keys().copied().filter(|index| !self.fault(*index).is_background()).collect()
     }
 
     /// Returns whether a fault moves to the leader. A step finds its own target.
@@ -96,14 +82,14 @@ impl<'a> Ledger<'a> {
     /// Skips a fault that the schedule cannot reach.
     pub(super) fn skip_for(&mut self, index: usize, obstacle: Obstacle) -> HarnessResult<()> {
         let reason = format!("skipped: {obstacle}");
-        self.obstacles.insert(index, obstacle);
+        self.ledger.obstacles.insert(index, obstacle);
         self.skip(index, reason, None)
     }
 
     pub(super) fn skip(&mut self, index: usize, reason: String, evidence: Option<&Evidence>) -> HarnessResult<()> {
         let report = FaultReport { left_out: true, bit_evidence: reason, ..self.new_report(index) };
         self.log(&report, "left-out", evidence, evidence.is_none().then_some(&report.bit_evidence))?;
-        self.reports.insert(index, report);
+        self.ledger.reports.insert(index, report);
         Ok(())
     }
 

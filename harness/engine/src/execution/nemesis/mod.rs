@@ -35,7 +35,7 @@ use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use futures::stream::FuturesUnordered;
-use hearsay_faults::internal::Fault;
+
 use hearsay_faults::{Evidence, HarnessResult};
 use hearsay_plan::internal::Plan;
 use hearsay_support::internal::NS_PER_MS;
@@ -102,7 +102,7 @@ pub(super) struct Nemesis<'a> {
     environment: &'a dyn Environment,
     probe: &'a ClusterProbe<'a>,
     preloader: Option<&'a Preloader<'a>>,
-    ledger: Ledger<'a>,
+    ledger: Ledger,
     verifications: FuturesUnordered<LocalBoxFuture<'a, Verification>>,
     waits: Waits,
     write_waits: WriteWaits,
@@ -121,7 +121,7 @@ impl<'a> Nemesis<'a> {
             environment,
             probe,
             preloader,
-            ledger: Ledger::new(plan, environment),
+            ledger: Ledger::default(),
             verifications: FuturesUnordered::new(),
             waits: Waits::new(plan, startup),
             write_waits: WriteWaits::default(),
@@ -134,10 +134,6 @@ impl<'a> Nemesis<'a> {
 
     fn context(&self) -> Context<'a> {
         Context { plan: self.plan, environment: self.environment, probe: self.probe }
-    }
-
-    fn fault(&self, index: usize) -> &Fault {
-        self.ledger.fault(index)
     }
 
     /// Returns the end of the warm-up, which a wait may have extended.

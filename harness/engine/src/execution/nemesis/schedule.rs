@@ -35,7 +35,7 @@ impl Nemesis<'_> {
             }
             if step == FaultStep::Inject && self.is_too_late(index) {
                 self.disarm();
-                self.ledger.skip_for(index, Obstacle::Late)?;
+                self.skip_for(index, Obstacle::Late)?;
             }
             if self.ledger.obstacles.contains_key(&index) {
                 continue;
@@ -63,7 +63,7 @@ impl Nemesis<'_> {
                     self.skip_all(upcoming, &obstacle)?;
                     return Ok(ScheduleEnd::Abandoned);
                 }
-                self.ledger.skip_for(index, obstacle)?;
+                self.skip_for(index, obstacle)?;
                 continue;
             }
 
@@ -149,6 +149,6 @@ impl Nemesis<'_> {
 
     fn skip_all(&mut self, steps: &[PlannedStep], obstacle: &Obstacle) -> HarnessResult<()> {
         let mut injections = steps.iter().filter(|it| it.step == FaultStep::Inject);
-        injections.try_for_each(|it| self.ledger.skip_for(it.index, obstacle.clone()))
+        injections.try_for_each(|it| self.skip_for(it.index, obstacle.clone()))
     }
 }

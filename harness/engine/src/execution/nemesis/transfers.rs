@@ -130,7 +130,7 @@ impl<'a> Nemesis<'a> {
     /// may serve long before that, and the fault would then destroy the data of a correct system. The
     /// changes of preloaded keys are awaited for the same reason.
     pub(super) async fn await_transfers(&mut self, index: usize) {
-        let may_wait = self.ledger.obstructing().is_empty() && !self.triggers.has(index);
+        let may_wait = self.obstructing().is_empty() && !self.triggers.has(index);
         let is_opaque = !self.plan.abilities().reports_status;
         let Some(preloader) = self.preloader.filter(|it| may_wait && is_opaque && it.reads_locally()) else { return };
         let wait = self.begin_wait(self.plan.faults[index].duration_ms * NS_PER_MS / 2);

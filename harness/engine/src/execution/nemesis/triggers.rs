@@ -95,8 +95,8 @@ impl Nemesis<'_> {
     pub(super) async fn await_trigger(&mut self, index: usize) -> HarnessResult<bool> {
         let (primitives, planned) = (self.environment.primitives(), &self.plan.faults[index]);
         let trigger = self.triggers.planned[&index].clone();
-        let report = self.ledger.new_report(index);
-        self.ledger.log(&report, "armed", None, Some(&trigger.event.to_string()))?;
+        let report = self.new_report(index);
+        self.log(&report, "armed", None, Some(&trigger.event.to_string()))?;
 
         let began = primitives.now();
         let latest = self.faults_end().saturating_sub(planned.duration_ms * NS_PER_MS);
@@ -115,7 +115,7 @@ impl Nemesis<'_> {
             self.environment.facts().unfired_triggers.insert(planned.id.clone());
             let reason =
                 format!("untested: its trigger ({}{count}) did not fire within {seconds:.1} s{end}", trigger.event);
-            return self.ledger.skip(index, reason, None).map(|()| false);
+            return self.skip(index, reason, None).map(|()| false);
         };
 
         let fault = self.fault(index);
@@ -130,7 +130,7 @@ impl Nemesis<'_> {
         }
 
         let description = format!("triggered on {node} {event}");
-        self.ledger.log(&report, "triggered", None, Some(&description))?;
+        self.log(&report, "triggered", None, Some(&description))?;
         self.triggers.fired.insert(index, description);
         Ok(true)
     }

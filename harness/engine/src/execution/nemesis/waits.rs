@@ -151,7 +151,7 @@ impl Nemesis<'_> {
         }
 
         // An overlapping fault may keep a node from serving, so the node gets only the time to start.
-        let is_overlapped = !self.ledger.obstructing().is_empty();
+        let is_overlapped = !self.obstructing().is_empty();
         let (probe, pace, absent) = (self.probe, self.environment.pace(), self.probe.active().absent);
         // A client is much quicker than a probe, but it may have used another node instead of one that is down.
         let serves = |node: NodeId, Returning { since, is_starting }: Returning| {
@@ -183,7 +183,7 @@ impl Nemesis<'_> {
         let fault = self.fault(index).clone();
         let wait = self.begin_wait(self.plan.faults[index].duration_ms * NS_PER_MS / 2);
         let is_destructive = self.destroys_data(&fault);
-        let active = self.ledger.obstructing();
+        let active = self.obstructing();
 
         if is_destructive || (active.is_empty() && self.overlapping(index).any(|later| self.destroys_data(later))) {
             let is_repaired = |nemesis: &Self| nemesis.waits.losses.values().all(|loss| loss.has_failed);
@@ -203,7 +203,7 @@ impl Nemesis<'_> {
             return Ok(Ok(()));
         }
         // A node that loses its own incomplete copy again endangers nothing.
-        let is_aimed = self.ledger.follows_leader(index);
+        let is_aimed = self.follows_leader(index);
         let leaving = fault.ring_change().and_then(|change| change.leaving_node());
         let target = leaving.or(fault.empties().first().copied()).filter(|_| !is_aimed);
         let members = self.probe.members();

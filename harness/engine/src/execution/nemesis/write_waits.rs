@@ -71,7 +71,7 @@ impl Nemesis<'_> {
         if let Some(pace) = self.environment.pace().filter(|_| self.ledger.reports.is_empty()) {
             self.write_waits.writers = pace.writes().equal_writers();
         }
-        let is_overlapped = !self.ledger.obstructing().is_empty();
+        let is_overlapped = !self.obstructing().is_empty();
         let is_aimed = gap_ms < DELIBERATE_GAP_MS || self.triggers.has(index) || self.aims_at_transfer(gap_ms);
         if is_overlapped || is_aimed || !self.must_await_writes() {
             return;

@@ -9,7 +9,6 @@ pub(crate) mod polls;
 pub(crate) mod preload;
 pub(crate) mod programs;
 pub(crate) mod repairs;
-
 pub(crate) mod steps;
 
 use hearsay_checkers::internal::{Needs, OrderOfWrites, Properties, Timing};
@@ -116,9 +115,9 @@ pub(crate) fn expected_verdicts(plan: &Plan, records: &Records) -> Expectations 
 /// Checks the models, before any rule applies.
 pub(crate) fn check_all(run: &Run<'_>, expect: &Expectations) -> Vec<JudgedVerdict> {
     let mut models = Vec::from_iter(expect);
-    models.order_by_key(|(name, _)| {
-        RUN_MODELS.iter().position(|it| it.name == *name && it.properties.needs == Needs::Records)
-    });
+    let position =
+        |name: &str| RUN_MODELS.iter().position(|it| it.name == name && it.properties.needs == Needs::Records);
+    models.order_by_key(|(name, _)| position(name));
     let threads = if run.case.history.operations.len() >= PARALLEL_OPERATIONS_MIN { MODELS_AT_ONCE } else { 1 };
     hearsay_support::parallel::map(&models, threads, |(model, expectation)| {
         let mut verdict = check(run, model, run.semantics());

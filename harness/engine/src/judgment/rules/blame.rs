@@ -23,11 +23,10 @@ use crate::schedule::may_stop_nodes;
 /// Withdraws the failures that a cause explains.
 pub(super) fn withdraw_failures(run: &Run<'_>, findings: &mut Findings, cause: Cause) {
     let incidents = || run.facts.incidents.iter().filter(|incident| incident.cause == cause);
+    let has_harness_failed = findings.problems.iter().any(|it| it.kind == ProblemKind::Harness);
     let reason = match cause {
         Cause::Interrupted if run.record.outcome.interrupted => Some("the run was interrupted"),
-        Cause::Interrupted => {
-            findings.problems.iter().any(|it| it.kind == ProblemKind::Harness).then_some("the harness failed")
-        }
+        Cause::Interrupted => has_harness_failed.then_some("the harness failed"),
         Cause::Delayed => (!run.records.delays.is_empty()).then_some(NOTE_PREFIX),
         _ => incidents().next().map(|incident| incident.problem.message.as_str()),
     };
@@ -73,12 +72,11 @@ fn explains(run: &Run<'_>, cause: Cause, failure: Failure, verdict: Option<&Verd
     use Failure::{Lease, MissingData, NotReady, NothingRan, ViolationNotFound, WrongResult};
     match cause {
         _ if matches!(failure, Failure::Exit(Severity::Bug)) => false,
-        Cause::SyncNotHonored | Cause::KilledAtStop | Cause::RefusedWriteExposed => {
-            !matches!(failure, NotReady | NothingRan | ViolationNotFound)
-        }
+
         Cause::HarnessFailed => !matches!(failure, WrongResult | MissingData | Lease | NotReady | NothingRan),
         Cause::Interrupted => matches!(failure, NothingRan | ViolationNotFound),
         Cause::Delayed => run.plan.is_some_and(|plan| delays_explain(run, plan, failure, verdict)),
+        _ => cause.loses_data() && !matches!(failure, NotReady | NothingRan | ViolationNotFound),
     }
 }
 
@@ -134,10 +132,9 @@ pub(super) fn failed_start(run: &Run<'_>, findings: &mut Findings) {
 /// are only consequences.
 pub(super) fn judged_exit(_: &Run<'_>, findings: &mut Findings) {
     use ProblemKind::{FaultDidNotBite, HealNotProven, NodeDied};
-    if findings.verdicts.iter().any(|it| it.verdict.checker == RESTARTS && it.verdict.judgement == Judgement::Violated)
-    {
-        findings.problems.retain(|problem| !matches!(problem.kind, NodeDied | FaultDidNotBite | HealNotProven));
-    }
+    let restarts = findings.verdicts.iter().find(|it| it.verdict.checker == RESTARTS);
+    let is_judged = restarts.is_some_and(|it| it.verdict.judgement == Judgement::Violated);
+    findings.problems.retain(|it| !is_judged || !matches!(it.kind, NodeDied | FaultDidNotBite | HealNotProven));
 }
 
 /// Turns the refused operations into notes. A counterexample is valid however many other operations failed.

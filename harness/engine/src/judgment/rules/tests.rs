@@ -52,9 +52,10 @@ fn correct() -> Fixture {
 
 /// Returns a run of a subject that plans about as few operations as the history has.
 fn subject(workload: &str, model: &str, history: &str) -> Fixture {
+    let name = if workload == "set" { "redis" } else { "etcd" };
     let workload = format!("workload: {{{workload}: {{rate: 2}}}}");
     Fixture::new(
-        &format!("subject: etcd\n{workload}\nphases: {{warmup: 1s}}\nexpect: {{{model}: holds}}"),
+        &format!("subject: {name}\n{workload}\nphases: {{warmup: 1s}}\nexpect: {{{model}: holds}}"),
         &format!("{history}\n{PHASES}"),
     )
 }
@@ -158,7 +159,7 @@ const BOUNDARIES: &[Boundary] = &[
         subject("register", "regular", history).given("regular", "")
     }),
     boundary("no-repair", [Unknown, AsExpected], |applies| {
-        let campaign = "subject: etcd\nworkload: {set: {rate: 2, cold_keys: 1}}\nphases: {warmup: 1s, faults: 2s}\n\
+        let campaign = "subject: redis\nworkload: {set: {rate: 2, cold_keys: 1}}\nphases: {warmup: 1s, faults: 2s}\n\
             faults: {between: 100ms, kinds: [partition: {for: 1s}]}\nexpect: {eventual: holds}";
         let read = |time_ms, node| edn(time_ms, "ok", &format!(":read, :node \"{node}\", :value [1]"));
         let history =

@@ -85,7 +85,7 @@ impl Nemesis<'_> {
         }
 
         let is_verified = |nemesis: &Self| nemesis.verifications.is_empty();
-        if !self.ledger.obstructing().is_empty() {
+        if !self.obstructing().is_empty() {
             if self.environment.primitives().nodes_tell() {
                 self.wait_until(self.begin_wait(0), OVERLAPPED_RECOVERY, is_verified).await;
             } else {
