@@ -63,7 +63,7 @@ pub mod internal {
     pub use crate::report::coverage::{Coverage, Gap, ModelCoverage, describe_opportunities};
     pub use crate::report::curves::{Curve, curves};
     pub use crate::report::expectations::outcome_of;
-    pub use crate::report::old_facts::reports_data_loss;
+    pub use crate::report::legacy::reports_data_loss;
     pub use crate::report::results::{Results, StalenessMeasurement};
     pub use crate::report::types::{AppliedRule, PreventedOperations, RuleEffect, RunReport};
     pub use crate::schedule::polls::Topic;

@@ -51,7 +51,8 @@ fn a_restore_excuses_no_loss_from_before_its_backup() {
     run(&Case::default(), &late_backup).expect(Outcome::AsExpected);
     run(&broken, &late_backup).expect(Outcome::Violation).expect_text("Stale keys");
 
-    let early_backup = scenario("backup: n1 ; partition: n1 ; wait: 2s");
+    let early_backup =
+        scenario("backup: n1 ; partition: n1 ; wait: 2s").replace("convergence: holds", "convergence: any");
     run(&Case::default(), &early_backup)
         .expect(Outcome::AsExpected)
         .expect_text("`unsettled-change` grants an exemption");

@@ -54,8 +54,9 @@ impl Execution<'_> {
     /// Completes when the cluster has recovered after the last step. Until then, a running workload gets operations.
     async fn await_last_step(&self) {
         while matches!(self.stage.get(), Stage::Faults | Stage::Recovery) {
-            if let Some(pace) = self.environment.pace().filter(|pace| !pace.is_held()) {
-                pace.supply(self.plan, self.now().saturating_sub(pace.pause()) + SLACK_MAX);
+            if let Some(pace) = self.environment.pace().filter(|pace| pace.state().held_since.is_none()) {
+                let pause = pace.state().pause;
+                pace.supply(self.plan, self.now().saturating_sub(pause) + SLACK_MAX);
             }
             self.environment.sleep_until(self.now() + TICK).await;
         }

@@ -22,7 +22,7 @@ use std::cell::Cell;
 use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::{LocalBoxFuture, OptionFuture, join3, select};
+use futures::future::{FutureExt, LocalBoxFuture, OptionFuture, join3, select};
 use hearsay_checkers::Phase;
 
 use hearsay_faults::{HarnessError, HarnessResult};
@@ -94,7 +94,8 @@ pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFutu
     // Without boxing, each crate that awaits the future would compile it again.
     Box::pin(async move {
         let mut outcome = RunOutcome::default();
-        let probe = &ClusterProbe::in_environment(plan, environment);
+        let probe = &mut ClusterProbe::from_plan(plan, environment.primitives(), environment.look_interval());
+        probe.clock = Some(environment);
         let mut preloader = Preloader::new(Context { plan, environment, probe });
         match execute(Context { plan, environment, probe }, &mut preloader, &mut outcome).await {
             Ok(()) | Err(Stop::Ended) => {}
@@ -193,7 +194,9 @@ impl<'a> Execution<'a> {
         outcome: &mut RunOutcome,
     ) -> Result<ScheduleEnd, Stop> {
         let mut nemesis = Nemesis::new(self.context(), self.preloader, self.startup);
-        let load = join3(self.execute_faults(&mut nemesis), self.environment.clients(), self.time_load());
+        let give_up = |stage| if let Stage::Recovered(_) = stage { stage } else { Stage::Failed };
+        let faults = self.execute_faults(&mut nemesis).inspect(|_| self.stage.update(give_up));
+        let load = join3(faults, self.environment.clients(), self.time_load());
         let ((faults, unstarted, load_stopped), polled) = match observer {
             Some(observer) => observer.during(load).await,
             None => (load.await, Ok(())),
@@ -255,12 +258,6 @@ impl<'a> Execution<'a> {
 
     /// Executes the faults and verifies that the cluster recovers. [`Execution::stage`] follows the progress.
     async fn execute_faults(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<ScheduleEnd> {
-        let end = self.execute_and_recover(nemesis).await;
-        self.stage.update(|stage| if let Stage::Recovered(_) = stage { stage } else { Stage::Failed });
-        end
-    }
-
-    async fn execute_and_recover(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<ScheduleEnd> {
         let end = nemesis.run().await?;
         self.stage.set(if end == ScheduleEnd::Complete { Stage::Recovery } else { Stage::Failed });
         let follows_clock = !self.plan.is_paced() && !self.plan.is_scenario();
@@ -277,16 +274,14 @@ impl<'a> Execution<'a> {
             let used = Duration::from_nanos(self.now().saturating_sub(faults_end));
             self.probe.wait_until_healthy(limit.saturating_sub(used).max(limit / 6)).await
         };
-        match unless_ended(self.environment, recovery).await {
-            None => {}
-            Some(Err(missing)) => return Ok(ScheduleEnd::NotRecovered(missing)),
-            Some(Ok(_)) => {
-                self.environment.cluster_recovered();
-                self.stage.set(Stage::Recovered(self.now()));
-                if !self.plan.is_scenario() {
-                    self.environment.phase("healed", Some(Duration::from_millis(self.plan.phases.healed_ms)));
-                }
-            }
+        let Some(proof) = unless_ended(self.environment, recovery).await else { return Ok(end) };
+        if let Err(missing) = proof {
+            return Ok(ScheduleEnd::NotRecovered(missing));
+        }
+        self.environment.cluster_recovered();
+        self.stage.set(Stage::Recovered(self.now()));
+        if !self.plan.is_scenario() {
+            self.environment.phase("healed", Some(Duration::from_millis(self.plan.phases.healed_ms)));
         }
         Ok(end)
     }
@@ -307,7 +302,7 @@ impl<'a> Execution<'a> {
         unless_ended(self.environment, select(pin!(background), pin!(self.await_load_end()))).await;
 
         self.environment.end_load();
-        self.environment.pace().inspect(|pace| pace.end(self.now()));
+        self.environment.pace().inspect(|pace| pace.state().ended = self.now());
         self.now()
     }
 

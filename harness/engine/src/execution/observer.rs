@@ -78,7 +78,8 @@ impl<'a> Observer<'a> {
 
     fn keys(&self) -> Ref<'_, PolledKeys> {
         if let Some(pace) = self.environment.pace() {
-            pace.read_added(|added| self.keys.borrow_mut().add(&added[self.added_operations.replace(added.len())..]));
+            let added = &pace.state().added;
+            self.keys.borrow_mut().add(&added[self.added_operations.replace(added.len())..]);
         }
         self.keys.borrow()
     }

@@ -56,17 +56,14 @@ pub fn judge(plan: Option<&Plan>, mut record: RunRecord<'_>, request: Request<'_
     notes::explain(&run, &mut findings);
 
     let mut report = describe(&run, findings);
-    if let Some(plan) = plan.filter(|_| record.case.is_some()) {
-        report.coverage = Coverage::of(plan, run.case, &report.verdicts);
-        if !request.omits_statistics {
-            add_statistics(plan, &run, &mut report);
-        }
-    }
+    plan.filter(|_| record.case.is_some() && !request.omits_statistics)
+        .inspect(|it| add_statistics(it, &run, &mut report));
     report
 }
 
 fn describe(run: &Run<'_>, Findings { verdicts, problems, notes, rules, is_delayed, .. }: Findings) -> RunReport {
     let outcome = outcome_of(&verdicts, &problems).max(run.record.unavailable.outcome());
+    let coverage = |plan| Coverage::of(plan, run.case, &verdicts);
     let executed = &run.record.outcome;
     RunReport {
         outcome,
@@ -90,7 +87,7 @@ fn describe(run: &Run<'_>, Findings { verdicts, problems, notes, rules, is_delay
         operations_skipped: executed.undone.skipped,
         operations_remaining: executed.undone.remaining,
         operations_prevented: Default::default(),
-        coverage: Coverage::default(),
+        coverage: run.plan.filter(|_| run.record.case.is_some()).map(coverage).unwrap_or_default(),
         verdicts,
         unavailable: run.record.unavailable.clone(),
         staleness: None,

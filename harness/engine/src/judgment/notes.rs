@@ -116,10 +116,8 @@ fn explain_clients(run: &Run<'_>, plan: &Plan, subject: &Subject, verdict: &mut 
 
 /// Returns whether a workload without counts of opportunities had too few writes to test a model.
 fn lacks_writes(plan: &Plan, is_vacuous: bool) -> bool {
-    let has_mix = matches!(
-        plan.workload,
-        WorkloadSpec::Register(_) | WorkloadSpec::Set(_) | WorkloadSpec::Counter(_) | WorkloadSpec::Data(_)
-    );
+    use WorkloadSpec::{Counter, Data, Register, Set};
+    let has_mix = matches!(plan.workload, Register(_) | Set(_) | Counter(_) | Data(_));
     has_mix && plan.runs_workload() && (is_vacuous || plan.workload.load().mix.write == 0)
 }
 

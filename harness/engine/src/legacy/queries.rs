@@ -19,7 +19,7 @@ use crate::non_members::NonMembers;
 use crate::overload::Overload;
 use crate::proof::Neighbourhood;
 use crate::record::problem::ProblemKind;
-use crate::report::old_facts::mention_overload;
+use crate::report::legacy::mention_overload;
 use crate::report::{Problem, RunReport};
 use crate::store::{RunDirectory, StoreError};
 use crate::{ClusterProbe, Records};

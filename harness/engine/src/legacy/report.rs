@@ -9,7 +9,7 @@ use crate::exit::Outcome;
 use crate::internal as current;
 use crate::internal::Results;
 use crate::record::spans::{Span, spans};
-use crate::report::old_facts::mention_overload;
+use crate::report::legacy::mention_overload;
 use crate::report::operations::count_by_phase;
 use crate::report::{FaultReport, JudgedVerdict, PhaseOperations, Problem, Simulation, VersionSpan, stored};
 

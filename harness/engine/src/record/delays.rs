@@ -66,9 +66,8 @@ impl Delays {
 
     /// Makes all times relative to `origin`, and discards the earlier delays.
     pub fn restart_at(&mut self, origin: u64) {
-        for period in std::mem::take(&mut self.periods) {
-            let lost = period.lost_in(&(origin..u64::MAX));
-            self.add(period.from.saturating_sub(origin)..period.to.saturating_sub(origin), lost);
+        for it in std::mem::take(&mut self.periods) {
+            self.add(it.from.saturating_sub(origin)..it.to.saturating_sub(origin), it.lost_in(&(origin..u64::MAX)));
         }
         self.ended = self.ended.saturating_sub(origin);
     }

@@ -138,13 +138,10 @@ impl Observation {
     /// Returns the time of the observation.
     pub fn time(&self) -> u64 {
         match self {
-            Observation::Faults { time, .. }
-            | Observation::Answer { time, .. }
-            | Observation::Silent { time, .. }
-            | Observation::Invalid { time, .. }
-            | Observation::Scope { time, .. }
-            | Observation::Deadline { time }
-            | Observation::End { time, .. } => *time,
+            Self::Faults { time, .. } | Self::Deadline { time } | Self::End { time, .. } | Self::Scope { time, .. } => {
+                *time
+            }
+            Self::Answer { time, .. } | Self::Silent { time, .. } | Self::Invalid { time, .. } => *time,
         }
     }
 

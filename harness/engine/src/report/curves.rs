@@ -32,23 +32,16 @@ impl Curve {
     }
 }
 
-fn names(topic: Topic) -> &'static [&'static str] {
-    match topic {
-        Topic::Views => &[
-            "Failed nodes that are still in a view, summed over all views",
-            "Reachable nodes that are missing from a view, summed over all views",
-        ],
-        Topic::Deliveries => &["Messages that a running node lacks although another has them, summed over all nodes"],
-        Topic::Replicas => &["Keys whose running replicas differ"],
-    }
-}
+const FAILED: &str = "Failed nodes that are still in a view, summed over all views";
+const MISSING: &str = "Reachable nodes that are missing from a view, summed over all views";
+const UNDELIVERED: &str = "Messages that a running node lacks although another has them, summed over all nodes";
 
-/// Returns the current value of each curve. `failed` lists the peers that have failed for each node.
-fn counts(topic: Topic, state: &State, failed: &BTreeSet<(Node, Node)>) -> Vec<usize> {
+/// Returns the name and the current value of each curve. `failed` lists the peers that have failed for each node.
+fn counts(topic: Topic, state: &State, failed: &BTreeSet<(Node, Node)>) -> Vec<(&'static str, usize)> {
     match topic {
-        Topic::Views => membership::view_errors(state, failed).into(),
-        Topic::Deliveries => vec![broadcast::messages_missing(state)],
-        Topic::Replicas => vec![replicas::keys_differing(state)],
+        Topic::Views => [FAILED, MISSING].into_iter().zip(membership::view_errors(state, failed)).collect(),
+        Topic::Deliveries => vec![(UNDELIVERED, broadcast::messages_missing(state))],
+        Topic::Replicas => vec![("Keys whose running replicas differ", replicas::keys_differing(state))],
     }
 }
 
@@ -57,8 +50,10 @@ pub fn curves(plan: &Plan, observations: &[Observation]) -> Vec<Curve> {
     let Some((topic, end)) = Topic::from_plan(plan).zip(observations.last().map(Observation::time)) else {
         return Vec::new();
     };
-    let mut curves: Vec<Curve> = names(topic).iter().map(|name| Curve { name, points: Vec::new() }).collect();
-    let (mut state, mut failed) = (State::new(setup(plan)), BTreeSet::new());
+    let mut state = State::new(setup(plan));
+    let mut failed = BTreeSet::new();
+    let mut curves =
+        Vec::from_iter(counts(topic, &state, &failed).iter().map(|(name, _)| Curve::new(name, Vec::new())));
     let mut remaining = observations.iter().peekable();
     let step = end.div_ceil(POINTS_MAX).max(STEP_MIN_NS);
     for time in (1..=end.div_ceil(step).max(1)).map(|point| end.min(point.saturating_mul(step))) {
@@ -68,7 +63,7 @@ pub fn curves(plan: &Plan, observations: &[Observation]) -> Vec<Curve> {
                 failed = membership::failed_pairs(&state);
             }
         }
-        for (curve, count) in curves.iter_mut().zip(counts(topic, &state, &failed)) {
+        for (curve, (_, count)) in curves.iter_mut().zip(counts(topic, &state, &failed)) {
             curve.points.push((time, count as u64));
         }
     }

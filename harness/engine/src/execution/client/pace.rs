@@ -8,7 +8,7 @@
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicU64, Ordering};
+
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hearsay_core::NodeId;
@@ -19,165 +19,96 @@ use hearsay_support::internal::{NS_PER_MS, SortedMap};
 use super::schedule::Due;
 
 /// The interval at which a client without operations asks for more.
-const RETRY_INTERVAL: u64 = 10 * NS_PER_MS;
-const RUNNING: u64 = u64::MAX;
+pub(super) const RETRY_INTERVAL: u64 = 10 * NS_PER_MS;
 
-/// The progress of one run. Clones share their state. Times are in nanoseconds since the start of the run.
+/// The progress of one run. Clones share their state.
 #[derive(Clone, Debug)]
-pub struct Pace(Arc<Shared>, Arc<Mutex<Added>>);
+pub struct Pace(Arc<Mutex<PaceState>>, Arc<Mutex<Continuation>>);
 
+/// The state that the clients and the faults share. Times are in nanoseconds since the start of the run.
 #[derive(Debug, Default)]
-struct Shared {
+pub(crate) struct PaceState {
     planned_end: u64,
     coordinators: Option<Coordinators>,
     /// The time by which waits have delayed the faults.
-    extension: AtomicU64,
+    pub(crate) extension: u64,
     /// The part of the extension that the continuation cannot fill, which delays the operations.
-    pause: AtomicU64,
+    pub(crate) pause: u64,
     /// The time at which the workload ended, or 0.
-    ended: AtomicU64,
-
-    /// For each node, the start of the latest operation that succeeded there.
-    served: SortedMap<NodeId, AtomicU64>,
-    writes: Mutex<WriteService>,
-    /// The time since which the workload is held, or [`RUNNING`].
-    held_since: AtomicU64,
-    /// In a scenario, the planned time of the current step in milliseconds.
-    step_ms: Option<AtomicU64>,
-    open_operations: AtomicU64,
-    successes: AtomicU64,
-}
-
-/// The operations after the planned end.
-#[derive(Debug)]
-struct Added {
-    continuation: Continuation,
-    operations: Vec<PlannedOperation>,
-    /// For each client, the positions of the operations that it has not taken yet.
+    pub(crate) ended: u64,
+    /// The operations after the planned end.
+    pub(crate) added: Vec<PlannedOperation>,
+    /// For each client, the positions of the added operations that it has not taken yet.
     waiting: SortedMap<u32, VecDeque<usize>>,
+    /// For each node, the start of the latest operation that succeeded there.
+    pub(crate) served: SortedMap<NodeId, u64>,
+    pub(crate) writes: WriteService,
+    /// The time since which the clients may start no operations.
+    pub(crate) held_since: Option<u64>,
+    /// In a scenario, the planned time of the current step in milliseconds. It decides which nodes are members.
+    pub(crate) step_ms: Option<u64>,
+    pub(crate) open_operations: u64,
+    pub(crate) successes: u64,
 }
 
 impl Pace {
     /// Returns the pace of a run that has not waited yet.
     pub fn new(plan: &Plan) -> Pace {
-        let added = Added { continuation: Continuation::of(plan), operations: Vec::new(), waiting: SortedMap::new() };
-        let nodes = (1..=u16::MAX).map(NodeId).take(plan.cluster.members.len() + usize::from(plan.spares));
-        let shared = Shared {
-            planned_end: plan.phases.load_ms() * NS_PER_MS,
-            coordinators: Coordinators::of(plan),
-
-            served: nodes.map(|node| (node, AtomicU64::new(0))).collect(),
-
-            held_since: AtomicU64::new(if plan.is_scenario() { 0 } else { RUNNING }),
-            step_ms: plan.is_scenario().then(AtomicU64::default),
-            ..Shared::default()
-        };
-        Pace(shared.into(), Mutex::new(added).into())
+        let mut state = PaceState { coordinators: Coordinators::of(plan), ..PaceState::default() };
+        state.planned_end = plan.phases.load_ms() * NS_PER_MS;
+        state.held_since = plan.is_scenario().then_some(0);
+        state.step_ms = plan.is_scenario().then_some(0);
+        Pace(Mutex::new(state).into(), Mutex::new(Continuation::of(plan)).into())
     }
 
     /// Returns the plan with the operations that were added until the workload ended.
     pub fn executed<'a>(&self, plan: &'a Plan) -> Cow<'a, Plan> {
-        plan.with_operations(&self.added().operations, self.0.ended.load(Ordering::Relaxed).div_ceil(NS_PER_MS))
+        let state = self.state();
+        plan.with_operations(&state.added, state.ended.div_ceil(NS_PER_MS))
+    }
+
+    /// Locks the state. The other methods lock it too.
+    pub(crate) fn state(&self) -> MutexGuard<'_, PaceState> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn extension(&self) -> u64 {
-        self.0.extension.load(Ordering::Relaxed)
+        self.state().extension
     }
 
     /// Raises the extension.
     pub(crate) fn extend_to(&self, plan: &Plan, extension: u64) {
-        let end = self.0.planned_end + extension;
+        let end = plan.phases.load_ms() * NS_PER_MS + extension;
         let supplied = self.supply(plan, end);
-        self.0.pause.fetch_max(end - supplied, Ordering::Relaxed);
-        self.0.extension.fetch_max(extension, Ordering::Relaxed);
+        let mut state = self.state();
+        state.pause = state.pause.max(end - supplied);
+        state.extension = state.extension.max(extension);
     }
 
     /// Continues the workload up to `until`, and returns the time that it reaches.
     pub(crate) fn supply(&self, plan: &Plan, until: u64) -> u64 {
-        let Added { continuation, operations, waiting } = &mut *self.added();
+        let mut continuation = self.1.lock().unwrap_or_else(PoisonError::into_inner);
+        let PaceState { added, waiting, .. } = &mut *self.state();
         for operation in continuation.extend(plan, until.div_ceil(NS_PER_MS)) {
-            waiting.entry(operation.client).or_default().push_back(operations.len());
-            operations.push(operation);
+            waiting.entry(operation.client).or_default().push_back(added.len());
+            added.push(operation);
         }
         until.min(continuation.until_ms() * NS_PER_MS)
     }
+}
 
-    /// Keeps the clients from starting operations.
-    pub(crate) fn hold(&self, now: u64) {
-        self.0.held_since.fetch_min(now, Ordering::Relaxed);
-    }
-
-    /// Lets the clients continue with the operations that were next.
-    pub(crate) fn release(&self, now: u64) {
-        self.0.pause.fetch_add(now.saturating_sub(self.0.held_since.load(Ordering::Relaxed)), Ordering::Relaxed);
-        self.0.held_since.store(RUNNING, Ordering::Release);
-    }
-
-    pub(crate) fn is_held(&self) -> bool {
-        self.0.held_since.load(Ordering::Acquire) != RUNNING
-    }
-
-    /// Returns the time at which a client has to ask again, if the workload is held.
-    pub(super) fn held_until(&self, now: u64) -> Option<u64> {
-        self.is_held().then_some(now + RETRY_INTERVAL)
-    }
-
-    /// Lets the clients of a scenario use the members that the plan has at `step_ms`.
-    pub(crate) fn reach_step(&self, step_ms: u64) {
-        self.0.step_ms.iter().for_each(|current| current.store(step_ms, Ordering::Relaxed));
-    }
-
-    pub(super) fn begin_operation(&self) {
-        self.0.open_operations.fetch_add(1, Ordering::Relaxed);
-    }
-
-    pub(super) fn end_operation(&self, has_succeeded: bool) {
-        self.0.successes.fetch_add(has_succeeded.into(), Ordering::Relaxed);
-        self.0.open_operations.fetch_sub(1, Ordering::Relaxed);
-    }
-
-    pub(crate) fn has_open_operations(&self) -> bool {
-        self.0.open_operations.load(Ordering::Relaxed) > 0
-    }
-
-    pub(crate) fn successes(&self) -> u64 {
-        self.0.successes.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn end(&self, now: u64) {
-        self.0.ended.store(now, Ordering::Relaxed);
-    }
-
-    /// Shows the added operations to `read`. Later calls see the same operations first.
-    pub(crate) fn read_added(&self, read: impl FnOnce(&[PlannedOperation])) {
-        read(&self.added().operations);
-    }
-
-    /// Returns whether a node has served an operation that started after `time`.
-    pub(crate) fn has_served_since(&self, node: NodeId, time: u64) -> bool {
-        self.0.served.get(&node).is_some_and(|started| started.load(Ordering::Relaxed) > time)
-    }
-
-    pub(super) fn record_success(&self, node: NodeId, started: u64) {
-        if let Some(latest) = self.0.served.get(&node) {
-            latest.fetch_max(started, Ordering::Relaxed);
-        }
-    }
-
-    pub(crate) fn writes(&self) -> MutexGuard<'_, WriteService> {
-        self.0.writes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn pause(&self) -> u64 {
-        self.0.pause.load(Ordering::Relaxed)
+impl PaceState {
+    /// Holds the clients, or lets them continue with the operations that were next.
+    pub(crate) fn switch(&mut self, runs: bool, now: u64) {
+        self.pause += self.held_since.take_if(|_| runs).map_or(0, |since| now.saturating_sub(since));
+        self.held_since = self.held_since.or(Some(now).filter(|_| !runs));
     }
 
     /// Takes the next added operation of a client if it is due. Both times exclude the pause.
-    pub(super) fn next_added(&self, client: u32, now: u64) -> Due {
-        let Added { operations, waiting, .. } = &mut *self.added();
-        let waiting = waiting.entry(client).or_default();
-        let Some(operation) = waiting.front().map(|position| &operations[*position]) else {
-            return Due::At(now.max(self.0.planned_end) + RETRY_INTERVAL);
+    pub(super) fn next_added(&mut self, client: u32, now: u64) -> Due {
+        let waiting = self.waiting.entry(client).or_default();
+        let Some(operation) = waiting.front().map(|position| &self.added[*position]) else {
+            return Due::At(now.max(self.planned_end) + RETRY_INTERVAL);
         };
         if operation.at_ms * NS_PER_MS > now {
             return Due::At(operation.at_ms * NS_PER_MS);
@@ -186,18 +117,13 @@ impl Pace {
         Due::Now(operation.clone())
     }
 
-    /// Moves an operation away from a node that has not joined yet, because the faults are late.
-    pub(super) fn redirect(&self, now: u64, operation: &mut PlannedOperation) {
-        let Some(coordinators) = &self.0.coordinators else { return };
-        if let Some(step_ms) = &self.0.step_ms {
-            coordinators.redirect(step_ms.load(Ordering::Relaxed), &mut operation.node);
-        } else if self.extension() > 0 {
-            coordinators.redirect(now.saturating_sub(self.extension()) / NS_PER_MS, &mut operation.node);
+    /// Counts an operation as open, and moves it away from a node that has not joined yet because the faults are late.
+    pub(super) fn begin(&mut self, now: u64, operation: &mut PlannedOperation) {
+        self.open_operations += 1;
+        let delayed_ms = (self.extension > 0).then(|| now.saturating_sub(self.extension) / NS_PER_MS);
+        if let Some((coordinators, planned_ms)) = self.coordinators.as_ref().zip(self.step_ms.or(delayed_ms)) {
+            coordinators.redirect(planned_ms, &mut operation.node);
         }
-    }
-
-    fn added(&self) -> MutexGuard<'_, Added> {
-        self.1.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -12,7 +12,7 @@ use hearsay_core::NodeId;
 use hearsay_plan::PlannedOperation;
 
 use super::failover::Failover;
-use super::pace::Pace;
+use super::pace::{Pace, RETRY_INTERVAL};
 use super::steps::StepRequest;
 
 /// The operations that one client has yet to start.
@@ -59,13 +59,19 @@ impl Schedule {
     /// Takes the operation that is due at `now`, in nanoseconds since the start of the run.
     pub fn next(&mut self, now: u64) -> Due {
         self.count_result(false);
-        if let Some(retry_at) = self.pace.as_ref().and_then(|(pace, _)| pace.held_until(now)) {
-            return Due::At(retry_at);
+        let mut pace = self.pace.as_ref().map(|(pace, client)| (pace.state(), *client));
+        if pace.as_ref().is_some_and(|(pace, _)| pace.held_since.is_some()) {
+            return Due::At(now + RETRY_INTERVAL);
         }
-        let pause = self.pace.as_ref().map_or(0, |(pace, _)| pace.pause());
+        let pause = pace.as_ref().map_or(0, |(pace, _)| pace.pause);
         let load_time = now.saturating_sub(pause);
         loop {
-            let mut operation = match self.take(load_time) {
+            let next = match (self.operations.front().map(|first| first.at_ms.saturating_mul(1_000_000)), &mut pace) {
+                (Some(due), _) if due > load_time => Due::At(due),
+                (None, Some((pace, client))) => pace.next_added(*client, load_time),
+                _ => self.operations.pop_front().map_or(Due::Never, Due::Now),
+            };
+            let mut operation = match next {
                 Due::Now(operation) => operation,
                 Due::At(due) => return Due::At(due.saturating_add(pause)),
                 Due::Never => return Due::Never,
@@ -74,24 +80,12 @@ impl Schedule {
                 self.skipped += 1;
                 continue;
             }
-            if let Some((pace, _)) = &self.pace {
-                pace.redirect(now, &mut operation);
-                pace.begin_operation();
-                self.is_open = true;
-            }
+            pace.iter_mut().for_each(|(pace, _)| pace.begin(now, &mut operation));
+            self.is_open = true;
             let detour_ns = self.failover.as_ref().and_then(|failover| failover.reroute(now, &mut operation));
             self.detour_ns = detour_ns.unwrap_or_default();
             self.latest = Some((operation.node, now));
             return Due::Now(operation);
-        }
-    }
-
-    fn take(&mut self, now: u64) -> Due {
-        match (self.operations.front().map(|first| first.at_ms.saturating_mul(1_000_000)), &self.pace) {
-            (Some(due), _) if due > now => Due::At(due),
-            (Some(_), _) => self.operations.pop_front().map_or(Due::Never, Due::Now),
-            (None, Some((pace, client))) => pace.next_added(*client, now),
-            (None, None) => Due::Never,
         }
     }
 
@@ -119,8 +113,9 @@ impl Schedule {
     /// Tells the pace that the latest operation has ended.
     #[doc(hidden)]
     pub fn count_result(&mut self, has_succeeded: bool) {
-        if let Some((pace, _)) = self.pace.as_ref().filter(|_| self.is_open) {
-            pace.end_operation(has_succeeded);
+        if let Some(mut pace) = self.pace.as_ref().filter(|_| self.is_open).map(|(pace, _)| pace.state()) {
+            pace.successes += u64::from(has_succeeded);
+            pace.open_operations -= 1;
         }
         self.is_open = false;
     }
@@ -129,11 +124,11 @@ impl Schedule {
     #[doc(hidden)]
     pub fn report_result(&self, has_succeeded: bool, is_unconditional_write: bool) {
         let (Some((pace, _)), Some((node, started))) = (&self.pace, self.latest) else { return };
-        if has_succeeded {
-            pace.record_success(node, started);
-        }
+        let mut pace = pace.state();
+        let served = pace.served.entry(node).or_default();
+        *served = if has_succeeded { started.max(*served) } else { *served };
         if is_unconditional_write {
-            pace.writes().record(node, started, has_succeeded);
+            pace.writes.record(node, started, has_succeeded);
         }
     }
 

@@ -44,9 +44,8 @@ impl Nemesis<'_> {
         self.report_probed_links(outcome);
         self.report_spared_connections(outcome);
         self.report_untested_faults(outcome);
-        for (_, FaultReport { id, name, to, .. }) in
-            self.ledger.reports.iter().filter(|it| self.fault(*it.0).is_procedure())
-        {
+        let procedures = self.ledger.reports.iter().filter(|(index, _)| self.fault(**index).is_procedure());
+        for (_, FaultReport { id, name, to, .. }) in procedures {
             let Some(overrun) = to.and_then(|to| to.checked_sub(load_ended)).map(seconds) else { continue };
             let help = "raise its `for` and `phases.faults`";
             outcome.notes.push(format!("weaker evidence: {id} ({name}) ended {overrun} after the workload; {help}"));
@@ -80,13 +79,7 @@ impl Nemesis<'_> {
     }
 
     /// Records whether a healed fault had nothing to act on.
-    pub(super) fn record_idleness(
-        &mut self,
-        index: usize,
-        injected: &Evidence,
-        healed: &Evidence,
-        report: &mut FaultReport,
-    ) {
+    pub(super) fn note_idle(&mut self, index: usize, injected: &Evidence, healed: &Evidence, report: &mut FaultReport) {
         let fault = &self.fault(index).clone();
         let may_be_idle = self.plan.abilities().reports_status || fault.is_background();
         let may_be_idle = (may_be_idle && injected.bit != Some(false)) || fault.backup_age_ms().is_some();
@@ -96,10 +89,9 @@ impl Nemesis<'_> {
             Fault::FilteredPartition { .. } => Some(healed.get("probes").is_none()),
             _ => healed.get("lookups_failed").or(healed.get("packets_too_large")).map(|count| count > 0),
         };
-        if matches!(fault, Fault::Partition { .. }) {
-            self.gaps.partitions_probed.push(healed.get("probes").is_some());
-        }
-
+        self.gaps
+            .partitions_probed
+            .extend(matches!(fault, Fault::Partition { .. }).then(|| healed.get("probes").is_some()));
         if let Some(met_traffic) = met_traffic {
             *self.gaps.met_traffic.entry(report.name.clone()).or_default() |= met_traffic;
         }
@@ -178,12 +170,10 @@ impl Nemesis<'_> {
         let effective = ledger.reports.iter().filter(|(_, report)| report.bit);
         let mut covered: BTreeSet<String> = effective.map(|(index, _)| kind(*index)).collect();
 
-        for (&index, report) in
-            ledger.reports.iter().filter(|(index, report)| report.left_out && !triggers.has(**index))
-        {
+        for (&index, report) in ledger.reports.iter().filter(|(index, it)| it.left_out && !triggers.has(**index)) {
             let obstacle = ledger.obstacles.get(&index);
-            if matches!(self.fault(index), Fault::Upgrade { .. }) || (obstacle.is_some() && covered.insert(kind(index)))
-            {
+            let is_upgrade = matches!(self.fault(index), Fault::Upgrade { .. });
+            if is_upgrade || (obstacle.is_some() && covered.insert(kind(index))) {
                 let help = obstacle.map(|obstacle| format!("; {}", obstacle.help())).unwrap_or_default();
                 let FaultReport { id, name, bit_evidence, .. } = report;
                 let message = format!("{id} ({name}) was not tested, because it was {bit_evidence}{help}");

@@ -1,9 +1,7 @@
 //! Injects and heals single faults, and verifies the recovery from each.
 
-use std::pin::pin;
-
 use futures::StreamExt;
-use futures::future::{Either, select};
+
 use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, Step};
 
@@ -14,37 +12,25 @@ use crate::schedule::{FaultStep, NodeRoles, left_before};
 
 impl Nemesis<'_> {
     pub(super) async fn take_step(&mut self, step: FaultStep, index: usize) -> HarnessResult<()> {
-        self.arm_and_take(step, index, &[]).await
+        self.take_next(step, index, &[]).await
     }
 
     /// Injects or heals a fault while continuing to poll earlier verifications. A verification that
     /// is not polled could hold a connection that the step needs, which would deadlock the run.
     /// `rest` is the rest of the schedule, including this step.
-    pub(super) async fn arm_and_take(
-        &mut self,
-        step: FaultStep,
-        index: usize,
-        rest: &[PlannedStep],
-    ) -> HarnessResult<()> {
-        let (mut earlier, mut ended) = (std::mem::take(&mut self.verifications), Vec::new());
-        let done = {
-            let mut stepping = pin!(async {
-                let disrupts = step == FaultStep::Inject && self.fault(index).disrupts_connections();
-                let _suspended = if disrupts { Some(self.probe.suspend_requests().await) } else { None };
-                self.arm_next(rest).await?;
-                match step {
-                    FaultStep::Inject => self.inject(index).await,
-                    FaultStep::Heal => self.heal(index).await,
-                }
-            });
-            loop {
-                match select(stepping.as_mut(), earlier.next()).await {
-                    Either::Left((done, _)) => break done,
-                    Either::Right((Some(proof), _)) => ended.push(proof),
-                    Either::Right((None, _)) => break stepping.await,
-                }
+    pub(super) async fn take_next(&mut self, step: FaultStep, index: usize, rest: &[PlannedStep]) -> HarnessResult<()> {
+        let mut earlier = std::mem::take(&mut self.verifications);
+        let mut ended = Vec::new();
+        let stepping = async {
+            let disrupts = step == FaultStep::Inject && self.fault(index).disrupts_connections();
+            let _suspended = if disrupts { Some(self.probe.suspend_requests().await) } else { None };
+            self.arm_next(rest).await?;
+            match step {
+                FaultStep::Inject => self.inject(index).await,
+                FaultStep::Heal => self.heal(index).await,
             }
         };
+        let done = alongside(earlier.by_ref().map(|it| ended.push(it)).count(), stepping).await;
         let begun = std::mem::replace(&mut self.verifications, earlier);
         self.verifications.extend(begun);
         ended.into_iter().for_each(|proof| self.record_verification(proof));
@@ -85,12 +71,12 @@ impl Nemesis<'_> {
 
         let is_calm = self.ledger.injected.is_empty() && self.verifications.is_empty() && self.limit() > 0;
         self.preloader.filter(|_| is_calm).inspect(|preloader| preloader.note_calm(self.waits.verified));
-        let interrupts_transfer = self.has_running_transfer(is_triggered).await;
+        let interrupted = if self.has_running_transfer(is_triggered).await { self.preloader } else { None };
         let nodes = NodeRoles::of(self.plan).label(&report.nodes);
         self.environment.fault_begins(id, &format!("{} {nodes}", report.name));
         let began = self.environment.now();
         let evidence = self.probe.injector.inject_fault(self.environment.primitives(), id, fault).await?;
-        if let Some(reason) = evidence.left_out.clone() {
+        if let Some(reason) = &evidence.left_out {
             self.environment.fault_ends(id);
             return self.skip(index, format!("skipped, so the evidence is weaker: {reason}"), Some(&evidence));
         }
@@ -101,7 +87,7 @@ impl Nemesis<'_> {
         }
 
         self.probe.record_injection(fault, &evidence);
-        self.preloader.filter(|_| interrupts_transfer).inspect(|preloader| preloader.note_fault_during_transfer(id));
+        interrupted.inspect(|preloader| preloader.facts().faults_during_transfers.push(id.clone()));
         self.note_transfers(index, false);
         self.update_failover();
         self.backups.note_injection(fault);
@@ -129,13 +115,9 @@ impl Nemesis<'_> {
         self.triggers.leader = leader;
 
         // Another fault may already have taken the leader out of service.
-        let Some(leader) = leader.filter(|leader| *leader == node || !self.probe.active().absent.contains(leader))
-        else {
-            self.gaps.leader_misses.push(&planned.id);
-            return None;
-        };
-        self.exchange(index, node, leader);
-        Some(leader)
+        let leader = leader.filter(|leader| *leader == node || !self.probe.active().absent.contains(leader));
+        self.gaps.leader_misses.extend(leader.is_none().then_some(planned.id.as_str()));
+        leader.inspect(|leader| self.exchange(index, node, *leader))
     }
 
     async fn heal(&mut self, index: usize) -> HarnessResult<()> {
@@ -164,7 +146,7 @@ impl Nemesis<'_> {
         report.heal_evidence = fault.heal_summary(&evidence);
 
         self.update_failover();
-        self.record_idleness(index, &injected, &evidence, &mut report);
+        self.note_idle(index, &injected, &evidence, &mut report);
         self.log(&report, "heal", Some(&evidence), None)?;
 
         if evidence.healed == Some(true) {
@@ -172,10 +154,10 @@ impl Nemesis<'_> {
             let mut required = Requirements { restarted_from, ..Requirements::default() };
             fault.require(&mut required);
             self.expect_return(index, &required);
-            let (probe, within) = (self.probe, self.waits.limit);
-            let id = id.as_str();
+            let probe = self.probe;
+            let within = self.waits.limit;
             self.verifications.push(Box::pin(async move {
-                let proof = probe.prove_between_faults(&required, within).await;
+                let proof = probe.poll_until_met(&required, within, false).await;
                 let mut late = Evidence::new(id, Step::Heal);
                 if let Some(change) = unobserved_change {
                     late.bit = Some(note_phases(probe, change, &mut late).await);
@@ -191,9 +173,8 @@ impl Nemesis<'_> {
     /// Waits until `due`, and records the verifications that complete meanwhile. Returns `false` if the run ends first.
     pub(super) async fn pass_time_until(&mut self, due: u64) -> bool {
         let environment = self.environment;
-        unless_ended(environment, alongside(self.record_all_verifications(), environment.sleep_until(due)))
-            .await
-            .is_some()
+        let wait = alongside(self.record_all_verifications(), environment.sleep_until(due));
+        unless_ended(environment, wait).await.is_some()
     }
 
     /// Waits for the verifications in progress, and records each.

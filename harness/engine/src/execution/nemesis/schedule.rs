@@ -94,7 +94,7 @@ impl Nemesis<'_> {
         if let (FaultStep::Heal, &Fault::AddressChange { dns_delay_ms, .. }) = (step, self.fault(index)) {
             self.extend_to(self.waits.extension + dns_delay_ms * NS_PER_MS);
         }
-        self.arm_and_take(step, index, upcoming).await?;
+        self.take_next(step, index, upcoming).await?;
         if step == FaultStep::Inject {
             self.disarm();
         }

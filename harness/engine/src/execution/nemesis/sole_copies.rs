@@ -42,7 +42,7 @@ impl Nemesis<'_> {
         }
 
         let mut keys = PolledKeys::of(self.plan);
-        self.environment.pace().into_iter().for_each(|pace| pace.read_added(|added| keys.add(added)));
+        self.environment.pace().inspect(|pace| keys.add(&pace.state().added));
         let nodes = Vec::from_iter(self.probe.members().into_iter().filter(|node| self.plan.serves_clients(*node)));
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms()) + TIMEOUT_MARGIN;
 

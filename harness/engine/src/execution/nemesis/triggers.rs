@@ -33,6 +33,7 @@ const PROGRESS_WRITES: u64 = 4;
 #[derive(Default)]
 pub(super) struct Triggers {
     planned: SortedMap<usize, Trigger>,
+
     /// Whether the plan has triggers or waits.
     pub(super) exist: bool,
     armed: Option<usize>,

@@ -156,7 +156,7 @@ impl Nemesis<'_> {
         // A client is much quicker than a probe, but it may have used another node instead of one that is down.
         let serves = |node: NodeId, Returning { since, is_starting }: Returning| {
             probe.has_answered_since(node, since)
-                || (!is_starting && pace.is_some_and(|it| it.has_served_since(node, since)))
+                || (!is_starting && pace.is_some_and(|it| it.state().served.get(&node) > Some(&since)))
         };
         self.waits.returning.retain(|node, returning| !absent.contains(node) && !serves(*node, *returning));
         let awaited = self.waits.returning.iter().filter(|(_, returning)| returning.is_starting || !is_overlapped);

@@ -69,7 +69,7 @@ impl Nemesis<'_> {
     /// `gap_ms` after the previous step, and a long wait is followed by that gap.
     pub(super) async fn await_writes(&mut self, index: usize, gap_ms: u64) {
         if let Some(pace) = self.environment.pace().filter(|_| self.ledger.reports.is_empty()) {
-            self.write_waits.writers = pace.writes().equal_writers();
+            self.write_waits.writers = pace.state().writes.equal_writers();
         }
         let is_overlapped = !self.obstructing().is_empty();
         let is_aimed = gap_ms < DELIBERATE_GAP_MS || self.triggers.has(index) || self.aims_at_transfer(gap_ms);
@@ -115,8 +115,8 @@ impl Nemesis<'_> {
     /// Returns the part of the cluster that has accepted no write since the latest heal, and that has refused
     /// a write after the time `from`.
     fn refusal(&self, from: u64) -> Option<Refusal> {
-        let writes = self.environment.pace()?.writes();
-        let refuses = |node| writes.refusal(node, self.write_waits.healed) >= Some(from);
+        let pace = self.environment.pace()?.state();
+        let refuses = |node| pace.writes.refusal(node, self.write_waits.healed) >= Some(from);
         if refuses(None) {
             return Some(Refusal::Cluster);
         }

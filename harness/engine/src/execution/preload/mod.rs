@@ -17,7 +17,7 @@ mod survey;
 mod tests;
 mod writes;
 
-use std::cell::RefCell;
+use std::cell::{RefCell, RefMut};
 
 use hearsay_core::NodeId;
 use hearsay_plan::internal::{Plan, Preload};
@@ -41,7 +41,6 @@ pub(crate) struct Preloader<'a> {
     data: RefCell<Data>,
     /// The wrong results of ordinary reads that the subject's promises forbid, even if later reads are right.
     wrong_reads: RefCell<Survey>,
-    facts: RefCell<PreloadFacts>,
 }
 
 impl<'a> Preloader<'a> {
@@ -53,13 +52,13 @@ impl<'a> Preloader<'a> {
         let allows_siblings = plan.subject.as_ref().is_some_and(|it| it.write_order() != WriteOrder::RealTime);
         let data = Data::new(plan.seed, allows_siblings);
         let wrong_reads = RefCell::new(Survey::new(&data, false));
-        let facts = RefCell::default();
-        Some(Preloader { plan, settings, client_settings, environment, probe, wrong_reads, data: data.into(), facts })
+
+        Some(Preloader { plan, settings, client_settings, environment, probe, wrong_reads, data: data.into() })
     }
 
-    /// Records that a fault began while a node was copying data.
-    pub(crate) fn note_fault_during_transfer(&self, id: &str) {
-        self.facts.borrow_mut().faults_during_transfers.push(id.to_owned());
+    /// Returns the results so far.
+    pub(crate) fn facts(&self) -> RefMut<'_, PreloadFacts> {
+        RefMut::map(self.environment.facts(), |facts| facts.preload.get_or_insert_default())
     }
 
     /// Records that a node has lost the changes that were acknowledged from the time `since`. Unless a subject
@@ -79,12 +78,11 @@ impl<'a> Preloader<'a> {
         settled.extend(changes.iter().filter(|(_, it)| self.is_eventual() && is_due(it)).map(|(index, _)| *index));
     }
 
-    /// Stores the results.
+    /// Completes the results.
     pub(crate) fn finish(self) {
-        let mut facts = self.facts.into_inner();
+        let mut facts = self.facts();
         facts.optional_overwrites = facts.overwrites - self.data.borrow().count_required(false);
         facts.optional_deletes = facts.deletes - self.data.borrow().count_required(true);
-        self.environment.facts().preload = Some(facts);
     }
 
     fn is_eventual(&self) -> bool {

@@ -33,7 +33,7 @@ impl Preloader<'_> {
             self.in_rounds(async || self.scan_all().await).await.finish()
         };
         self.wrong_reads.borrow().add_to(&mut check);
-        self.facts.borrow_mut().check = Some(check);
+        self.facts().check = Some(check);
     }
 
     /// Waits until the nodes of a subject have the written keys. Fails if no answer was right.

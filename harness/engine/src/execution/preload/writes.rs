@@ -70,9 +70,8 @@ impl Preloader<'_> {
             self.await_replication().await?;
         }
         self.environment.end_preload()?;
-        let mut facts = self.facts.borrow_mut();
-        facts.keys = keys;
-        facts.written_in_ms = written_in_ms;
+        self.facts().keys = keys;
+        self.facts().written_in_ms = written_in_ms;
         Ok(())
     }
 
@@ -151,7 +150,7 @@ impl Preloader<'_> {
         let overlaps_loss = self.data.borrow().losses != losses;
 
         let changes = &mut self.data.borrow_mut().changes;
-        let mut facts = self.facts.borrow_mut();
+        let mut facts = self.facts();
         match result {
             Ok(_) => {
                 // A slow clock can give the change an older timestamp than the first value.

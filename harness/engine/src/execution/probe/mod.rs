@@ -20,7 +20,7 @@ use hearsay_faults::{ActiveFaults, Evidence, Injector, Primitives, Requirements,
 use hearsay_plan::internal::{Plan, Preload};
 use hearsay_workloads::DataKind;
 
-use super::{Clock, Deadline, Environment, entries_of_node, looks_at_node};
+use super::{Clock, Deadline, entries_of_node, looks_at_node};
 use crate::schedule::{NonMembers, all_nodes};
 use convergence::Scans;
 use proof::{Neighbourhood, Statuses, missing, summary, unreached};
@@ -75,7 +75,7 @@ pub struct ClusterProbe<'a> {
     /// The third-party nodes for which the schedule waits, so that they are asked even during a fault.
     pub(crate) awaited: RefCell<BTreeSet<NodeId>>,
     /// The clock that extends the timeouts by the delays of the machine.
-    clock: Option<&'a dyn Clock>,
+    pub(super) clock: Option<&'a dyn Clock>,
 }
 
 /// Some entries in ascending order, and whether more follow.
@@ -106,12 +106,6 @@ impl<'a> ClusterProbe<'a> {
             awaited: RefCell::default(),
             clock: None,
         }
-    }
-
-    /// Creates a probe whose timeouts do not count the delays of the machine.
-    pub(crate) fn in_environment(plan: &Plan, environment: &'a dyn Environment) -> ClusterProbe<'a> {
-        let probe = ClusterProbe::from_plan(plan, environment.primitives(), environment.look_interval());
-        ClusterProbe { clock: Some(environment), ..probe }
     }
 
     /// Returns the effects of the active faults. Non-members count as absent.
@@ -269,13 +263,9 @@ impl<'a> ClusterProbe<'a> {
         self.poll_until_met(required, within, true).await
     }
 
-    /// Works like [`ClusterProbe::prove`], but the time in which a fault is active does not count, because
-    /// that fault may prevent the recovery. The faults must therefore end without waiting for the result.
-    pub(crate) async fn prove_between_faults(&self, required: &Requirements, within: Duration) -> Proof {
-        self.poll_until_met(required, within, false).await
-    }
-
-    async fn poll_until_met(&self, required: &Requirements, within: Duration, counts_faults: bool) -> Proof {
+    /// Without `counts_faults`, the time in which a fault is active does not count, because that fault may prevent the
+    /// recovery. The faults must then end without waiting for the result.
+    pub(crate) async fn poll_until_met(&self, required: &Requirements, within: Duration, counts_faults: bool) -> Proof {
         let began = self.primitives.now();
         let (mut counted, mut previous) = (0, began);
         loop {

@@ -22,10 +22,9 @@ pub(super) fn delays_explain(run: &Run<'_>, plan: &Plan, failure: Failure, verdi
     match failure {
         Failure::WrongResult | Failure::Exit(Severity::Abort | Severity::Bug) => false,
         Failure::Exit(_) => plan.abilities().exits_on_timeouts && delays.may_have_triggered(delays.ended),
-        Failure::LogLine => verdict.is_some_and(|verdict| {
+        Failure::LogLine => verdict.filter(|verdict| first_match_time(verdict).is_some()).is_some_and(|verdict| {
             let mut times_ms = verdict.evidence.iter().filter(|(name, _)| name.ends_with(MATCH_SUFFIX));
-            first_match_time(verdict).is_some()
-                && times_ms.all(|(_, time_ms)| delays.may_have_triggered((time_ms * 1e6) as u64))
+            times_ms.all(|(_, time_ms)| delays.may_have_triggered((time_ms * 1e6) as u64))
         }),
         Failure::MissingData if delays.lacks_times() => delays.overload.is_some_and(|it| it.final_wait_starved),
         _ if delays.lacks_times() => true,

@@ -6,9 +6,7 @@
 use std::cell::LazyCell;
 
 use hearsay_checkers::internal::{LOSS_KINDS, Needs, Properties, Timing};
-use hearsay_checkers::{
-    Case, CheckOptions, Judgement, KindCount, Reason, Verdict, has_complete_final_polls, judge, lost_writes,
-};
+use hearsay_checkers::{Case, CheckOptions, Judgement, Reason, Verdict, has_complete_final_polls, judge, lost_writes};
 use hearsay_plan::internal::Plan;
 use hearsay_support::internal::{SortedMap, SortedSet};
 use hearsay_workloads::DataType;
@@ -140,18 +138,14 @@ fn require_every_node(case: &Case, verdict: &Verdict) -> Option<Verdict> {
 
         let set = key.and_then(|key| key.as_name()).unwrap_or("the set");
         let count = missing.len() as u64;
-        return Some(Verdict {
-            judgement: Judgement::Violated,
-            liveness: true,
-            explanation: vec![
-                format!("The nodes did not converge: the final read of {set} at {node} lacks acknowledged elements."),
-                format!("The first missing element is {} ({count} in total).", first.argument()),
-            ],
-            operations: vec![first.index(), read.index()],
-            violations: count,
-            kinds: vec![KindCount { kind: "missing".to_owned(), count }],
-            ..verdict.clone()
-        });
+        let finding =
+            format!("The nodes did not converge: the final read of {set} at {node} lacks acknowledged elements.");
+        let example = format!("The first missing element is {} ({count} in total).", first.argument());
+        let mut lag =
+            Verdict { liveness: true, violations: count, explanation: vec![finding], ..super::cleared(verdict) };
+        lag.operations = vec![first.index(), read.index()];
+        lag.found("missing", count);
+        return Some(lag.because(Judgement::Violated, example));
     }
     None
 }

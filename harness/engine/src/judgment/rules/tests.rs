@@ -6,6 +6,7 @@ use hearsay_checkers::ReportedVersions;
 use hearsay_core::NodeId;
 use hearsay_faults::internal::Fault;
 use hearsay_plan::internal::PlannedFault;
+use hearsay_workloads::Expectation::{Holds, Violated};
 
 use super::RULES;
 use super::fixture::{Fixture, exit, history_file, stall};
@@ -118,8 +119,8 @@ const BOUNDARIES: &[Boundary] = &[
         fixture.with(|it| it.record.records.to_mut().histories = files)
     }),
     boundary("single-version", [AsExpected, Unknown], |applies| {
-        let history = format!("p0 w x=1 [0..10]\np1 r x=1 [{}..30]", either(applies, 20, 5));
-        scenario("regular: holds", &history, StepStatus::Done)
+        let history = format!("p0 w x=1 [0..10]\np1 r x=1 [20..30]\n{}", either(applies, "p1 r x=1 [40..50]", ""));
+        scenario("monotonic-reads: holds", &history, StepStatus::Done)
     }),
     boundary("missing-plan", [Unknown, AsExpected], |applies| {
         let stale = either(applies, "p2 r x=1 [60..70]", "");
@@ -155,24 +156,28 @@ const BOUNDARIES: &[Boundary] = &[
             .with_steps(StepStatus::Done)
     }),
     boundary("no-opportunity", [Unknown, AsExpected], |applies| {
-        let history = either(applies, "p0 r x=null [0..5]\np0 w x=1 [19000..19100]\np1 r x=1 [19050..19110]", CORRECT);
-        subject("register", "regular", history).given("regular", "")
+        let add = either(applies, String::new(), edn(10, "ok", ":add, :value 1"));
+        let read = edn(19_100, "ok", either(applies, ":read, :value []", ":read, :value [1]"));
+        subject("set", "set", &(add + &edn(20, "ok", ":read, :value []") + &read)).given("set", "")
     }),
     boundary("no-repair", [Unknown, AsExpected], |applies| {
-        let campaign = "subject: redis\nworkload: {set: {rate: 2, cold_keys: 1}}\nphases: {warmup: 1s, faults: 2s}\n\
-            faults: {between: 100ms, kinds: [partition: {for: 1s}]}\nexpect: {eventual: holds}";
+        let campaign = "subject: redis-cluster\nworkload: {set: {rate: 2, cold_keys: 1}}\nphases: {warmup: 1s, faults: 2s}\n\
+            faults: {between: 100ms, kinds: [partition: {shapes: [halves], for: 1s}]}\nexpect: {eventual: holds}";
         let read = |time_ms, node| edn(time_ms, "ok", &format!(":read, :node \"{node}\", :value [1]"));
         let history =
             edn(either(applies, 1_100, 100), "ok", ":add, :value 1") + &read(4_000, "n1") + &read(19_100, "n2");
         Fixture::new(campaign, &(history + PHASES)).given("eventual", "")
     }),
-    boundary("late-node", [AsExpected, Violation], |applies| {
+    boundary("late-node", [AsExpected, NotConverged], |applies| {
         let campaign = format!(
-            "cluster: {{nodes: 2, dissemination: {{exchange_interval: {}}}}}\nworkload: {{broadcast: {{rate: 2}}}}\nphases: {{warmup: 1s}}\n\
+            "cluster: {{nodes: 2, dissemination: {{exchange_interval: {}}}}}\nworkload: {{broadcast: {{rate: 2, clients: 2}}}}\nphases: {{warmup: 1s}}\n\
              expect: {{broadcast: holds}}",
             either(applies, "0s", "1s")
         );
-        let history = set_history("ok", ["[]", "[1]"]).replace(":add,", ":broadcast, :node \"n2\",");
+        let operations = [(10, "broadcast", "n2", "1"), (19_100, "read", "n1", "[]"), (19_200, "read", "n2", "[1]")];
+        let history = operations
+            .map(|(time_ms, f, node, value)| edn(time_ms, "ok", &format!(":{f}, :node \"{node}\", :value {value}")))
+            .concat();
         let crash = PlannedFault::new("f1".to_owned(), 1_000, 1_000, Fault::Crash { nodes: vec![NodeId(1)] });
         Fixture::new(&campaign, &(history + PHASES)).with_plan(|plan| plan.faults = vec![crash])
     }),
@@ -185,8 +190,7 @@ const BOUNDARIES: &[Boundary] = &[
             check,
             ..PreloadFacts::default()
         };
-        let fixture = correct()
-            .with_plan(|plan| plan.expect.extend([("preload".to_owned(), hearsay_workloads::Expectation::Holds)]));
+        let fixture = correct().with_plan(|plan| plan.expect.extend([("preload".to_owned(), Holds)]));
         fixture.with_facts(|facts| facts.preload = Some(preload))
     }),
     boundary("corrupt-reply", [Violation, AsExpected], |applies| {
@@ -199,7 +203,8 @@ const BOUNDARIES: &[Boundary] = &[
         scenario("linearizable: violated", CORRECT, either(applies, StepStatus::Missed, StepStatus::Done))
     }),
     boundary("judged-exit", [AsExpected, Violation], |applies| {
-        own(either(applies, "restarts: violated", "linearizable: holds"), CORRECT).with_problem(ProblemKind::NodeDied)
+        let expect = [(either(applies, "restarts", "linearizable").to_owned(), either(applies, Violated, Holds))];
+        correct().with_plan(|plan| plan.expect = expect.into()).with_problem(ProblemKind::NodeDied)
     }),
     boundary("violation-first", [AsExpected, Unknown], |applies| {
         let fixture = own(either(applies, "linearizable: violated", "linearizable: holds"), CORRECT);
@@ -254,10 +259,8 @@ const BOUNDARIES: &[Boundary] = &[
     }),
     boundary("unavailable-fault", [Unknown, AsExpected], |applies| {
         let kind = UnavailableFault { kind: "links".to_owned(), count: 1, explanation: "No device.".to_owned() };
-        correct().with(|it| {
-            it.record.unavailable.kinds = vec![kind];
-            it.record.unavailable.are_required = applies;
-        })
+        let fixture = if applies { scenario("linearizable: holds", CORRECT, StepStatus::Done) } else { correct() };
+        fixture.with(|it| it.record.unavailable.kinds = vec![kind])
     }),
     boundary("ineffective-fault", [Unknown, AsExpected], |applies| recorded(ProblemKind::FaultDidNotBite, applies)),
     boundary("unverified-recovery", [Unknown, AsExpected], |applies| recorded(ProblemKind::HealNotProven, applies)),

@@ -74,7 +74,7 @@ async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
     let Context { plan, environment, .. } = context;
     // The keys of a running workload never rest.
     let pace = environment.pace().filter(|_| plan.runs_workload());
-    let only_steps = pace.is_some_and(|pace| !pace.is_held());
+    let only_steps = pace.is_some_and(|pace| pace.state().held_since.is_none());
     let operations = plan.steps.iter().filter_map(|step| step.operation()).filter(|it| it.verb != "scan");
     let step_keys: SortedSet<&str> = operations.flat_map(|it| plan.workload.keys(&it.action)).collect();
     if let Some(topic @ (Topic::Views | Topic::Deliveries)) = Topic::from_plan(plan) {
@@ -86,7 +86,7 @@ async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
         return Ok(copies);
     }
 
-    let of_workload = pace.filter(|it| !only_steps && it.successes() > 0).map(|it| keys_of(&it.executed(plan)));
+    let of_workload = pace.filter(|it| !only_steps && it.state().successes > 0).map(|it| keys_of(&it.executed(plan)));
     let keys: SortedSet<&str> = step_keys.into_iter().chain(of_workload.iter().flatten().map(String::as_str)).collect();
     let keys = &Vec::from_iter(keys);
     let read = |node: NodeId| async move {

@@ -9,7 +9,7 @@ use hearsay_support::counted;
 use hearsay_support::internal::NS_PER_MS;
 
 use super::{Effect, Position, Script};
-use crate::execution::{ClusterProbe, Context, Deadline, Nemesis, Pace, Pauses};
+use crate::execution::{ClusterProbe, Context, Deadline, Nemesis, Pauses};
 use crate::record::{escape_controls, seconds};
 use crate::schedule::all_nodes;
 
@@ -23,8 +23,7 @@ impl<'a> Nemesis<'a> {
         goal: &Condition,
         at: Position,
     ) -> Effect {
-        let plan = self.plan;
-        let probe = self.probe;
+        let Nemesis { plan, probe, .. } = *self;
         let wait = self.begin_wait(0);
         let limit = self.limit_of(step);
         let result = match goal {
@@ -68,8 +67,9 @@ impl<'a> Nemesis<'a> {
     /// each of them.
     async fn await_successes(&mut self, count: u64, step: &Step) -> Result<String, String> {
         let pace = self.environment.pace();
-        let before = pace.map_or(0, Pace::successes);
-        let successes = || pace.map_or(0, Pace::successes) - before;
+        let total = || pace.map_or(0, |pace| pace.state().successes);
+        let before = total();
+        let successes = || total() - before;
         while successes() < count {
             let goal = if step.within_ms.is_some() { count } else { successes() + 1 };
             if !self.wait_until(self.begin_wait(0), self.limit_of(step), |_| successes() >= goal).await {
@@ -86,14 +86,13 @@ impl<'a> Nemesis<'a> {
         let Some(pace) = self.environment.pace() else {
             return Effect::Missed("this environment cannot start or stop the workload".to_owned());
         };
+        pace.state().switch(runs, self.now());
         if !runs {
-            pace.hold(self.now());
             // Each open operation has a timeout.
-            self.wait_until(self.begin_wait(0), self.limit_of(step), |_| !pace.has_open_operations()).await;
-            return Effect::Done(format!("{} succeeded so far", counted(pace.successes(), "operation")));
+            self.wait_until(self.begin_wait(0), self.limit_of(step), |_| pace.state().open_operations == 0).await;
+            return Effect::Done(format!("{} succeeded so far", counted(pace.state().successes, "operation")));
         }
 
-        pace.release(self.now());
         let count = u64::from(!self.plan.operations.is_empty());
         self.await_successes(count, step).await.map_or_else(Effect::Missed, Effect::Done)
     }

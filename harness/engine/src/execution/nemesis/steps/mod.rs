@@ -71,9 +71,7 @@ impl Script<'_> {
             Effect::Violated(result) => (StepStatus::Violated, result),
             Effect::Open => return,
         };
-        if status == StepStatus::Missed {
-            self.requests.give_up();
-        }
+        self.requests.has_given_up().update(|has_missed| has_missed || status == StepStatus::Missed);
         let report = &mut self.reports.borrow_mut()[index];
         (report.status, report.to) = (status, Some(now));
         report.result = result;
@@ -83,8 +81,7 @@ impl Script<'_> {
 impl<'a> Nemesis<'a> {
     /// Takes the steps until all are done, one misses its effect, or the run ends early.
     pub(super) async fn follow_steps(&mut self) -> HarnessResult<ScheduleEnd> {
-        let plan = self.plan;
-        let environment = self.environment;
+        let Nemesis { plan, environment, .. } = *self;
         let steps = (1..).zip(plan.steps.iter().map(|step| step.line)).zip(plan.step_texts());
         let reports = steps.map(|((number, line), step)| StepReport { number, line, step, ..StepReport::default() });
         let requests = Requests::new(self.context());
@@ -101,7 +98,7 @@ impl<'a> Nemesis<'a> {
         let steps = &self.plan.steps;
         let environment = self.environment;
         let mut position = Position::default();
-        while let Some(step) = steps.get(position.index).filter(|_| !script.requests.has_given_up()) {
+        while let Some(step) = steps.get(position.index).filter(|_| !script.requests.has_given_up().get()) {
             environment.progress(position.index as u64, steps.len() as u64);
             script.reports.borrow_mut()[position.index].from = Some(self.now());
             if !matches!(step.task, Task::Await { .. } | Task::Sleep { .. }) {
@@ -118,7 +115,7 @@ impl<'a> Nemesis<'a> {
             script.record(position.index, effect, self.now());
             position.index += 1;
             position.planned_ms += step.nominal_ms();
-            environment.pace().inspect(|pace| pace.reach_step(position.planned_ms));
+            environment.pace().inspect(|pace| pace.state().step_ms = Some(position.planned_ms));
         }
 
         // An open operation may depend on the end of a fault.

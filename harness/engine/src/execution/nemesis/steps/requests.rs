@@ -47,7 +47,6 @@ pub(super) struct Requests<'a> {
 #[derive(Clone)]
 struct Sender<'a> {
     context: Context<'a>,
-    /// Whether a step has missed its effect, so that no further attempt begins.
     has_given_up: Rc<Cell<bool>>,
 }
 
@@ -61,12 +60,9 @@ impl<'a> Requests<'a> {
         }
     }
 
-    pub(super) fn give_up(&self) {
-        self.sender.has_given_up.set(true);
-    }
-
-    pub(super) fn has_given_up(&self) -> bool {
-        self.sender.has_given_up.get()
+    /// Returns the flag that a step has missed its effect, so that no further attempt begins.
+    pub(super) fn has_given_up(&self) -> &Cell<bool> {
+        &self.sender.has_given_up
     }
 
     /// Completes when the results of all requests so far are recorded.
