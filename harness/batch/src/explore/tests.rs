@@ -7,7 +7,9 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::facts::Facts;
 use hearsay_engine::internal::{Request, RunRecord, judge};
+use hearsay_engine::report::FaultReport;
 use hearsay_engine::sightings::Sightings;
 use hearsay_faults::{ActiveFaults, Event, FileOperation, Operation};
 use hearsay_plan::campaign;
@@ -17,7 +19,7 @@ use hearsay_plan::internal::{Plan, make_plan};
 use super::allowed::Allowed;
 use super::diagnosis::{Diagnosis, Replay};
 use super::episode::{Action, Aim, Episode, Exposure, Route};
-use super::failure::{Failure, Played, StoredRun, Symptom, suspects};
+use super::failure::{Failure, Played, StoredRun, Symptom, played, suspects};
 use super::script::Script;
 use super::search::{Options, Ran, Search};
 use crate::{BatchError, Shard};
@@ -367,4 +369,18 @@ fn faults_on_connections_keep_their_servers_and_callers() {
         described.extend(plan.faults.iter().map(|planned| hearsay_engine::internal::timeline::targets(&planned.fault)));
     }
     assert_eq!(Vec::from_iter(described), ["n1 > clients", "n3 > n1 n2"]);
+}
+
+#[test]
+fn the_node_of_an_episode_does_not_depend_on_its_name_in_the_report() {
+    let campaign = campaign(2, ONE_CRASH);
+    let script = Script::new(&campaign, &Allowed::of(&campaign), &[crash_at("wal")], 0, 1);
+    let id = script.plan.faults[script.scenes[0].main].id.clone();
+    let fault = FaultReport { id: id.clone(), nodes: "west (n2)".to_owned(), from: Some(0), ..FaultReport::default() };
+    let outcome = RunOutcome { faults: vec![fault], ..RunOutcome::default() };
+    let report = judge(Some(&script.plan), RunRecord { outcome, ..RunRecord::default() }, Request::default());
+
+    let mut facts = Facts::default();
+    facts.targets.insert(id, vec![NodeId(2)]);
+    assert_eq!(played(&script, &report, &facts)[0].node, Some(NodeId(2)));
 }

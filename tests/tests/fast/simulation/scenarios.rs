@@ -99,3 +99,22 @@ fn a_failed_campaign_lists_its_keys_and_shrinks_to_a_scenario() {
     let batch = place.run_line(&format!("run {file} --sim --seed 1 --seeds 20 --json")).json();
     assert_eq!(batch["by_outcome"]["as-expected"], scenario["reproduced"], "{batch}");
 }
+
+#[test]
+fn a_scenario_must_meet_its_success_rate() {
+    let place = TestDirectory::new();
+    let rest = "cluster: {nodes: 3}\nworkload: {register: {success_in_faults: 50%}}\nexpect: {convergence: holds}";
+    for (targets, code) in [("n1", 0), ("[n1, n2]", 1)] {
+        let steps = format!("workload: start ; wait: 10s ; crash: {{target: {targets}, for: 4s}} ; wait: 10s");
+        run(&place, &steps, rest, "--sim").expect_code(code).expect_output("availability");
+        place.run_line("check store/latest").expect_code(code);
+    }
+}
+
+#[test]
+fn an_unreached_join_hides_no_divergence() {
+    let rest =
+        "cluster: {nodes: 4, replication: 4, merkle_interval: 0s, read_repair: none}\nexpect: {convergence: holds}";
+    let steps = "write: x ; partition: n3 ; wait: 10s ; write: x ; wait: 10s ; heal ; wait: converged ; join";
+    run(&TestDirectory::new(), steps, rest, "--sim").expect_code(3);
+}

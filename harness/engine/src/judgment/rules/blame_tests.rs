@@ -132,6 +132,7 @@ fn a_stall_explains_a_failure_only_if_it_is_near_and_long_enough() {
         ("etcd", "availability", "low-success", Unknown),
         ("etcd", "forbidden-logs", "logged-expired", Unknown),
         ("etcd", "mutex", "two-holders", Violation),
+        ("zookeeper", "mutex", "two-holders", Unknown),
         ("etcd", "restarts", "n1 exited unexpectedly (exit status: 1)", Unknown),
     ] {
         let stalls = [stall(17_500, 2_000), stall(2_000, 2_000), stall(19_300, 150)];

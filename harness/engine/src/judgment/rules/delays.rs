@@ -5,8 +5,8 @@ use std::ops::Range;
 use hearsay_checkers::{CheckOptions, Judgement, OpIndex, Outcome, Verdict};
 use hearsay_plan::internal::Plan;
 use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
-use hearsay_workloads::LIMITS;
 use hearsay_workloads::internal::Setting;
+use hearsay_workloads::{DataType, LIMITS};
 
 use super::failure::Failure;
 use super::parts::{check_again, early_excess, record_without};
@@ -32,7 +32,12 @@ pub(super) fn delays_explain(run: &Run<'_>, plan: &Plan, failure: Failure, verdi
         Failure::Undetected => false,
         Failure::MissingData | Failure::NotConverged => delays.extension_exhausted,
         Failure::Unavailable => explains_failed_operations(run, plan),
-        Failure::Lease => !expired_holds(run, plan).is_empty(),
+        Failure::Lease if has_holds(plan) => !expired_holds(run, plan).is_empty(),
+        Failure::Lease => verdict.is_some_and(|verdict| {
+            let involved = run.spans().iter().filter(|span| verdict.operations.contains(&span.index));
+            let from = involved.clone().map(|span| span.time.start).min().unwrap_or(0);
+            may_expire(run, plan, from..involved.map(|span| span.time.end).max().unwrap_or(delays.ended))
+        }),
         // One expired timer can change a count by any amount.
         Failure::Count | Failure::Lag => delays.lost(0..delays.ended) >= TIMER_MIN,
         Failure::NotReady => delays.covers(0..delays.ended, 50),
@@ -47,13 +52,18 @@ pub(super) fn undelayed_violation(run: &Run<'_>, failure: Failure, verdict: &Ver
     let model = verdict.checker.as_str();
     let remaining = match failure {
         Failure::Lag => undelayed_lag(run, model, end, true).or_else(|| undelayed_lag(run, model, end, false)),
-        Failure::Lease => {
+        Failure::Lease if has_holds(plan) => {
             check_again(run, record_without(run, end, &expired_holds(run, plan))?, model, run.options(model))
         }
         Failure::Count if model == LIMITS => early_excess(run, verdict),
         _ => None,
     }?;
     Some(remaining.because(Judgement::Violated, "The machine delayed the run, but those delays cannot explain this."))
+}
+
+/// Returns whether each client alternates between `acquire` and `release`. The user's programs need not do that.
+fn has_holds(plan: &Plan) -> bool {
+    plan.workload.data_type() == Some(DataType::Lock)
 }
 
 /// Returns the operations of each hold of a lock that a delay can have ended, from its `acquire` to its `release`.
