@@ -15,8 +15,8 @@ pub struct Abilities {
     pub lists_entries: bool,
     /// The node that receives a request stamps it, and sends it directly to the replicas on the plan's ring.
     pub has_known_protocol: bool,
-    /// A node may exit on purpose when a timer expires, for example because it has lost a session.
-    pub exits_on_timeouts: bool,
+    /// A node never exits on purpose when a timer expires, for example because it has lost a session.
+    pub never_quits: bool,
 }
 
 /// The evidence that a pass needs in addition to the verdicts of the checkers.
@@ -41,12 +41,7 @@ impl Plan {
     /// Returns the abilities of the plan's system.
     pub fn abilities(&self) -> Abilities {
         let is_own = self.subject.is_none();
-        Abilities {
-            reports_status: is_own,
-            lists_entries: is_own,
-            has_known_protocol: is_own,
-            exits_on_timeouts: !is_own,
-        }
+        Abilities { reports_status: is_own, lists_entries: is_own, has_known_protocol: is_own, never_quits: is_own }
     }
 
     /// Returns the evidence that a pass of this plan needs.

@@ -122,5 +122,5 @@ fn blind_spots(plan: &Plan, case: &Case, verdict: &Verdict, counts: &BTreeMap<St
         (ignores_refusals && records.any(is_refusal), "wrong-refusal", NO_REFUSAL),
     ];
     let spots = of_any_system.iter().chain(without_final_state.iter().filter(|_| !plan.abilities().lists_entries));
-    spots.filter_map(|(applies, name, text)| applies.then(|| gap(name, text))).collect()
+    spots.filter(|(applies, ..)| *applies).map(|(_, name, text)| gap(name, text)).collect()
 }

@@ -171,13 +171,10 @@ pub(super) fn name_serving_nodes(case: &Case, operations: &[Span<'_>], verdict: 
 /// Returns the last changes that may have affected the key of a counterexample, the oldest first.
 fn last_changes<'a>(case: &'a Case, verdict: &Verdict) -> Vec<&'a Operation> {
     let operations = &case.history.operations;
-    let Some(first) = operations.iter().find(|operation| verdict.operations.contains(&operation.index)) else {
-        return Vec::new();
-    };
-    let is_change = |it: &&Operation| it.key == first.key && !it.f.is_read() && it.outcome != Outcome::Fail;
-    let mut changes = Vec::from_iter(operations.iter().rev().filter(is_change).take(CHANGES_MAX));
-    changes.reverse();
-    changes
+    let key = operations.iter().find(|operation| verdict.operations.contains(&operation.index)).map(|first| &first.key);
+    let is_change = |it: &&Operation| Some(&it.key) == key && !it.f.is_read() && it.outcome != Outcome::Fail;
+    let mut changes = Vec::from_iter(operations.iter().filter(is_change));
+    changes.split_off(changes.len().saturating_sub(CHANGES_MAX))
 }
 
 fn describe(change: &Operation) -> String {

@@ -15,10 +15,8 @@ use crate::schedule::recovery_limit;
 /// check may disturb the cluster too, unless the scenario runs commands only before and after its operations.
 pub(super) fn divide_scenario(plan: &Plan, record: &mut RunRecord<'_>) {
     let steps = record.records.facts.iter().flat_map(|facts| plan.steps.iter().zip(&facts.steps));
-    let Some(case) = record.case.as_mut().filter(|case| steps.clone().next().is_some() && !case.phases.is_empty())
-    else {
-        return;
-    };
+    let has_steps = steps.clone().next().is_some();
+    let Some(case) = record.case.as_mut().filter(|case| has_steps && !case.phases.is_empty()) else { return };
     let ended = load_end(case);
     let operations = spans(case);
     let load =

@@ -37,9 +37,8 @@ pub(crate) fn prevented_operations(run: &Run<'_>) -> Vec<Prevented> {
     let case = run.case;
     // Maelstrom defines availability by the operations that were sent.
     let plan = run.plan.filter(|plan| !case.faults.is_empty() && plan.workload.name() != "maelstrom");
-    let Some((plan, phase)) = plan.zip(case.phases.iter().find(|phase| phase.name == "faults")) else {
-        return Vec::new();
-    };
+    let phase = case.phases.iter().find(|phase| phase.name == "faults");
+    let Some((plan, phase)) = plan.zip(phase) else { return Vec::new() };
     let load_ended = load_end(case);
     let running = running_periods(plan, &run.facts.steps);
 

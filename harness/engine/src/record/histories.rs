@@ -54,9 +54,7 @@ pub(crate) enum HistoryError {
 pub fn store_history(spec: &CommandSpec, run: &RunDirectory, clocks: &[u64], elapsed: u64) -> Result<(), StoreError> {
     let Ok((mut recording, _)) = read_histories(spec, &ProgramHistory::load_all(run)?) else { return Ok(()) };
     // Without times, the operations belong to no phase.
-    let Some((first, last)) = time_range(&recording).filter(|_| recording.operations().is_ok()) else {
-        return Ok(());
-    };
+    let Some((first, last)) = recording.operations().ok().and_then(|_| time_range(&recording)) else { return Ok(()) };
 
     let start = clocks.iter().copied().find(|start| last.abs_diff(*start) <= elapsed).unwrap_or(first);
     for record in &mut recording.records {

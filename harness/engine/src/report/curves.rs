@@ -47,9 +47,8 @@ fn counts(topic: Topic, state: &State, failed: &BTreeSet<(Node, Node)>) -> Vec<(
 
 /// Returns the curves of a run, or none if its nodes were not polled.
 pub fn curves(plan: &Plan, observations: &[Observation]) -> Vec<Curve> {
-    let Some((topic, end)) = Topic::from_plan(plan).zip(observations.last().map(Observation::time)) else {
-        return Vec::new();
-    };
+    let end = observations.last().map(Observation::time);
+    let Some((topic, end)) = Topic::from_plan(plan).zip(end) else { return Vec::new() };
     let mut state = State::new(setup(plan));
     let mut failed = BTreeSet::new();
     let mut curves =

@@ -13,7 +13,7 @@ use flate2::Compression;
 use flate2::bufread::MultiGzDecoder;
 use flate2::write::GzEncoder;
 
-use super::{StoreError, failed, unless_missing};
+use super::{StoreError, failed, replace, unless_missing};
 
 /// Files up to this size are not compressed, because a file occupies a disk block anyway.
 const PLAIN_BYTES_MAX: u64 = 4096;
@@ -46,17 +46,12 @@ pub(super) fn compress(path: &Path) -> Result<(), StoreError> {
     if plain.metadata().is_ok_and(|metadata| metadata.len() <= PLAIN_BYTES_MAX) {
         return Ok(());
     }
-    let partial = path.with_extension("partial");
-    let mut write = || -> io::Result<()> {
-        let mut encoder = GzEncoder::new(File::create(&partial)?, LEVEL);
+    let write = |partial: &Path| {
+        let mut encoder = GzEncoder::new(File::create(partial)?, LEVEL);
         io::copy(&mut plain, &mut encoder)?;
-        encoder.finish()?.sync_all()?;
-        fs::rename(&partial, compressed_path(path))
+        encoder.finish()?.sync_all()
     };
-    if let Err(error) = write() {
-        let _ = fs::remove_file(&partial);
-        return Err(failed("can't compress", path)(error));
-    }
+    replace(&compressed_path(path), &path.with_extension("partial"), write).map_err(failed("can't compress", path))?;
     fs::remove_file(path).map_err(failed("can't remove", path))
 }
 

@@ -214,13 +214,13 @@ impl RunDirectory {
 /// # Errors
 /// Returns an error if the file cannot be written.
 pub fn write_atomically(path: &Path, content: &[u8]) -> Result<(), StoreError> {
-    let partial = path.with_extension("partial");
-    let written = fs::write(&partial, content).and_then(|()| fs::rename(&partial, path));
-    written.map_err(|error| {
-        // A partial file is useless and takes up space on a disk that may be full.
-        let _ = fs::remove_file(&partial);
-        failed("can't write", path)(error)
-    })
+    replace(path, &path.with_extension("partial"), |partial| fs::write(partial, content))
+        .map_err(failed("can't write", path))
+}
+
+/// Creates a file at `temporary`, and renames it to `path`. A partial file is removed, because the disk may be full.
+fn replace(path: &Path, temporary: &Path, create: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+    create(temporary).and_then(|()| fs::rename(temporary, path)).inspect_err(|_| drop(fs::remove_file(temporary)))
 }
 
 /// Writes a value as indented JSON with [`write_atomically`].
@@ -237,10 +237,9 @@ pub fn write_json<T: Serialize>(path: &Path, value: &T) -> Result<(), StoreError
 /// directory for a campaign named `latest`.
 fn free_latest_name(store: &Path) -> Result<(), StoreError> {
     let latest = store.join(LATEST);
-    if !latest.symlink_metadata().is_ok_and(|metadata| metadata.is_dir()) {
-        return Ok(());
-    }
-    fs::rename(&latest, store.join(LATEST_CAMPAIGN)).map_err(failed("can't rename", &latest))
+    let is_directory = latest.symlink_metadata().is_ok_and(|metadata| metadata.is_dir());
+    let renamed = if is_directory { fs::rename(&latest, store.join(LATEST_CAMPAIGN)) } else { Ok(()) };
+    renamed.map_err(failed("can't rename", &latest))
 }
 
 fn update_latest_link(store: &Path, target: &Path) -> Result<(), StoreError> {
@@ -249,11 +248,7 @@ fn update_latest_link(store: &Path, target: &Path) -> Result<(), StoreError> {
     // the run, because parallel runs have the same process ID in their sandboxes.
     let next = store.join(format!(".latest-{}", target.to_string_lossy().replace('/', ".")));
     let _ = fs::remove_file(&next);
-    std::os::unix::fs::symlink(target, &next).map_err(failed("can't create", &next))?;
-    fs::rename(&next, &latest).map_err(|error| {
-        let _ = fs::remove_file(&next);
-        failed("can't replace", &latest)(error)
-    })
+    replace(&latest, &next, |next| std::os::unix::fs::symlink(target, next)).map_err(failed("can't replace", &latest))
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ pub(super) fn delays_explain(run: &Run<'_>, plan: &Plan, failure: Failure, verdi
     let workload = 0..Some(load_end(run.case)).filter(|end| *end > 0).unwrap_or(delays.ended);
     match failure {
         Failure::WrongResult | Failure::Exit(Severity::Abort | Severity::Bug) => false,
-        Failure::Exit(_) => plan.abilities().exits_on_timeouts && delays.may_have_triggered(delays.ended),
+        Failure::Exit(_) => !plan.abilities().never_quits && delays.may_have_triggered(delays.ended),
         Failure::LogLine => verdict.filter(|verdict| first_match_time(verdict).is_some()).is_some_and(|verdict| {
             let mut times_ms = verdict.evidence.iter().filter(|(name, _)| name.ends_with(MATCH_SUFFIX));
             times_ms.all(|(_, time_ms)| delays.may_have_triggered((time_ms * 1e6) as u64))

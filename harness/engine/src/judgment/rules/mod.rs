@@ -12,7 +12,7 @@ mod replies;
 mod table;
 pub(crate) mod unexercised;
 
-use hearsay_checkers::Verdict;
+use hearsay_checkers::{Judgement, Verdict};
 
 use super::{Findings, Run};
 use crate::record::{Cause, Problem, ProblemKind};
@@ -95,6 +95,14 @@ pub(crate) fn apply(run: &Run<'_>, findings: &mut Findings, selects: fn(&Rule) -
             }
             models.extend(Some(Some(judged.verdict.checker.clone())).filter(|model| !models.contains(model)));
         }
+        // A rule has withdrawn nothing if a violation that it cannot explain has replaced the first one.
+        let remains = |model: &Option<String>| {
+            findings
+                .verdicts
+                .iter()
+                .any(|it| model.as_ref() == Some(&it.verdict.checker) && it.verdict.judgement == Judgement::Violated)
+        };
+        models.retain(|model| rule.effect != RuleEffect::WithdrawsFailure || !remains(model));
         if models.is_empty() && old_problems != (findings.problems.len(), findings.derived.len()) {
             models.push(None);
         }

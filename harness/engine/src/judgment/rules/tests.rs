@@ -89,7 +89,7 @@ fn with_error(error: Option<ReplyError>) -> Fixture {
     own("linearizable: holds", &format!("{CORRECT}p2 r x [60..70] fail")).with(|it| {
         let operations = &mut it.record.case.as_mut().unwrap().to_mut().history.operations;
         let failed = operations.iter_mut().find(|operation| operation.invoked == 60_000_000).unwrap();
-        failed.error = Some(error.map_or("an error".to_owned(), |error| error.encode("an error")).into());
+        failed.error = Some(error.map_or("an error".to_owned(), |error| error.encode("an error")));
     })
 }
 

@@ -117,9 +117,8 @@ fn are_too_few(successes: u64, operations: u64) -> bool {
 /// workload without writes, any operation counts.
 pub(super) fn untested_upgrades(run: &Run<'_>, findings: &Findings) -> Vec<String> {
     // A run that ended early has its own problem.
-    let Some(((plan, mut operations), load_ended)) = workload(run, findings).zip(final_reads_from(run.case)) else {
-        return Vec::new();
-    };
+    let Some(load_ended) = final_reads_from(run.case) else { return Vec::new() };
+    let Some((plan, mut operations)) = workload(run, findings) else { return Vec::new() };
     operations.retain(|span| span.time.start < load_ended);
     let has_writes = operations.iter().any(|span| is_write(plan, span));
     let tests = operations.iter().filter(|span| span.is_ok() && (is_write(plan, span) || !has_writes));
@@ -200,10 +199,8 @@ fn stalled_cluster(plan: &Plan, case: &Case, writes: &[&Span<'_>]) -> Option<Sta
     // A lock whose release was lost refuses every acquire.
     let is_awaited = plan.is_paced() && plan.workload.data_type() != Some(DataType::Lock);
     let (limit, moment) = if is_awaited { (last, "the last fault ended") } else { (first, "the first fault") };
-    let message = format!(
-        "no write succeeded after {}, which is before {moment}; the history has their errors",
-        seconds(last_success)
-    );
+    let time = seconds(last_success);
+    let message = format!("no write succeeded after {time}, which is before {moment}; the history has their errors");
     (last_success < limit && failures >= SUFFICIENT_SUCCESSES).then_some(Stall { last_success, message })
 }
 

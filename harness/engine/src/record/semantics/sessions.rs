@@ -85,11 +85,8 @@ pub fn likely_sessions(case: &Case) -> BTreeMap<OpIndex, ProcessId> {
         let previous = |process: u64| last_steps.get(&process.checked_sub(slots)?);
         first_steps.iter().all(|(process, first)| previous(*process).is_none_or(|last| last.index < *first))
     };
-    let mut candidates = Vec::from_iter(successors.into_iter().map(|(slots, count)| (Reverse(count), slots)));
-    candidates.sort_unstable();
-    let Some((_, slots)) = candidates.into_iter().find(|(_, slots)| is_sequential(*slots)) else {
-        return BTreeMap::new();
-    };
+    let candidates = SortedSet::from_iter(successors.into_iter().map(|(slots, count)| (Reverse(count), slots)));
+    let Some((_, slots)) = candidates.into_iter().find(|it| is_sequential(it.1)) else { return BTreeMap::new() };
 
     let mut sessions = SortedMap::new();
     for process in first_steps.keys().copied() {

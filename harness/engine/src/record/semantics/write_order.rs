@@ -150,14 +150,11 @@ pub(super) fn replacements(observations: &[Observation]) -> BTreeMap<String, Vec
 pub(super) fn final_values(plan: &Plan, case: &Case) -> BTreeMap<String, u64> {
     let keeps_disks =
         plan.faults.iter().all(|planned| planned.fault.empties().is_empty() && !planned.fault.changes_ring());
-    let Some(from) = final_reads_from(case).filter(|_| keeps_disks) else {
-        return BTreeMap::new();
-    };
+    let Some(from) = final_reads_from(case).filter(|_| keeps_disks) else { return BTreeMap::new() };
     let mut agreed = SortedMap::new();
-    for read in &case.history.operations {
-        if read.invoked >= from && read.f == Function::Read && read.outcome == Outcome::Ok {
-            agreed.entry(&read.key).or_insert(read.value).take_if(|value| Some(*value) != read.value);
-        }
+    let reads = case.history.operations.iter().filter(|it| it.f == Function::Read && it.outcome == Outcome::Ok);
+    for read in reads.filter(|read| read.invoked >= from) {
+        agreed.entry(&read.key).or_insert(read.value).take_if(|value| Some(*value) != read.value);
     }
     agreed.into_iter().filter_map(|(key, value)| Some((key.clone(), value?))).collect()
 }
