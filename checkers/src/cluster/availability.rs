@@ -64,7 +64,9 @@ pub fn check(case: &Case, options: &CheckOptions, prevented: &[u64]) -> Verdict 
         verdict.measure("longest_outage_ms", length as f64 / 1e6);
     }
 
+    let none = Stats::default();
     let mut checked = 0;
+    let mut undecided = None;
     let mut violations = Vec::new();
     let mut summary = Vec::new();
     // Tables show only the first sentence, which should cover the run and not just the warm-up.
@@ -74,21 +76,24 @@ pub fn check(case: &Case, options: &CheckOptions, prevented: &[u64]) -> Verdict 
     let mut phase_names: Vec<&str> = case.phases.iter().map(|phase| phase.name.as_str()).collect();
     phase_names.dedup();
     for name in phase_names {
-        let Some(share) = by_phase.get(name) else { continue };
-        summary.push(format!("Phase {name}: {}.", share.describe()));
-        let minimum = if FAULT_FREE_PHASES.contains(&name) {
-            Some(bounds.success_share_calm_min)
-        } else {
-            bounds.success_share_faults_min
+        let share = by_phase.get(name).unwrap_or(&none);
+        summary.extend((share.total_count() > 0).then(|| format!("Phase {name}: {}.", share.describe())));
+        let is_fault_free = FAULT_FREE_PHASES.contains(&name);
+        let minimum = if is_fault_free { Some(bounds.success_share_calm_min) } else { bounds.success_share_faults_min };
+        let is_small = share.total_count() < bounds.operations_min;
+        let Some(minimum) = minimum.filter(|_| !is_small || (!is_fault_free && !case.faults.is_empty())) else {
+            continue;
         };
-        if let (Some(minimum), true) = (minimum, share.total_count() >= bounds.operations_min) {
-            checked += 1;
-            if share.share() < minimum {
-                violations
-                    .push(format!("The success rate in phase {name} is below the required {}.", percent(minimum)));
-                verdict.found("low-success", 1);
-            }
+
+        // A small phase is a violation only if enough further operations could not have saved it.
+        let missing = bounds.operations_min.saturating_sub(share.total_count());
+        if (((share.ok + missing) as f64) / ((share.total_count() + missing) as f64)) < minimum {
+            violations.push(format!("The success rate in phase {name} is below the required {}.", percent(minimum)));
+            verdict.found("low-success", 1);
+        } else if is_small && (share.total_count() == 0 || share.share() < minimum) {
+            undecided = Some(name);
         }
+        checked += u64::from(!is_small || !violations.is_empty());
     }
     if let Some((from, length)) = outage {
         let text = format!("{} ms, starting at {}", length / 1_000_000, text::format_seconds(from));
@@ -111,6 +116,12 @@ pub fn check(case: &Case, options: &CheckOptions, prevented: &[u64]) -> Verdict 
             "There are too few operations to check availability: no phase with a required success rate has at \
              least {minimum}."
         );
+        return verdict.unknown(Reason::TooLittle, message);
+    }
+    if let Some(name) = undecided.filter(|_| verdict.violations == 0) {
+        let minimum = counted(bounds.operations_min, "operation");
+        let message =
+            format!("Phase {name} has not shown its required success rate, because it has fewer than {minimum}.");
         return verdict.unknown(Reason::TooLittle, message);
     }
     verdict

@@ -30,7 +30,8 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Kleppmann, How to do distributed locking, 2016; Kingsbury, Jepsen: hazelcast (fenced lock), 2019",
     domain: Domain::Exclusive { vocabulary: &super::mutex::OPERATIONS, applies, compatible: &[] },
     order: TimeOrder::Needed,
-    properties: Properties::LOCK,
+    // Tokens must increase even if a lock expires.
+    properties: Properties::SAFETY,
     check,
 };
 

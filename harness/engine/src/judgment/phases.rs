@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::{Step, Task};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::SortedSet;
 
+use super::rules::unexercised::is_write;
 use crate::record::{RunRecord, Span, StepReport, load_end, phases_until, spans};
 use crate::schedule::final_reads::PHASE;
 use crate::schedule::recovery_limit;
@@ -37,13 +38,20 @@ pub(super) fn divide_scenario(plan: &Plan, record: &mut RunRecord<'_>) {
     case.to_mut().phases = phases;
 }
 
-/// Returns the time by which each kind of operation had succeeded at each node. As in a campaign, that wait has a limit.
+/// Returns the time after which no node refuses reads or writes that it has not served yet. As in a campaign, that wait
+/// has a limit.
 fn service_resumed(plan: &Plan, operations: &[Span<'_>], period: Range<u64>) -> u64 {
     let limit = period.start + recovery_limit(plan, Duration::ZERO).as_nanos() as u64;
-    let mut first_successes = SortedMap::new();
-    for span in operations.iter().filter(|span| period.contains(&span.time.start)) {
-        let first = first_successes.entry((span.node, span.kind())).or_insert(limit);
-        *first = if span.is_ok() { span.time.start.min(*first) } else { *first };
+    let mut has_served = SortedSet::new();
+    let mut resumed = period.start;
+    for span in operations.iter().filter(|span| (period.start..limit.min(period.end)).contains(&span.time.start)) {
+        // A rare kind of operation would keep the phase open long after the recovery.
+        let service = (span.node, is_write(plan, span));
+        if span.is_ok() {
+            has_served.insert(service);
+        } else if !has_served.contains(&service) {
+            resumed = span.time.start + 1;
+        }
     }
-    first_successes.into_values().max().unwrap_or(period.start)
+    resumed
 }

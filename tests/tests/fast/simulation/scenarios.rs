@@ -103,11 +103,24 @@ fn a_failed_campaign_lists_its_keys_and_shrinks_to_a_scenario() {
 #[test]
 fn a_scenario_must_meet_its_success_rate() {
     let place = TestDirectory::new();
-    let rest = "cluster: {nodes: 3}\nworkload: {register: {success_in_faults: 50%}}\nexpect: {convergence: holds}";
+    let rest = "cluster: {nodes: 3}\nworkload: {register: {success_in_faults: 10%}}\nexpect: {convergence: holds}";
     for (targets, code) in [("n1", 0), ("[n1, n2]", 1)] {
         let steps = format!("workload: start ; wait: 10s ; crash: {{target: {targets}, for: 4s}} ; wait: 10s");
         run(&place, &steps, rest, "--sim").expect_code(code).expect_output("availability");
         place.run_line("check store/latest").expect_code(code);
+    }
+}
+
+#[test]
+fn neither_rare_operations_nor_few_operations_hide_an_outage() {
+    let place = TestDirectory::new();
+    let outage = "workload: start ; wait: 3s ; crash: {target: [n1, n2, n3], for: 2s} ; wait: 30s";
+    let idle = "workload: start ; wait: 3s ; workload: stop ; crash: {target: n1, for: 2s}";
+    for (steps, settings, code) in
+        [(outage, "mix: {read: 60, write: 39, delete: 1}", 1), (outage, "rate: 5", 1), (idle, "rate: 50", 2)]
+    {
+        let rest = format!("cluster: {{nodes: 3}}\nworkload: {{register: {{success_in_faults: 80%, {settings}}}}}");
+        run(&place, steps, &rest, "--sim").expect_code(code).expect_output("availability");
     }
 }
 

@@ -71,7 +71,7 @@ fn expired_holds(run: &Run<'_>, plan: &Plan) -> SortedSet<OpIndex> {
     let mut operations = Vec::from_iter(run.spans());
     operations.order_by_key(|span| (span.process, span.key));
     let is_expired = |hold: &&[&Span<'_>]| {
-        let release = hold.iter().find(|span| span.f == "release" && span.is_ok());
+        let release = hold.iter().find(|span| span.f == "release" && span.outcome != Outcome::Fail);
         may_expire(run, plan, hold[0].time.start..release.map_or(run.records.delays.ended, |span| span.time.end))
     };
     let holds =
@@ -130,7 +130,8 @@ fn explains_failed_operations(run: &Run<'_>, plan: &Plan) -> bool {
         let all = in_phase().count() + prevented().count();
         let good = in_phase().filter(|span| span.is_ok() || delays.disturb(&span.time)).count()
             + prevented().filter(|prevented| delays.disturb(&prevented.blocker)).count();
-        (all as u64) < bounds.operations_min || good as f64 >= required * all as f64
+        let missing = (bounds.operations_min as usize).saturating_sub(all);
+        (missing > 0 && phase.name != "faults") || (good + missing) as f64 >= required * (all + missing) as f64
     })
 }
 

@@ -76,7 +76,8 @@ pub const RULES: &[Rule] = &[
         "Hearsay could not execute a node's `sync` or `syncfs` call. A violation before the first fault that \
         stops a node remains."),
     rule("forced-kill", WithdrawsFailure, Blame(Cause::KilledAtStop),
-        "A fault killed a node after `stop_timeout`. A violation before that kill remains."),
+        "A fault killed a node after `stop_timeout`. A violation before that kill remains, unless it is one of \
+        `preload`, which is checked only at the end."),
     rule("disk-overflow", WithdrawsFailure, Blame(Cause::RefusedWriteExposed),
         "A full disk refused a write whose bytes were already readable. A violation before that write remains."),
     rule("harness-failure", WithdrawsFailure, Blame(Cause::HarnessFailed),

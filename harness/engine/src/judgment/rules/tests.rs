@@ -334,6 +334,21 @@ fn a_stall_excuses_only_the_holds_of_a_lock_that_it_can_have_ended() {
 }
 
 #[test]
+fn a_later_stall_excuses_neither_a_hold_whose_release_was_refused_nor_a_repeated_token() {
+    let of = |process: u64, line: String| line.replace(":process 0", &format!(":process {process}"));
+    let acquires = edn(100, "ok", ":acquire, :value 7") + &of(1, edn(110, "ok", ":acquire, :value 7"));
+    let history = acquires + &edn(120, "info", ":release") + &of(1, edn(130, "ok", ":release")) + PHASES;
+    for (model, stall_ms, expected) in
+        [("mutex", 0, Unknown), ("mutex", 14_000, Violation), ("fenced-lock", 0, Violation)]
+    {
+        let campaign = format!(
+            "subject: zookeeper\nworkload: {{lock: {{rate: 2, lease: 200ms, hold: 20ms}}}}\nphases: {{warmup: 1s}}\nexpect: {{{model}: holds}}"
+        );
+        assert_eq!(with_stall(Fixture::new(&campaign, &history), stall_ms), expected, "{model}, {stall_ms}");
+    }
+}
+
+#[test]
 fn a_counter_that_exceeded_its_limit_before_a_stall_is_a_violation() {
     for (early, expected) in [(5, Unknown), (6, Violation)] {
         let fixture = correct().with(|it| {

@@ -239,7 +239,7 @@ fn find_stuck_node<'a>(writes: &[&Span<'a>], faults: Range<u64>) -> Option<(&'a 
     })
 }
 
-pub(super) fn is_write(plan: &Plan, span: &Span<'_>) -> bool {
+pub(crate) fn is_write(plan: &Plan, span: &Span<'_>) -> bool {
     match &plan.workload {
         WorkloadSpec::Command(_) => span.kind() != "get" && !READ_ONLY.contains(&span.kind()),
         WorkloadSpec::Custom(custom) => custom.operation(span.kind()).is_some_and(|operation| !operation.read_only),

@@ -157,6 +157,7 @@ pub(in crate::campaign::parse) fn read_expectations(
         (None, Some(subject)) if !has_levels && subject.client.exists() => {
             subject_expectations(subject, (workload, fields.get("workload")?), reader)?
         }
+        (None, _) if workload.load().success_in_faults_percent.is_some() => BTreeMap::new(),
         (None, _) => {
             let error = Mistake::new(fields.get(STEPS)?.place, "the scenario checks nothing");
             let help = "name a model, as in `expect: {convergence: holds}`, or add a `check` step or `returns`";
