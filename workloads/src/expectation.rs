@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 /// It does not read the history.
 pub const RESTARTS: &str = "restarts";
 
+/// The name of the model in which a cluster does again, after each fault, what it did in the warm-up.
+pub const RECOVERY: &str = "recovery";
+
 /// The name of the pseudo-checker that compares the nodes' counters with the campaign's `limits`.
 pub const LIMITS: &str = "limits";
 

@@ -61,6 +61,7 @@ pub mod internal {
     pub use crate::command::{CommandWorkload, JUNIT_PARAMETER, ResultSource};
     pub use crate::custom::CustomSpec;
     pub use crate::data::DataSpec;
+    pub use crate::expectation::RECOVERY;
     pub use crate::level::{Level, ZoneLevel};
     pub use crate::membership::MembershipSpec;
     pub use crate::publish::PublishSpec;

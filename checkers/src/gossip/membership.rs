@@ -45,7 +45,7 @@ fn lists(view: &NodeState, peer: Node) -> bool {
 }
 
 /// Returns the nodes about which a view is wrong in a cluster without faults.
-fn misjudged(state: &State, node: Node, view: &NodeState) -> impl Iterator<Item = Node> {
+pub(super) fn misjudged(state: &State, node: Node, view: &NodeState) -> impl Iterator<Item = Node> {
     let is_wrong = move |peer: &Node| *peer != node && lists(view, *peer) == state.faults.outside.contains(peer);
     state.setup.all.iter().copied().filter(is_wrong)
 }
@@ -87,6 +87,14 @@ pub fn view_errors(state: &State, failed: &BTreeSet<Pair>) -> [usize; 2] {
     [stale, missing]
 }
 
+/// Returns whether some running node has removed a failed peer from its view, or `None` if no such node has one.
+#[doc(hidden)]
+pub fn has_noticed_failure(state: &State) -> Option<bool> {
+    let failed = failed_pairs(state);
+    let failed_peers = |node| failed.range((node, Node(0))..=(node, Node(u16::MAX))).map(|(_, peer)| *peer);
+    state.running().flat_map(|(node, view)| failed_peers(node).map(|peer| !lists(view, peer))).max()
+}
+
 /// A failed peer that is still in a node's view.
 struct Unnoticed {
     since: u64,
@@ -115,6 +123,8 @@ struct Measurement {
     noticed: BTreeMap<Pair, u64>,
     /// The duration of the longest failure that a node noticed.
     longest_noticed: u64,
+    /// The usable time for which a failed peer was known to stay in a view at most.
+    longest_unnoticed: u64,
     /// Whether a failure ended unnoticed after `detect_within`.
     has_missed_long_failure: bool,
     /// The failures, by start time.
@@ -188,7 +198,7 @@ impl Measurement {
 
     /// Returns the reason why the run did not test `detect_within`, if there is one.
     fn untested(&self) -> Option<String> {
-        let limit = self.state.setup.detect_within?;
+        let Some(limit) = self.state.setup.detect_within else { return self.lack_of_detection() };
         let reason =
             if self.has_missed_long_failure {
                 "the machine was overloaded during a failure that a node did not notice"
@@ -208,6 +218,14 @@ impl Measurement {
              `detect_within`.",
             seconds(limit)
         ))
+    }
+
+    /// Describes a run in which a long failure went unnoticed, and so did all others.
+    fn lack_of_detection(&self) -> Option<String> {
+        let limit = self.state.setup.notice_within.filter(|limit| self.longest_unnoticed >= *limit)?;
+        let help = "Set `detect_within` to the time that the failure detector may need.";
+        let sentence = format!("No node ever noticed a failure, although one lasted for {}. {help}", seconds(limit));
+        self.failures.values().all(|failure| failure.took.is_none()).then_some(sentence)
     }
 
     /// Updates the figures with an answer that has already been applied to the state.
@@ -234,6 +252,7 @@ impl Measurement {
             }
 
             unnoticed.has_answered = true;
+            self.longest_unnoticed = self.longest_unnoticed.max(self.state.usable(since, asked));
             let Some(limit) = self.state.setup.detect_within.filter(|limit| asked >= since + limit) else { continue };
             unnoticed.is_late = true;
             if !unnoticed.is_overdue && self.state.usable(since, asked) >= limit {
@@ -271,6 +290,7 @@ pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
         unnoticed: BTreeMap::new(),
         noticed: BTreeMap::new(),
         longest_noticed: 0,
+        longest_unnoticed: 0,
         has_missed_long_failure: false,
         failures: SortedMap::new(),
         disturbed: BTreeMap::new(),

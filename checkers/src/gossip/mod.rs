@@ -12,6 +12,7 @@ use hearsay_support::internal::NS_PER_MS;
 pub mod broadcast;
 mod changes;
 mod conclusion;
+mod differences;
 pub mod membership;
 pub mod replicas;
 mod state;
@@ -19,6 +20,8 @@ mod timeline;
 mod update;
 
 pub use self::changes::Changes;
+#[doc(hidden)]
+pub use self::differences::{Difference, Differences};
 pub use self::state::{LostTime, Setup, State};
 pub use self::update::{Faults, Item, Node, Update};
 pub use crate::cluster::acknowledged_writes::check as check_acknowledged_writes;

@@ -25,7 +25,7 @@ use crate::verdict::{Judgement, Verdict};
 const LISTED_MAX: usize = 8;
 
 /// Returns the values of a key at each of `nodes` that is a replica of it.
-fn replicas<'a>(nodes: impl Iterator<Item = (Node, &'a NodeState)>, key: &str) -> Vec<(Node, &'a [u64])> {
+pub(super) fn replicas<'a>(nodes: impl Iterator<Item = (Node, &'a NodeState)>, key: &str) -> Vec<(Node, &'a [u64])> {
     nodes.filter_map(|(node, state)| Some((node, state.timelines.values(key, u64::MAX)?))).collect()
 }
 
@@ -35,7 +35,7 @@ fn first_seen(state: &State, key: &str, value: u64) -> Option<u64> {
     state.polled.values().filter_map(|known| known.first_seen.get(&item).copied()).min()
 }
 
-fn differ(replicas: &[(Node, &[u64])]) -> bool {
+pub(super) fn differ(replicas: &[(Node, &[u64])]) -> bool {
     replicas.iter().any(|(_, values)| *values != replicas[0].1)
 }
 
@@ -47,7 +47,7 @@ pub fn keys_differing(state: &State) -> usize {
     keys.into_iter().filter(|key| differ(&replicas(state.running(), key))).count()
 }
 
-fn describe(replicas: &[(Node, &[u64])]) -> String {
+pub(super) fn describe(replicas: &[(Node, &[u64])]) -> String {
     let describe = |(node, values): &(Node, &[u64])| format!("{node} has {}", format_values(values));
     let rest = if replicas.len() > LISTED_MAX { ", and so on" } else { "" };
     replicas.iter().take(LISTED_MAX).map(describe).collect::<Vec<_>>().join(", ") + rest

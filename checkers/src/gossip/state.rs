@@ -31,6 +31,9 @@ pub struct Setup {
     pub converge_within: u64,
     /// The time that a node has to notice a failure.
     pub detect_within: Option<u64>,
+    /// The length of a failure after which a run does not pass unless some node has noticed a failure.
+    #[doc(hidden)]
+    pub notice_within: Option<u64>,
     /// The planned start of the first upgrade, or 0. Earlier failures test only the old version.
     pub upgrade_at: u64,
     /// Whether the run has any fault.

@@ -450,3 +450,45 @@ fn replicas_follow_the_declared_order_of_writes() {
     };
     assert_eq!([skew(500, 250), skew(500, 10), skew(250, 250)], [Holds, Violated, Violated]);
 }
+
+#[test]
+fn views_that_ignore_a_long_failure_do_not_pass() {
+    for (length_ms, last_view, expected) in [(29_000, ALL, Holds), (31_000, ALL, Unknown), (31_000, &[1, 2], Holds)] {
+        let mut script = views(None);
+        script.down(1_000, &[3]).items(1_000 + length_ms, 1, last_view.iter().copied().map(Item::Number).collect());
+        assert_eq!(membership::has_noticed_failure(&script.state), Some(last_view != ALL));
+        script.down(40_000, &[]).round(41_000, [ALL; 3]).end();
+
+        let setup = Setup { notice_within: Some(30_000 * NS_PER_MS), ..setup() };
+        assert_eq!(membership::check(setup, script.updates.into_iter()).judgement, expected, "{length_ms}");
+    }
+}
+
+/// Returns the differences at the end of a script, each with the millisecond since which it has not changed.
+fn ages(script: &Script) -> Vec<(Difference, u64)> {
+    let mut state = State::new(setup());
+    let mut differences = Differences::new(script.topic == Topic::Views);
+    for update in &script.updates {
+        state.apply(update);
+        differences.follow(&state, update);
+    }
+    differences.ages(&state).map(|(difference, since)| (difference.clone(), since / NS_PER_MS)).collect()
+}
+
+#[test]
+fn a_difference_has_an_age_only_while_a_replica_keeps_its_value() {
+    let mut script = Script::new(Topic::Replicas);
+    let key = Difference::Values("k".to_owned());
+    script.round(100, [&[1], &[2], &[2]]).round(200, [&[1], &[3], &[3]]);
+    assert_eq!(ages(&script), [(key.clone(), 100)]);
+    assert_eq!(ages(script.round(300, [&[3], &[4], &[4]])), [(key.clone(), 300)]);
+    assert_eq!(ages(script.round(400, [&[], &[5], &[5]]).round(500, [&[], &[6], &[6]])), [(key, 500)]);
+    assert_eq!(ages(script.round(600, [&[6], &[6], &[6]])), []);
+}
+
+#[test]
+fn a_wrong_view_keeps_its_age_until_it_is_right_about_that_peer() {
+    let mut script = views(None);
+    script.round(100, [&[1], ALL, ALL]).round(200, [&[1, 2], ALL, ALL]);
+    assert_eq!(ages(&script), [(Difference::View(Node(1), Node(3)), 100)]);
+}

@@ -66,6 +66,11 @@ impl Timelines {
         all[..all.partition_point(|step| step.seen < time)].last().map_or(Some(&[]), |step| step.new.as_deref())
     }
 
+    /// Returns the start of the latest poll that covered a key.
+    pub(crate) fn asked(&self, key: &str) -> u64 {
+        self.asked.get(key).copied().unwrap_or(self.all_asked)
+    }
+
     /// Records an answer that `changed` some items, which resulted in `contents`.
     pub(crate) fn add_answer<'a>(
         &mut self,
@@ -84,7 +89,7 @@ impl Timelines {
                 continue;
             }
 
-            let after = self.asked.get(key).copied().unwrap_or(self.all_asked);
+            let after = self.asked(key);
             let is_continuous = restarted < Some(after) && old.is_some() && new.is_some();
             let steps = self.transitions.entry(key.to_owned()).or_default();
             let mut recent = steps.iter().rev().take(RELAPSE_DISTANCE_MAX).take_while(|step| step.is_continuous);

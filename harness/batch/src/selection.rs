@@ -11,6 +11,7 @@ use hearsay_plan::campaign::internal::Campaign;
 use hearsay_plan::campaign::internal::{each_promised_workload, load_with};
 use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError, combinations};
 use hearsay_plan::internal::Plan;
+use hearsay_workloads::internal::RECOVERY;
 use hearsay_workloads::{Expectation, RESTARTS};
 
 use crate::BatchError;
@@ -128,6 +129,8 @@ fn align_checked_models(all: &mut [Chosen], is_swarm: bool) {
     let mut models: BTreeSet<String> = campaigns.flat_map(|campaign| campaign.expect.keys().cloned()).collect();
     // Without this checker, an unexpected exit fails the run. The expectation `any` would allow it.
     models.remove(RESTARTS);
+    // For this model, that expectation would allow a lasting outage.
+    models.remove(RECOVERY);
     for chosen in all {
         for model in &models {
             let expect = chosen.campaign.as_ref().map(|campaign| &campaign.expect);

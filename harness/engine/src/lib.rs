@@ -34,6 +34,7 @@ pub use version::{COMMIT, commit, set_commit};
 pub mod internal {
     pub use crate::execution::client::pace::Pace;
     pub use crate::execution::client::preload::{Access, Held, PreloadClient};
+    pub use crate::execution::client::schedule::Completion;
     pub use crate::execution::client::steps::{CommandEnd, Copies, NO_VALUE, StepRequest, StepResponse};
     pub use crate::execution::deadline::{Clock, Deadline, Pauses};
     pub use crate::execution::environment::{Cluster, Environment, Inspection, Progress, Recorder, Workload};
@@ -42,6 +43,7 @@ pub mod internal {
     pub use crate::judgment::keys::{KeyViolation, violating_keys};
     pub use crate::judgment::models::assertions::{GOAL_PREFIX, goals};
     pub use crate::judgment::models::forbidden_logs::{LogChecker, first_match_line, first_match_time, visible_text};
+    pub use crate::judgment::models::recovery::damaged_at;
     pub use crate::judgment::models::repairs::{Witness, needs_witnesses, witnesses};
     pub use crate::judgment::models::{needs_more_than_case, validate};
     pub use crate::judgment::rules::evidence::needs_run_evidence;

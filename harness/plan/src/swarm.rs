@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 use hearsay_core::{NodeId, ReadRepair, Reconciliation};
 use hearsay_faults::{ActiveFaults, Pair, RingChange};
-use hearsay_workloads::internal::Level;
+use hearsay_workloads::internal::{Level, RECOVERY};
 use hearsay_workloads::{DataKind, Expectation, Mix, stream};
 use rand::RngExt;
 
@@ -135,6 +135,7 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
             sampled.faults.as_ref(),
             &sampled.phases,
         );
+        sampled.expect.extend(campaign.expect.get(RECOVERY).map(|expected| (RECOVERY.to_owned(), *expected)));
     }
     for expectation in sampled.expect.values_mut().filter(|expectation| **expectation == Expectation::Violated) {
         *expectation = Expectation::Any;

@@ -4,6 +4,7 @@ use hearsay_core::NodeId;
 use hearsay_core::internal::Planted;
 use hearsay_support::internal::{SortedMap, SortedSet};
 use hearsay_workloads::internal::Level;
+use hearsay_workloads::internal::RECOVERY;
 use hearsay_workloads::{OPERATIONS_MAX, RESTARTS};
 
 use super::Endpoint;
@@ -182,7 +183,7 @@ impl Plan {
         let known = [
             self.workload.checkers(),
             &self.workload.checkers_on_demand(),
-            &[RESTARTS, hearsay_workloads::ASSERTIONS, crate::FORBIDDEN_LOGS, PRELOAD, STEPS],
+            &[RECOVERY, RESTARTS, hearsay_workloads::ASSERTIONS, crate::FORBIDDEN_LOGS, PRELOAD, STEPS],
         ]
         .concat();
         for checker in self.expect.keys().filter(|checker| !known.contains(&checker.as_str())) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use hearsay_checkers::EventType;
+
 use hearsay_engine::UnstartedOperations;
 use hearsay_engine::client::{Next, Sessions};
 use hearsay_plan::PlannedOperation;
@@ -63,8 +63,7 @@ pub(super) async fn drive<C: Client>(
             biased;
             Some((completion, session, mut client)) = calls.next() => {
                 if let Some(schedule) = client.schedule() {
-                    schedule.count_result(completion.kind() == EventType::Ok);
-                    schedule.report_result(completion.kind() == EventType::Ok, completion.is_unconditional_write());
+                    schedule.report_result(completion.summary(), recorder.now());
                 }
                 recorder.record(completion)?;
                 sessions.end(session);

@@ -41,6 +41,18 @@ pub enum Bug {
     HangsAtRestart,
     /// A node acknowledges the updates of preloaded keys, and drops them.
     DropsOldUpdates,
+    /// After the first partition or restart, every node refuses every write.
+    StaysReadOnly,
+    /// After the first partition or restart, a third of the keys cannot be read.
+    ShardStaysUnreadable,
+    /// After the first partition or restart, nine of ten writes fail.
+    ShedsWrites,
+    /// A node takes no data from a peer that has restarted, until the node restarts too.
+    IgnoresRestarted,
+    /// After the first partition or restart, n2 stores no key, and no other node takes over.
+    LeavesRing,
+    /// After a restart, n2 catches up once and then takes no data from its peers.
+    StopsFollowing,
 }
 
 impl Bug {
@@ -58,7 +70,9 @@ impl Bug {
             Bug::NoFsync => design.storage == Storage::Disk && (has_leader || design.promises_convergence()),
             Bug::TokenPerNode | Bug::TokenLostOnReconnect => has_registers && !has_leader,
             Bug::ReadsWithoutLeader | Bug::AcknowledgesWithoutMajority => has_registers && has_leader,
-            Bug::HangsAtRestart => true,
+            Bug::HangsAtRestart | Bug::StaysReadOnly | Bug::ShardStaysUnreadable | Bug::ShedsWrites => true,
+            Bug::IgnoresRestarted | Bug::StopsFollowing => design.has_local_reads && design.write_copies == 1,
+            Bug::LeavesRing => design.has_local_reads,
             Bug::DropsOldUpdates => has_registers,
         }
     }

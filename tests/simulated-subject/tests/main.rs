@@ -4,6 +4,7 @@ mod calibration;
 mod cases;
 mod final_reads;
 mod nemesis;
+mod recovery;
 mod repairs;
 mod standard;
 mod steps;

@@ -42,6 +42,8 @@ fn a_repair_that_a_restart_can_explain_is_no_evidence() {
         plan.faults.swap(0, 1);
         plan.faults[0].at_ms = plan.faults[1].at_ms;
         plan.faults[1].at_ms = plan.faults[0].until_ms() + 300;
+        // This model would compare the replicas before the restart.
+        plan.expect.remove("recovery");
         case.run(&plan).unwrap().expect(Outcome::Unknown).expect_text("did not test anti-entropy");
     }
 }

@@ -33,8 +33,7 @@ fn the_standard_campaign_passes_correct_stores() {
 
 #[test]
 fn the_standard_campaign_catches_each_bug() {
-    // A node that stays down is `unknown`.
-    let bugs = Vec::from_iter(Bug::value_variants().iter().copied().filter(|bug| *bug != Bug::HangsAtRestart));
+    let bugs = Bug::value_variants().to_vec();
     let is_caught = |bug: &Bug| {
         let mut scores = (1..=ATTEMPTS).map(|seed| Score::of(brief_case(seed, BugChoice::Only(*bug))).unwrap());
         scores.any(|score| score.had_effect && score.is_violation())

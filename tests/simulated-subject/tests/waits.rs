@@ -22,8 +22,8 @@ fn gaps_ms(run: &Run) -> Vec<u64> {
 fn each_gap_and_the_healed_phase_begin_when_the_nodes_serve() {
     let run = run_with_start(&faults(CRASH, 3), 20_000);
     run.expect(Outcome::AsExpected).expect_text("extended the run by");
-    // A slow start is polled about once a second.
-    assert!(matches!(gaps_ms(&run)[..], [21_000..22_200, 21_000..22_200]), "{:?}", gaps_ms(&run));
+    // A slow start is polled about once a second, and then each kind of operation must succeed at the node.
+    assert!(matches!(gaps_ms(&run)[..], [21_000..24_000, 21_000..24_000]), "{:?}", gaps_ms(&run));
 
     let healed = run.report.operations.iter().find(|operations| operations.phase == "healed").unwrap();
     assert!(healed.ok >= 10, "{healed:?}");

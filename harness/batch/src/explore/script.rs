@@ -18,6 +18,7 @@ use hearsay_faults::{Endpoint, PartitionShape, Step, Target, Trigger};
 use hearsay_plan::Wait;
 use hearsay_plan::campaign::internal::Campaign;
 use hearsay_plan::internal::{Plan, PlannedFault, make_plan};
+use hearsay_workloads::internal::RECOVERY;
 use hearsay_workloads::{Expectation, OPERATIONS_MAX, RESTARTS, stream};
 use rand::seq::SliceRandom;
 use rand::{Rng, RngExt};
@@ -72,8 +73,10 @@ impl Script {
         let mut campaign = campaign.clone();
         campaign.faults = None;
         campaign.limits.clear();
-        // Without this expectation, an exit is a problem of the run, which is also a violation.
-        campaign.expect.retain(|model, expectation| model != RESTARTS || *expectation != Expectation::Holds);
+        // Without these expectations, an exit or a failed recovery is a problem of the run, which is also a finding.
+        campaign.expect.retain(|model, expectation| {
+            ![RECOVERY, RESTARTS].contains(&model.as_str()) || *expectation != Expectation::Holds
+        });
         for (_, expectation) in campaign.expect.iter_mut().filter(|(model, it)| !keeps_expectation(model, **it)) {
             *expectation = Expectation::Any;
         }

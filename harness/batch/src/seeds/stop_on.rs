@@ -7,7 +7,7 @@ use hearsay_workloads::{ASSERTIONS, COMMAND, LIMITS, RESTARTS};
 use super::findings::problem_names;
 
 /// The checkers that are not in the registry, because they do not read the history.
-const OTHER_CHECKERS: [&str; 10] = [
+const OTHER_CHECKERS: [&str; 11] = [
     ASSERTIONS,
     COMMAND,
     LIMITS,
@@ -17,6 +17,7 @@ const OTHER_CHECKERS: [&str; 10] = [
     "membership",
     "model-program",
     "preload",
+    "recovery",
     "steps",
 ];
 
@@ -33,7 +34,8 @@ const KINDS: &str = "G2 acquired-twice append-order asymmetric causal-reverse co
     revision-went-back revived second-exchange self stale stale-read thin-air too-early too-high too-large too-low \
     too-many-permits too-stale twice two-holders two-leaders undetected unexpected unexpected-account \
     unexpected-delete unknown unseen unwritten unwritten-value vanished version-of-two-values version-order \
-    version-written-twice wrong-balance wrong-result wrong-sum wrong-total";
+    version-written-twice wrong-balance wrong-result wrong-sum wrong-total \
+    lost-replica no-service not-ready unavailable-key unavailable-node";
 
 /// The beginnings of the names that contain a counter, a log pattern or a panic message.
 const PREFIXES: [&str; 4] = ["too-many-", "too-few-", "logged-", "a node died"];

@@ -1,12 +1,18 @@
 //! Decides when the workload ends. It lasts until the clients have had the entire healed phase on a
-//! recovered cluster.
+//! recovered cluster, and until any remaining damage has either gone or outlasted its limit.
 
+use hearsay_checkers::gossip::Difference;
 use hearsay_support::internal::NS_PER_MS;
+use hearsay_workloads::Expectation;
+use hearsay_workloads::internal::RECOVERY;
 
-use super::{Execution, Pace};
+use super::{AgreementWait, Execution, Observer, Pace, ServiceWait};
+use crate::schedule::checks_agreement;
 
 /// The part of the healed phase that the recovery may use without extending the run.
 const SLACK_MAX: u64 = 500 * NS_PER_MS;
+/// The time for which the workload tests the recovery of a subject, if the plan has no healed phase.
+const HEALED_MIN: u64 = 3_000 * NS_PER_MS;
 /// The interval at which an end that depends on the faults is reconsidered.
 const TICK: u64 = 10 * NS_PER_MS;
 
@@ -23,10 +29,52 @@ pub(super) enum Stage {
 
 impl Execution<'_> {
     /// Completes when the workload has to end.
-    pub(super) async fn await_load_end(&self) {
+    pub(super) async fn await_load_end(&self, observer: Option<&Observer<'_>>) {
         if self.plan.is_scenario() {
-            return self.await_last_step().await;
+            self.await_last_step().await;
+        } else {
+            self.await_healed_phase().await;
         }
+        let expectation = self.plan.expect.get(RECOVERY);
+        if self.plan.is_paced() || self.plan.faults.is_empty() || expectation == Some(&Expectation::Any) {
+            return;
+        }
+        // Without a healed phase, the planned operations end before the recovery is verified.
+        let reports_status = self.plan.abilities().reports_status;
+        self.continue_while(|| !reports_status && self.stage.get() == Stage::Recovery).await;
+        let Stage::Recovered(recovered) = self.stage.get() else { return };
+
+        let lacks_phase = self.plan.is_scenario() || self.plan.phases.healed_ms == 0;
+        if expectation.is_some() && lacks_phase && !reports_status {
+            self.continue_while(|| self.now() < recovered + HEALED_MIN).await;
+        }
+        let planned_end = self.now();
+        let service = ServiceWait::begin(self.context(), self.limit());
+        self.continue_while(|| service.continues()).await;
+
+        // The comparison of the replicas finds the other differences.
+        if let Some(observer) = observer.filter(|_| checks_agreement(self.plan)) {
+            let wait = AgreementWait::begin(self.context(), observer, self.limit(), recovered);
+            let is_lost_replica = |difference: &Difference| matches!(difference, Difference::Copies(_));
+            self.continue_while(|| wait.continues(u64::MAX, is_lost_replica)).await;
+        }
+        self.overtime.set(self.now() - planned_end);
+    }
+
+    /// Continues a running workload while a condition holds, which must have its own limit.
+    async fn continue_while(&self, condition: impl Fn() -> bool) {
+        let Some(pace) = self.environment.pace().filter(|pace| pace.state().held_since.is_none()) else { return };
+        let pause = pace.state().pause;
+        while condition() {
+            let until = self.now().saturating_sub(pause) + SLACK_MAX;
+            if pace.supply(self.plan, until) < until {
+                return;
+            }
+            self.environment.sleep_until(self.now() + TICK).await;
+        }
+    }
+
+    async fn await_healed_phase(&self) {
         let healed = self.plan.phases.healed_ms * NS_PER_MS;
         let slack = SLACK_MAX.min(healed / 2);
         loop {

@@ -17,6 +17,7 @@ mod observer;
 mod polled_keys;
 mod preload;
 pub(crate) mod probe;
+mod recovery;
 
 use std::cell::Cell;
 use std::pin::pin;
@@ -29,7 +30,7 @@ use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::internal::Plan;
 use hearsay_support::internal::NS_PER_MS;
 
-use crate::record::{ProblemKind, RunOutcome, Sample, phases_until};
+use crate::record::{ProblemKind, RunOutcome, SECOND, Sample, phases_until, seconds};
 use crate::schedule::final_reads::PHASE;
 use crate::schedule::recovery_limit;
 use client::pace::Pace;
@@ -44,6 +45,7 @@ use observer::{Observer, inspect};
 use polled_keys::PolledKeys;
 use preload::{FillError, Preloader};
 use probe::{ClusterProbe, Proof, ScanError};
+use recovery::{AgreementWait, ServiceWait};
 
 /// The number of nodes sampled at once. Thousands of statuses would not fit in the CPU cache.
 const SAMPLED_AT_ONCE: usize = 256;
@@ -87,6 +89,8 @@ struct Execution<'a> {
     /// The time that the cluster needed to start.
     startup: Duration,
     stage: Cell<Stage>,
+    /// The nanoseconds for which the workload continued because of damage.
+    overtime: Cell<u64>,
 }
 
 /// Executes a plan. Failures are reported in [`RunOutcome::problems`].
@@ -120,8 +124,15 @@ async fn execute<'a>(
     let plan = unless_ended(environment, environment.calibrate(startup)).await.transpose()?.flatten().unwrap_or(plan);
     outcome.notes.extend(plan.describe_fit());
 
-    let run =
-        Execution { plan, environment, probe, preloader: preloader.as_ref(), startup, stage: Cell::new(Stage::Faults) };
+    let run = Execution {
+        plan,
+        environment,
+        probe,
+        preloader: preloader.as_ref(),
+        startup,
+        stage: Cell::new(Stage::Faults),
+        overtime: Cell::new(0),
+    };
     environment.begin_load()?;
     probe.restart_clock().await;
     let mut sampled = Ok(());
@@ -183,6 +194,11 @@ impl<'a> Execution<'a> {
         self.environment.now()
     }
 
+    /// Returns the nanoseconds that the cluster gets to recover.
+    fn limit(&self) -> u64 {
+        recovery_limit(self.plan, self.startup).as_nanos() as u64
+    }
+
     async fn unless_ended<T>(&self, work: impl Future<Output = T>) -> Result<T, Stop> {
         unless_ended(self.environment, work).await.ok_or(Stop::Ended)
     }
@@ -190,13 +206,14 @@ impl<'a> Execution<'a> {
     /// Runs the faults and the clients concurrently. Returns the way in which the faults ended.
     async fn load_under_faults(
         &self,
-        observer: Option<&Observer<'_>>,
+        observer: Option<&Observer<'a>>,
         outcome: &mut RunOutcome,
     ) -> Result<ScheduleEnd, Stop> {
-        let mut nemesis = Nemesis::new(self.context(), self.preloader, self.startup);
+        self.environment.facts().recovery.get_or_insert_default().limit = self.limit();
+        let mut nemesis = Nemesis::new(self.context(), self.preloader, observer, self.startup);
         let give_up = |stage| if let Stage::Recovered(_) = stage { stage } else { Stage::Failed };
         let faults = self.execute_faults(&mut nemesis).inspect(|_| self.stage.update(give_up));
-        let load = join3(faults, self.environment.clients(), self.time_load());
+        let load = join3(faults, self.environment.clients(), self.time_load(observer));
         let ((faults, unstarted, load_stopped), polled) = match observer {
             Some(observer) => observer.during(load).await,
             None => (load.await, Ok(())),
@@ -206,6 +223,10 @@ impl<'a> Execution<'a> {
         outcome.phases = phases_until(nemesis.warmup_end(), recovered_at, self.now());
         outcome.notes.extend(self.environment.failover().map(Failover::note));
         nemesis.record(outcome, load_stopped);
+        let overtime = Some(self.overtime.get()).filter(|time| *time >= SECOND).map(seconds);
+        outcome.notes.extend(
+            overtime.map(|time| format!("the workload continued for {time} to see whether the cluster recovers")),
+        );
         // Drivers run until the cluster has recovered, however late that is.
         let has_programs = self.plan.workload.command().is_some();
         if !has_programs && self.plan.phases.healed_ms > 0 {
@@ -276,9 +297,14 @@ impl<'a> Execution<'a> {
         };
         let Some(proof) = unless_ended(self.environment, recovery).await else { return Ok(end) };
         if let Err(missing) = proof {
+            self.environment.facts().recovery.get_or_insert_default().unmet = Some(missing.clone());
             return Ok(ScheduleEnd::NotRecovered(missing));
         }
         self.environment.cluster_recovered();
+        if let Some(pace) = self.environment.pace().filter(|_| self.plan.abilities().reports_status) {
+            // The status of the nodes has shown that the earlier failures are over.
+            pace.state().service.restart(Some(self.now()));
+        }
         self.stage.set(Stage::Recovered(self.now()));
         if !self.plan.is_scenario() {
             self.environment.phase("healed", Some(Duration::from_millis(self.plan.phases.healed_ms)));
@@ -287,7 +313,7 @@ impl<'a> Execution<'a> {
     }
 
     /// Announces the first phases, changes preloaded keys, and ends the workload. Returns the time of that end.
-    async fn time_load(&self) -> u64 {
+    async fn time_load(&self, observer: Option<&Observer<'_>>) -> u64 {
         let phases = self.plan.phases;
         let announcements = async {
             self.environment.phase("warm-up", Some(Duration::from_millis(phases.warmup_ms)));
@@ -299,7 +325,7 @@ impl<'a> Execution<'a> {
         let announcements = OptionFuture::from((!self.plan.is_scenario()).then_some(announcements));
         let changes = OptionFuture::from(self.preloader.map(|preloader| preloader.change_keys(self.plan)));
         let background = join3(announcements, changes, std::future::pending::<()>());
-        unless_ended(self.environment, select(pin!(background), pin!(self.await_load_end()))).await;
+        unless_ended(self.environment, select(pin!(background), pin!(self.await_load_end(observer)))).await;
 
         self.environment.end_load();
         self.environment.pace().inspect(|pace| pace.state().ended = self.now());

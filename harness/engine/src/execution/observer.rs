@@ -3,6 +3,7 @@
 use std::cell::{Cell, Ref, RefCell};
 use std::convert::Infallible;
 use std::future::{pending, poll_fn};
+use std::ops::Range;
 use std::pin::pin;
 use std::rc::Rc;
 use std::task::Poll;
@@ -10,7 +11,9 @@ use std::time::Duration;
 
 use futures::future::{Either, join_all, select, try_join, try_join_all};
 use hearsay_checkers::Case;
-use hearsay_checkers::gossip::{CONVERGENCE, Changes, Facts, Item, Node, State, broadcast, membership, replicas};
+use hearsay_checkers::gossip::{
+    CONVERGENCE, Changes, Difference, Differences, Facts, Item, Node, State, broadcast, membership, replicas,
+};
 use hearsay_core::metadata::MemberState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::{Endpoint, HarnessResult, Primitives};
@@ -21,7 +24,7 @@ use hearsay_workloads::internal::WorkloadSpec;
 use super::probe::convergence::watch_time;
 use super::{ClusterProbe, Context, Deadline, Environment, Pauses, PolledKeys, before};
 use crate::record::{Faults, Observation, Records, Reply, derive_semantics, facts_of};
-use crate::schedule::polls::setup;
+use crate::schedule::polls::{DETECTION_TIME, setup};
 use crate::schedule::{OPAQUE_FAULTS, Topic, polled_nodes};
 
 /// The pause between two polls of a node, unless the workload sets it.
@@ -30,12 +33,13 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const FINAL_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 /// The number of rounds after the deadline, as long as a node does not answer.
 const LATE_ROUNDS_MAX: u32 = 2;
-/// The nanoseconds that a failure detector is assumed to need at most.
-const DETECTION_TIME: u64 = 30_000 * NS_PER_MS;
+
 /// During the workload, a poll that would take longer than this is replaced by a short one.
 const POLL_MAX: u64 = 2_500 * NS_PER_MS;
 /// The duration of a short poll, which has to fit in a fault.
 const SHORT_POLL: u64 = 1_000 * NS_PER_MS;
+/// The number of differences that a wait follows at once.
+const PREFERRED_MAX: usize = 32;
 
 /// Polls the nodes of a run and stores their answers.
 pub(crate) struct Observer<'a> {
@@ -48,6 +52,9 @@ pub(crate) struct Observer<'a> {
     /// The number of operations after the planned end that `keys` includes.
     added_operations: Cell<usize>,
     state: RefCell<State>,
+    differences: RefCell<Differences>,
+    /// The keys that every poll includes, because the run waits for their replicas to agree.
+    preferred: RefCell<Keys>,
 }
 
 type Keys = Vec<Rc<str>>;
@@ -73,7 +80,19 @@ impl<'a> Observer<'a> {
         };
         let keys = RefCell::new(PolledKeys::of(plan));
         let state = State::new(setup(plan)).into();
-        Some(Observer { plan, environment, probe, topic, interval, keys, added_operations: Cell::new(0), state })
+        let differences = Differences::new(topic == Topic::Views).into();
+        Some(Observer {
+            plan,
+            environment,
+            probe,
+            topic,
+            interval,
+            keys,
+            added_operations: Cell::new(0),
+            state,
+            differences,
+            preferred: RefCell::default(),
+        })
     }
 
     fn keys(&self) -> Ref<'_, PolledKeys> {
@@ -85,8 +104,26 @@ impl<'a> Observer<'a> {
     }
 
     fn record(&self, observation: &Observation) -> HarnessResult<()> {
-        self.state.borrow_mut().apply(&observation.for_checkers());
+        let update = observation.for_checkers();
+        self.state.borrow_mut().apply(&update);
+        self.differences.borrow_mut().follow(&self.state.borrow(), &update);
         self.environment.keep_observation(observation)
+    }
+
+    /// Adds the keys of some differences to the polls, and returns the period for which each is known to have lasted.
+    /// `selects` also gets the start of that period.
+    pub(crate) fn prefer_differences(&self, selects: impl Fn(&Difference, u64) -> bool) -> Vec<Range<u64>> {
+        let state = self.state.borrow();
+        let differences = self.differences.borrow();
+        let ages = differences.ages(&state).filter(|(difference, since)| selects(difference, *since));
+        let selected = Vec::from_iter(ages.take(PREFERRED_MAX));
+        self.preferred.replace(selected.iter().filter_map(|(difference, _)| difference.key()).map(Rc::from).collect());
+        selected.into_iter().map(|(difference, since)| since..difference.confirmed_until(&state)).collect()
+    }
+
+    /// Returns whether a node has noticed the failure of a peer, or `None` if no peer has failed.
+    pub(crate) fn has_noticed_failure(&self) -> Option<bool> {
+        membership::has_noticed_failure(&self.state.borrow())
     }
 
     /// Polls the nodes until `work` is complete, and returns its result. A failure to store an
@@ -147,6 +184,12 @@ impl<'a> Observer<'a> {
             if time_per_key * size(&scope) as u64 > POLL_MAX {
                 let few = self.keys().newest_cold(began, SHORT_POLL.div_ceil(time_per_key) as usize);
                 scope = Some(few).filter(|few| !few.is_empty()).or(scope);
+            }
+
+            if let Some(scope) = scope.as_mut().filter(|_| !self.preferred.borrow().is_empty()) {
+                scope.extend(self.preferred.borrow().iter().cloned());
+                scope.sort_unstable();
+                scope.dedup();
             }
 
             let count = size(&scope) as u64;

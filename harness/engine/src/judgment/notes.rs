@@ -7,6 +7,7 @@ use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::STEPS;
 use hearsay_plan::subject::WriteOrder;
 use hearsay_support::internal::SortedSet;
+use hearsay_workloads::internal::RECOVERY;
 use hearsay_workloads::internal::WorkloadSpec;
 use hearsay_workloads::{DataType, RESTARTS, single_append_steps};
 use serde_json::Value;
@@ -39,10 +40,10 @@ pub(crate) fn explain(run: &Run<'_>, findings: &mut Findings) {
         name_serving_nodes(run.case, run.spans(), verdict);
     }
 
-    let checks_no_model = plan.expect.keys().all(|name| [RESTARTS, STEPS].contains(&name.as_str()));
+    let checks_no_model = plan.expect.keys().all(|name| [RECOVERY, RESTARTS, STEPS].contains(&name.as_str()));
     let no_model = match plan.expect.contains_key(STEPS) {
         true => "only the steps were checked; to check a model too, name it under `expect`",
-        false => "no model was checked, because `expect` replaces the subject's promises",
+        false => "no model of consistency was checked, because `expect` replaces the subject's promises",
     };
     let lacks_driver = plan.workload.command().is_some_and(|spec| spec.run.is_empty());
     let notes = [

@@ -16,7 +16,7 @@ use crate::record::semantics::write_order::orders_writes_by_time;
 use crate::record::{Facts, Problem, Records, RunRecord, Span, derive_semantics, spans};
 use crate::report::{AppliedRule, JudgedVerdict};
 use crate::schedule::load::availability;
-use crate::schedule::tombstones_collected;
+use crate::schedule::{Load, tombstones_collected};
 
 /// The expected verdict of each model, by its name.
 pub type Expectations = BTreeMap<String, Expectation>;
@@ -89,6 +89,17 @@ impl<'a> Run<'a> {
 
     pub(crate) fn spans(&self) -> &[Span<'a>] {
         self.views.spans.get_or_init(|| spans(self.case))
+    }
+
+    /// Returns the operations without those of steps, which may be meant to fail.
+    pub(crate) fn workload_spans(&self) -> Vec<&Span<'a>> {
+        let Some(plan) = self.plan else { return self.spans().iter().collect() };
+        let slots = Load::from_plan(plan).slots();
+        let steps = plan.workload_sessions()..plan.sessions();
+        let is_step = |span: &Span<'_>| {
+            span.process.is_some_and(|process| !steps.is_empty() && steps.contains(&(process.0 % slots)))
+        };
+        self.spans().iter().filter(|span| !is_step(span)).collect()
     }
 
     pub(crate) fn semantics(&self) -> &Semantics {

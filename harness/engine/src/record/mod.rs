@@ -1,5 +1,6 @@
 //! The second stage: the typed data that a run leaves. Execution writes it, and judgment reads nothing else.
 
+mod baseline;
 pub(crate) mod delays;
 pub mod facts;
 pub(crate) mod faults;
@@ -11,6 +12,7 @@ pub mod overload;
 pub(crate) mod problem;
 pub(crate) mod reply_error;
 pub(crate) mod semantics;
+mod service;
 pub mod sightings;
 pub(crate) mod spans;
 
@@ -26,6 +28,7 @@ use delays::Delays;
 use metrics::{counters_before, sampled_counters, sampled_marks};
 use observation::load_observations;
 
+pub(crate) use baseline::{Attempt, Baseline, Tally};
 pub(crate) use delays::{BACKLOG_MAX, REACTION_MAX, SECOND, TIMER_MIN};
 pub(crate) use facts::incidents::Cause;
 pub(crate) use facts::runtimes::Severity;
@@ -46,6 +49,7 @@ pub(crate) use problem::{Problem, ProblemKind};
 pub(crate) use reply_error::{CORRUPT_AT_NODE, NO_RESPONSE, PROGRAM_ENDED, ReplyError};
 pub(crate) use semantics::derive_semantics;
 pub(crate) use semantics::replicas::facts_of;
+pub(crate) use service::{CONFIRMATION, Service};
 pub(crate) use spans::{Span, final_reads_from, load_end, spans};
 
 /// The record of a complete or partial run.

@@ -7,13 +7,16 @@ use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::internal::{Fault, Plan};
 use hearsay_support::internal::NS_PER_MS;
-use hearsay_workloads::MEMBERSHIP;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::internal::{RECOVERY, WorkloadSpec};
+use hearsay_workloads::{Expectation, MEMBERSHIP};
 
 use super::{NonMembers, all_nodes};
 
 /// The kinds of fault whose effects on the nodes are not known in advance.
 pub(crate) const OPAQUE_FAULTS: [&str; 2] = ["custom", "upgrade"];
+
+/// The nanoseconds that a failure detector is assumed to need at most.
+pub(crate) const DETECTION_TIME: u64 = 30_000 * NS_PER_MS;
 
 /// Returns whether a fault can stop or start a node.
 pub(crate) fn may_stop_nodes(fault: &Fault) -> bool {
@@ -56,6 +59,17 @@ impl Topic {
     }
 }
 
+/// Returns whether a recovery includes the agreement of the polled nodes.
+pub(crate) fn checks_agreement(plan: &Plan) -> bool {
+    let must_hold = |model: &str| plan.expect.get(model) == Some(&Expectation::Holds);
+    let has_model = match Topic::from_plan(plan) {
+        Some(Topic::Views) => must_hold(MEMBERSHIP),
+        Some(Topic::Replicas) => must_hold(CONVERGENCE),
+        Some(Topic::Deliveries) | None => false,
+    };
+    has_model && plan.expect.get(RECOVERY).is_some_and(|expected| *expected != Expectation::Any)
+}
+
 /// Returns the nodes that a run polls, which are those that serve clients.
 pub(crate) fn polled_nodes(plan: &Plan) -> BTreeSet<NodeId> {
     all_nodes(plan).into_iter().filter(|node| plan.serves_clients(*node)).collect()
@@ -79,6 +93,7 @@ pub(crate) fn setup(plan: &Plan) -> Setup {
     setup.has_skew = !ActiveFaults::combined(faults()).skewed.is_empty();
     if let WorkloadSpec::Membership(membership) = &plan.workload {
         setup.detect_within = membership.detect_within_ms.map(|limit| limit.min(u64::from(u32::MAX)) * NS_PER_MS);
+        setup.notice_within = (setup.detect_within.is_none() && checks_agreement(plan)).then_some(DETECTION_TIME);
     }
     setup
 }

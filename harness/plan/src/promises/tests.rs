@@ -133,7 +133,9 @@ fn a_campaign_without_expectations_has_those_that_are_promised() {
     let text = &shipped[..shipped.find("expect:").expect("it expects something")];
     let campaign = parse("my.yaml", text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
     assert!(campaign.by_promise);
-    assert_eq!(campaign.expect, load("quickstart").expect("it ships").expect);
+    let mut expected = load("quickstart").expect("it ships").expect;
+    expected.insert("recovery".to_owned(), Expectation::Holds);
+    assert_eq!(campaign.expect, expected);
     let weaker = parse(
         "my.yaml",
         &text.replace("write_level: quorum", "write_level: all").replace("read_level: quorum", "read_level: one"),

@@ -204,7 +204,7 @@ fn the_standard_campaign_injects_or_names_each_survived_fault() {
     let keys = "survives: [wipe, join, retire, replace]\nsession: client\nwrite_order: version\ndeletes: permanent";
     for nodes in [1, 2, 3, 5, 9] {
         let mut campaign = standard(&format!("{EVENTUAL}nodes: {nodes}\n{keys}"));
-        assert_eq!(campaign.expect.len(), 2);
+        assert_eq!(campaign.expect.len(), 3);
         campaign.workload.load_mut().rate_per_s = 1;
         for seed in 0..10 {
             let plan = make_plan(&campaign, seed);

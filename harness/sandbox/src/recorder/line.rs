@@ -2,6 +2,7 @@
 
 use hearsay_checkers::record::{Datum, Process, Record};
 use hearsay_checkers::{Event, EventType, ReportedVersions, export};
+use hearsay_engine::internal::Completion;
 
 /// A client's event, which becomes one line of the history.
 #[derive(Clone, Debug, PartialEq)]
@@ -70,11 +71,16 @@ impl Line {
         self.kind() == EventType::Ok && !is_read
     }
 
-    /// Returns whether the record is of a change that a healthy system accepts, whatever it stores.
-    pub(crate) fn is_unconditional_write(&self) -> bool {
-        let Line::Record(record) = self else { return false };
-        matches!(record.f.as_ref(), "write" | "add" | "txn" | "transfer" | "enqueue" | "send" | "publish")
-            && !is_read_only_transaction(record)
+    /// Returns the parts of a completion that show whether the cluster serves.
+    pub(crate) fn summary(&self) -> Completion<'_> {
+        let (kind, error) = match self {
+            Line::Event(event) => (event.f.as_str(), event.error.as_deref()),
+            Line::Record(record) => {
+                let kind = if is_read_only_transaction(record) { "read" } else { &record.f };
+                (kind, record.error.as_deref().and_then(Datum::as_name))
+            }
+        };
+        Completion { kind, key: self.key(), result: self.kind(), error }
     }
 
     /// Sets the event's position in the history and its time in nanoseconds.

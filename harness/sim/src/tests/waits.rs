@@ -46,7 +46,8 @@ fn the_operations_of_an_edited_plan_wait_with_its_faults() {
 fn a_replacement_that_would_destroy_the_last_copy_ends_the_run() {
     let text = SLOW_REPLACEMENTS.replace("bytes_per_s: 20000", "bytes_per_s: 1100").replace("120s", "10s");
     let run = report(&plan(&text, 1));
-    assert_eq!(run.outcome, Outcome::Unknown, "{run:#?}");
+    // Writes fail until the first replacement is complete.
+    assert_eq!(run.outcome, Outcome::NotConverged, "{run:#?}");
     assert!(run.faults[1].left_out);
     assert!(run.problems.iter().any(|problem| problem.message.contains("`phases.converge_within`")));
 }

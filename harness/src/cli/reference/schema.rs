@@ -179,6 +179,10 @@ fn registered_names(kind: &str) -> Option<Vec<(&'static str, &'static str)>> {
             let checkers = hearsay_checkers::checkers().iter().map(|checker| (checker.name, checker.meaning));
             let others = [
                 (RESTARTS, "Every node of a subject starts again after a fault."),
+                (
+                    hearsay_workloads::internal::RECOVERY,
+                    "After each fault, the cluster does again what it did in the warm-up.",
+                ),
                 (MEMBERSHIP, "After all faults are healed, every node's view contains exactly the members."),
                 (MODEL_PROGRAM, "The history of a custom workload is linearizable for its model program."),
                 (COMMAND, "The drivers and checks of the command workload finish and report no violation."),

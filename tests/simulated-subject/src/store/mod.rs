@@ -33,6 +33,8 @@ pub(crate) const TICK: Duration = Duration::from_millis(25);
 const FLUSH_INTERVAL: Duration = Duration::from_secs(5);
 /// The longest time for which a node with an empty disk waits before it asks for data.
 const JOIN_DELAY_MAX: Duration = Duration::from_secs(1);
+/// The node that the bugs of a single node affect.
+const SECOND_NODE: NodeId = NodeId(2);
 /// A time that no run reaches.
 const NEVER: Duration = Duration::from_secs(1 << 30);
 
@@ -55,6 +57,8 @@ impl SharedStore {
             last_stamp: 0,
             promised: BTreeMap::new(),
             hint: None,
+            is_hurt: false,
+            shed_writes: 0,
             effect: None,
         };
         for node in store.ids() {
@@ -93,12 +97,20 @@ pub(crate) struct Store {
     promised: BTreeMap<Cell, Write>,
     /// The stale write that [`Bug::HintFlaps`] delivers again and again.
     hint: Option<(NodeId, Write)>,
+    /// Whether a partition or a restart has occurred.
+    is_hurt: bool,
+    /// The number of writes that [`Bug::ShedsWrites`] has seen.
+    shed_writes: u64,
     effect: Option<(Instant, String)>,
 }
 
 impl Store {
     /// Does the background work that is due.
     pub(crate) fn tick(&mut self) {
+        self.is_hurt |= !self.network.blocked.is_empty() || self.nodes.iter().any(|node| node.starts > 1);
+        if self.suffers(Bug::LeavesRing) {
+            self.note_effect(format!("{SECOND_NODE} left the ring"));
+        }
         self.deliver_pushes();
         self.elect();
         for node in self.ids() {
@@ -134,7 +146,8 @@ impl Store {
         self.node_mut(node).disk.is_formatted = true;
         // The log may have become shorter, so the peers read it again.
         for peer in self.nodes.iter_mut().filter_map(|peer| peer.process.as_mut()) {
-            peer.cursors.remove(&node);
+            let was_known = peer.cursors.remove(&node).is_some();
+            peer.restarted_peers.extend(was_known.then_some(node));
         }
         true
     }
@@ -195,6 +208,11 @@ impl Store {
 
     pub(crate) fn has(&self, bug: Bug) -> bool {
         self.case.bug == Some(bug)
+    }
+
+    /// Returns whether a bug that needs a fault has begun.
+    fn suffers(&self, bug: Bug) -> bool {
+        self.has(bug) && self.is_hurt
     }
 
     /// Records that the store has done something that a correct store never does. Only the first effect is kept.
@@ -259,7 +277,8 @@ impl Store {
     /// Returns whether a node stores a key. The replicas of a key are consecutive nodes.
     fn is_replica(&self, node: NodeId, key: Key) -> bool {
         let design = &self.case.design;
-        (key.0 + u32::from(node.0)) % u32::from(design.nodes) < u32::from(design.replicas)
+        let has_left = node == SECOND_NODE && self.suffers(Bug::LeavesRing);
+        !has_left && (key.0 + u32::from(node.0)) % u32::from(design.nodes) < u32::from(design.replicas)
     }
 
     /// Stores a write at a node, unless the node has a newer one.

@@ -111,6 +111,8 @@ pub(crate) struct Process {
     pub(super) unread_peers: Vec<NodeId>,
     /// The position in each peer's log.
     pub(super) cursors: BTreeMap<NodeId, usize>,
+    /// The peers that have restarted since the process first read their log.
+    pub(super) restarted_peers: Vec<NodeId>,
     /// The writes that arrived during a pause, and whose clients have given up.
     pub(super) late_writes: Vec<Request>,
 }
@@ -125,6 +127,7 @@ impl Process {
             pending_peers: Vec::new(),
             unread_peers: peers,
             cursors: BTreeMap::new(),
+            restarted_peers: Vec::new(),
             late_writes: Vec::new(),
         }
     }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 
-use super::Store;
 use super::network::Push;
 use super::node::{Cell, Key, Process, Write};
+use super::{SECOND_NODE, Store};
 use crate::bug::Bug;
 
 /// The number of missing writes that a node copies from one peer in a tick, which is 2,000 in a second.
@@ -31,6 +31,7 @@ impl Store {
         for to in self.peers(from) {
             if self.is_replica(to, write.cell.key)
                 && self.node(to).disk.lacks(write)
+                && !self.ignores(to, from)
                 && let Some(delay) = self.network.transmit((Endpoint::Node(from), Endpoint::Node(to)))
             {
                 let due = self.now + self.case.timing.latency + delay;
@@ -92,13 +93,23 @@ impl Store {
 
         self.process(node).cursors.insert(peer, cursor);
         for write in missing {
-            if self.skips_repair(node, &write) {
+            if self.skips_repair(node, &write) || self.ignores(node, peer) {
                 self.note_skipped_repair(node, &write);
             } else {
                 self.merge(node, &write);
             }
         }
         result
+    }
+
+    /// Returns whether the bug keeps a node from taking any data from a peer.
+    fn ignores(&self, node: NodeId, peer: NodeId) -> bool {
+        let state = self.node(node);
+        state.process.as_ref().is_some_and(|process| match self.case.bug {
+            Some(Bug::IgnoresRestarted) => process.restarted_peers.contains(&peer),
+            Some(Bug::StopsFollowing) => node == SECOND_NODE && state.starts > 1 && process.unread_peers.is_empty(),
+            _ => false,
+        })
     }
 
     /// Returns whether the bug keeps anti-entropy from giving a write to a node.

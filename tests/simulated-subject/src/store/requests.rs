@@ -43,6 +43,8 @@ pub(crate) enum Failure {
     Stale,
     #[error("too few replicas acknowledged the write")]
     Unacknowledged,
+    #[error("an internal error occurred")]
+    Damaged,
 }
 
 impl From<Failure> for Answer {
@@ -74,6 +76,10 @@ impl Store {
     /// Executes a request at an active node. `token` is the stamp of the oldest version that the session accepts.
     pub(crate) fn execute(&mut self, node: NodeId, request: &Request, token: u64) -> Result<Response, Failure> {
         let key = self.key(&request.key);
+        if self.is_damaged(key, request) {
+            self.note_effect(format!("{node} refused a {} of {} for no reason", request.f, request.key));
+            return Err(Failure::Damaged);
+        }
         match request.f {
             "read-local" if !self.case.design.has_local_reads => Err(Failure::Unsupported),
             "read-local" if self.is_replica(node, key) => Ok(self.contents(node, key)),
@@ -84,6 +90,15 @@ impl Store {
             "write" | "delete" | "add" => self.write(node, key, request),
             _ => Err(Failure::Unsupported),
         }
+    }
+
+    /// Returns whether the bug makes a request fail.
+    fn is_damaged(&mut self, key: Key, request: &Request) -> bool {
+        let is_write = !request.f.starts_with("read");
+        self.shed_writes += u64::from(is_write);
+        (self.suffers(Bug::StaysReadOnly) && is_write)
+            || (self.suffers(Bug::ShardStaysUnreadable) && request.f == "read" && key.0 % 3 == 2)
+            || (self.suffers(Bug::ShedsWrites) && is_write && !self.shed_writes.is_multiple_of(10))
     }
 
     /// Keeps a write whose client has given up on a paused node. The node executes it when it resumes.

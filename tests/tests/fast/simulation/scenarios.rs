@@ -103,9 +103,9 @@ fn a_failed_campaign_lists_its_keys_and_shrinks_to_a_scenario() {
 #[test]
 fn a_scenario_must_meet_its_success_rate() {
     let place = TestDirectory::new();
-    let rest = "cluster: {nodes: 3}\nworkload: {register: {success_in_faults: 10%}}\nexpect: {convergence: holds}";
-    for (targets, code) in [("n1", 0), ("[n1, n2]", 1)] {
-        let steps = format!("workload: start ; wait: 10s ; crash: {{target: {targets}, for: 4s}} ; wait: 10s");
+    let rest = "cluster: {nodes: 3}\nworkload: {register: {success_in_faults: 50%}}\nexpect: {convergence: holds}";
+    for (fault, code) in [("clock: {offset: 10ms,", 0), ("crash: {", 1)] {
+        let steps = format!("workload: start ; wait: 10s ; {fault} target: [n1, n2], for: 4s}} ; wait: 10s");
         run(&place, &steps, rest, "--sim").expect_code(code).expect_output("availability");
         place.run_line("check store/latest").expect_code(code);
     }

@@ -7,7 +7,7 @@ pub(crate) mod pace;
 pub(crate) mod preload;
 mod process;
 mod publish;
-mod schedule;
+pub(crate) mod schedule;
 mod sessions;
 pub(crate) mod steps;
 mod values;

@@ -17,6 +17,7 @@ use hearsay_plan::internal::{Continuation, Coordinators, Plan};
 use hearsay_support::internal::{NS_PER_MS, SortedMap};
 
 use super::schedule::Due;
+use crate::record::Service;
 
 /// The interval at which a client without operations asks for more.
 pub(super) const RETRY_INTERVAL: u64 = 10 * NS_PER_MS;
@@ -42,7 +43,9 @@ pub(crate) struct PaceState {
     waiting: SortedMap<u32, VecDeque<usize>>,
     /// For each node, the start of the latest operation that succeeded there.
     pub(crate) served: SortedMap<NodeId, u64>,
-    pub(crate) writes: WriteService,
+    pub(crate) service: Service,
+    /// Whether an outage has outlasted the limit of a recovery.
+    pub(crate) has_lasting_outage: bool,
     /// The time since which the clients may start no operations.
     pub(crate) held_since: Option<u64>,
     /// In a scenario, the planned time of the current step in milliseconds. It decides which nodes are members.
@@ -54,7 +57,8 @@ pub(crate) struct PaceState {
 impl Pace {
     /// Returns the pace of a run that has not waited yet.
     pub fn new(plan: &Plan) -> Pace {
-        let mut state = PaceState { coordinators: Coordinators::of(plan), ..PaceState::default() };
+        let mut state =
+            PaceState { coordinators: Coordinators::of(plan), service: Service::new(plan), ..PaceState::default() };
         state.planned_end = plan.phases.load_ms() * NS_PER_MS;
         state.held_since = plan.is_scenario().then_some(0);
         state.step_ms = plan.is_scenario().then_some(0);
@@ -124,75 +128,5 @@ impl PaceState {
         if let Some((coordinators, planned_ms)) = self.coordinators.as_ref().zip(self.step_ms.or(delayed_ms)) {
             coordinators.redirect(planned_ms, &mut operation.node);
         }
-    }
-}
-
-/// The results of the writes through each node. Many systems serve reads long before they accept writes.
-#[derive(Debug, Default)]
-pub(crate) struct WriteService {
-    nodes: SortedMap<NodeId, Results>,
-}
-
-/// The times at which writes started, in nanoseconds.
-#[derive(Clone, Copy, Debug, Default)]
-struct Results {
-    first_success: Option<u64>,
-    last_success: Option<u64>,
-    last_failure: Option<u64>,
-}
-
-impl WriteService {
-    pub(crate) fn record(&mut self, node: NodeId, started: u64, has_succeeded: bool) {
-        let results = self.nodes.entry(node).or_default();
-        if has_succeeded {
-            results.first_success.get_or_insert(started);
-            results.last_success = results.last_success.max(Some(started));
-        } else {
-            results.last_failure = results.last_failure.max(Some(started));
-        }
-    }
-
-    /// Returns the nodes of a cluster in which every node accepts every write. The result is empty if some
-    /// node refuses writes, because the right to write may then move between the nodes.
-    pub(crate) fn equal_writers(&self) -> Vec<NodeId> {
-        let are_equal = self.nodes.len() > 1 && self.nodes.values().all(|it| it.last_failure < it.first_success);
-        self.nodes.keys().copied().filter(|_| are_equal).collect()
-    }
-
-    /// If writes have stopped succeeding, and none has succeeded after `since`, returns the time of the latest
-    /// failure. Without a `node`, a success at any node counts.
-    pub(crate) fn refusal(&self, node: Option<NodeId>, since: u64) -> Option<u64> {
-        let selected = || self.nodes.iter().filter(|(other, _)| node.is_none_or(|node| node == **other));
-        let success = selected().filter_map(|(_, results)| results.last_success).max()?;
-        let failure = selected().filter_map(|(_, results)| results.last_failure).max()?;
-        (success < since.min(failure)).then_some(failure)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn service(writes: &[(u16, bool)]) -> WriteService {
-        let mut service = WriteService::default();
-        (0..).zip(writes).for_each(|(time, (node, is_ok))| service.record(NodeId(*node), time, *is_ok));
-        service
-    }
-
-    #[test]
-    fn nodes_are_equal_only_if_each_accepts_every_write_once_it_has_started() {
-        assert_eq!(service(&[(1, false), (1, true), (2, true)]).equal_writers(), [NodeId(1), NodeId(2)]);
-        assert_eq!(service(&[(1, true), (2, false)]).equal_writers(), [], "a standby");
-        assert_eq!(service(&[(1, true), (2, true), (2, false)]).equal_writers(), [], "the leader of some shards");
-        assert_eq!(service(&[(1, true)]).equal_writers(), [], "only the primary was used");
-    }
-
-    #[test]
-    fn a_new_leader_ends_the_refusal_of_the_cluster_but_not_that_of_the_old_leader() {
-        assert_eq!(service(&[(1, true), (1, false), (2, false)]).refusal(None, 2), Some(2));
-
-        let replaced = service(&[(1, true), (1, false), (2, true), (1, false)]);
-        assert_eq!(replaced.refusal(None, 2), None);
-        assert_eq!(replaced.refusal(Some(NodeId(1)), 2), Some(3));
     }
 }

@@ -222,7 +222,14 @@ impl ClientProcess {
             (_, Err(CallError::Unknown(reason))) => (EventType::Info, event.value, Some(reason)),
         };
 
-        self.schedule.count_result(kind == EventType::Ok);
+        // This client has no clock, so the operation counts as instantaneous.
+        let completion = super::schedule::Completion {
+            kind: event.f.as_str(),
+            key: &event.key,
+            result: kind,
+            error: error.as_deref(),
+        };
+        self.schedule.report_result(completion, 0);
         if kind == EventType::Info {
             self.schedule.retire_process();
         }

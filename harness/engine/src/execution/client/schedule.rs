@@ -7,13 +7,14 @@
 
 use std::collections::VecDeque;
 
-use hearsay_checkers::ProcessId;
+use hearsay_checkers::{EventType, Outcome, ProcessId};
 use hearsay_core::NodeId;
 use hearsay_plan::PlannedOperation;
 
 use super::failover::Failover;
 use super::pace::{Pace, RETRY_INTERVAL};
 use super::steps::StepRequest;
+use crate::record::Attempt;
 
 /// The operations that one client has yet to start.
 #[derive(Debug, Default)]
@@ -34,6 +35,17 @@ pub struct Schedule {
     is_open: bool,
     /// The latest operation of a step, if the client belongs to a scenario.
     step: Option<StepRequest>,
+}
+
+/// The end of an operation.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Completion<'a> {
+    /// The function, or `read` for a transaction that only reads.
+    pub kind: &'a str,
+    pub key: &'a str,
+    pub result: EventType,
+    pub error: Option<&'a str>,
 }
 
 /// The state of a schedule at a given time.
@@ -58,7 +70,7 @@ impl Schedule {
 
     /// Takes the operation that is due at `now`, in nanoseconds since the start of the run.
     pub fn next(&mut self, now: u64) -> Due {
-        self.count_result(false);
+        self.close();
         let mut pace = self.pace.as_ref().map(|(pace, client)| (pace.state(), *client));
         if pace.as_ref().is_some_and(|(pace, _)| pace.held_since.is_some()) {
             return Due::At(now + RETRY_INTERVAL);
@@ -110,26 +122,36 @@ impl Schedule {
         self.step.as_ref()
     }
 
-    /// Tells the pace that the latest operation has ended.
+    /// Tells the pace the result of the latest operation, which shows whether the cluster serves. Only the first call
+    /// for an operation counts.
     #[doc(hidden)]
-    pub fn count_result(&mut self, has_succeeded: bool) {
-        if let Some(mut pace) = self.pace.as_ref().filter(|_| self.is_open).map(|(pace, _)| pace.state()) {
-            pace.successes += u64::from(has_succeeded);
-            pace.open_operations -= 1;
+    pub fn report_result(&mut self, completion: Completion<'_>, now: u64) {
+        let Some((node, started)) = self.latest.filter(|_| self.is_open) else { return };
+        self.close();
+        let Some(mut pace) = self.pace.as_ref().map(|(pace, _)| pace.state()) else { return };
+        let Completion { kind, key, result, error } = completion;
+        let outcome = match result {
+            EventType::Ok => Outcome::Ok,
+            EventType::Fail => Outcome::Fail,
+            _ => Outcome::Info,
+        };
+        if outcome == Outcome::Ok {
+            pace.successes += 1;
+            let served = pace.served.entry(node).or_default();
+            *served = started.max(*served);
         }
-        self.is_open = false;
+        // A step may be meant to fail.
+        if self.step.is_none() {
+            pace.service.add(&Attempt { kind, node, key, time: started..now.max(started), outcome, error });
+        }
     }
 
-    /// Reports the result of the latest operation, which shows whether its node serves.
-    #[doc(hidden)]
-    pub fn report_result(&self, has_succeeded: bool, is_unconditional_write: bool) {
-        let (Some((pace, _)), Some((node, started))) = (&self.pace, self.latest) else { return };
-        let mut pace = pace.state();
-        let served = pace.served.entry(node).or_default();
-        *served = if has_succeeded { started.max(*served) } else { *served };
-        if is_unconditional_write {
-            pace.writes.record(node, started, has_succeeded);
+    /// Tells the pace that the latest operation has ended.
+    fn close(&mut self) {
+        if let Some((pace, _)) = self.pace.as_ref().filter(|_| self.is_open) {
+            pace.state().open_operations -= 1;
         }
+        self.is_open = false;
     }
 
     /// Lets operations move to other zones.

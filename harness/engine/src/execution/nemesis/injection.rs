@@ -75,13 +75,16 @@ impl Nemesis<'_> {
         let nodes = NodeRoles::of(self.plan).label(&report.nodes);
         self.environment.fault_begins(id, &format!("{} {nodes}", report.name));
         let began = self.environment.now();
+        self.end_calm();
         let evidence = self.probe.injector.inject_fault(self.environment.primitives(), id, fault).await?;
         if let Some(reason) = &evidence.left_out {
+            self.resume_calm();
             self.environment.fault_ends(id);
             return self.skip(index, format!("skipped, so the evidence is weaker: {reason}"), Some(&evidence));
         }
         if let Some(node) = only_target.filter(|_| evidence.bit == Some(false)) {
             self.probe.injector.forget(id);
+            self.resume_calm();
             self.environment.fault_ends(id);
             return self.skip(index, format!("skipped: {}", left_before(node)), None);
         }
@@ -98,6 +101,7 @@ impl Nemesis<'_> {
         report.bit = evidence.bit.unwrap_or(false);
         self.log(&report, "inject", Some(&evidence), None)?;
         self.ledger.injected.insert(index, evidence);
+        self.resume_calm();
         self.ledger.reports.insert(index, report);
         Ok(())
     }
@@ -124,7 +128,7 @@ impl Nemesis<'_> {
         let Some(injected) = self.ledger.injected.remove(&index) else { return Ok(()) };
         let (id, fault) = (&self.plan.faults[index].id, &self.fault(index).clone());
         let mut evidence = self.probe.injector.heal(self.environment.primitives(), id).await?;
-        self.write_waits.healed = self.now();
+        self.resume_calm();
         self.note_transfers(index, true);
         let took_effect = evidence.bit;
         if fault.changes_ring() && !self.environment.primitives().nodes_tell() {

@@ -21,6 +21,7 @@ mod backups;
 mod gaps;
 mod injection;
 mod ledger;
+mod recovery_waits;
 mod repeats;
 mod ring_changes;
 mod schedule;
@@ -29,7 +30,6 @@ mod steps;
 mod transfers;
 mod triggers;
 mod waits;
-mod write_waits;
 
 use std::time::Duration;
 
@@ -39,13 +39,13 @@ use hearsay_faults::{Evidence, HarnessResult};
 use hearsay_plan::internal::Plan;
 use hearsay_support::internal::NS_PER_MS;
 
-use super::{ClusterProbe, Context, Environment, Preloader, Proof, unless_ended};
+use super::{ClusterProbe, Context, Environment, Observer, Preloader, Proof, unless_ended};
 use crate::record::RunOutcome;
 use crate::schedule::FaultStep;
 use ledger::Ledger;
+use recovery_waits::RecoveryWaits;
 use triggers::Triggers;
 use waits::{LIMIT_HELP, Waits};
-use write_waits::WriteWaits;
 
 const ABANDONED: &str =
     "the run ended early, because the next change of the members could have destroyed the last copy of data";
@@ -101,10 +101,11 @@ pub(super) struct Nemesis<'a> {
     environment: &'a dyn Environment,
     probe: &'a ClusterProbe<'a>,
     preloader: Option<&'a Preloader<'a>>,
+    observer: Option<&'a Observer<'a>>,
     ledger: Ledger,
     verifications: FuturesUnordered<LocalBoxFuture<'a, Verification>>,
     waits: Waits,
-    write_waits: WriteWaits,
+    recovery_waits: RecoveryWaits,
     triggers: Triggers,
     transfers: transfers::Transfers<'a>,
     backups: backups::Backups,
@@ -113,17 +114,23 @@ pub(super) struct Nemesis<'a> {
 
 impl<'a> Nemesis<'a> {
     /// Creates a nemesis that has not injected any faults. The cluster needed `startup` to start.
-    pub(super) fn new(context: Context<'a>, preloader: Option<&'a Preloader<'a>>, startup: Duration) -> Self {
+    pub(super) fn new(
+        context: Context<'a>,
+        preloader: Option<&'a Preloader<'a>>,
+        observer: Option<&'a Observer<'a>>,
+        startup: Duration,
+    ) -> Self {
         let Context { plan, environment, probe } = context;
         Nemesis {
             plan,
             environment,
             probe,
             preloader,
+            observer,
             ledger: Ledger::default(),
             verifications: FuturesUnordered::new(),
             waits: Waits::new(plan, startup),
-            write_waits: WriteWaits::default(),
+            recovery_waits: RecoveryWaits::default(),
             triggers: Triggers::of(plan),
             transfers: Default::default(),
             backups: backups::Backups::new(plan),
@@ -137,7 +144,7 @@ impl<'a> Nemesis<'a> {
 
     /// Returns the end of the warm-up, which a wait may have extended.
     pub(super) fn warmup_end(&self) -> u64 {
-        self.plan.phases.warmup_ms * NS_PER_MS + self.write_waits.warmup_extension
+        self.plan.phases.warmup_ms * NS_PER_MS + self.recovery_waits.warmup_extension
     }
 
     /// Adds the faults, and the ways in which they fell short of the plan, to the outcome.

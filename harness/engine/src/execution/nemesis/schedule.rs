@@ -46,8 +46,11 @@ impl Nemesis<'_> {
             }
             let gap_ms = steps[..position].last().map_or(0, |previous| at_ms - previous.at_ms);
             match step {
-                FaultStep::Inject => self.await_writes(index, gap_ms).await,
-                FaultStep::Heal => self.hold_partition(index).await,
+                FaultStep::Inject => self.await_recovery(index, gap_ms).await,
+                FaultStep::Heal => {
+                    self.hold_partition(index).await;
+                    self.await_detection().await;
+                }
             }
             let safety = if step == FaultStep::Inject { self.await_copies(upcoming).await? } else { Ok(()) };
             if step == FaultStep::Inject && safety.is_ok() {
@@ -81,7 +84,7 @@ impl Nemesis<'_> {
             }
         }
         self.repeat_idle_faults().await?;
-        self.await_last_writes().await;
+        self.await_last_recovery().await;
         Ok(ScheduleEnd::Complete)
     }
 

@@ -4,7 +4,8 @@
 //! |---|---|
 //! | the warm-up has written data | for the first acknowledged write |
 //! | a healed node serves clients | after the heal, unless the next step is meant to hit its recovery |
-//! | the cluster accepts writes | before the next fault and the healed phase, while a subject refuses them |
+//! | the cluster serves as in the warm-up | before the next fault and the healed phase, while operations fail |
+//! | the nodes agree again | before a restart, while old differences remain |
 //! | a partition outlasts several operations | before the heal, if the subject was measured to be slow |
 //! | lost data has other copies | before a fault that destroys data, until earlier losses are repaired |
 //! | a round of repairs has succeeded | before that fault, while one replica has the only copy of a write |
@@ -223,7 +224,7 @@ impl Nemesis<'_> {
     }
 
     /// Returns the later faults that overlap the fault at `index`, directly or through others.
-    fn overlapping(&self, index: usize) -> impl Iterator<Item = &Fault> {
+    pub(super) fn overlapping(&self, index: usize) -> impl Iterator<Item = &Fault> {
         let mut until_ms = if self.fault(index).is_background() { 0 } else { self.plan.faults[index].until_ms() };
         let later = self.plan.faults[index + 1..].iter().filter(|planned| !planned.fault.is_background());
         later.map_while(move |planned| {
@@ -286,7 +287,7 @@ impl Nemesis<'_> {
             let message = format!("later faults began while {nodes} had not served for {seconds} s; {LIMIT_HELP}");
             outcome.problem(ProblemKind::HealNotProven, message);
         }
-        self.report_refusal(outcome);
+
         let seconds = self.waits.extension as f64 / 1e9;
         if seconds >= 1.0 {
             outcome.notes.push(format!("the faults waited for the cluster, which extended the run by {seconds:.1} s"));

@@ -8,6 +8,7 @@ mod limits;
 pub(crate) mod polls;
 pub(crate) mod preload;
 pub(crate) mod programs;
+pub(crate) mod recovery;
 pub(crate) mod repairs;
 pub(crate) mod steps;
 
@@ -17,6 +18,7 @@ use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_plan::internal::steps::STEPS;
 use hearsay_plan::internal::{PRELOAD, Plan};
 use hearsay_support::internal::OrderBy;
+use hearsay_workloads::internal::RECOVERY;
 use hearsay_workloads::{ASSERTIONS, COMMAND, Expectation, LIMITS, MEMBERSHIP, MODEL_PROGRAM, RESTARTS};
 
 use super::{Expectations, Run};
@@ -38,7 +40,7 @@ const OF_RECORDS: Properties = Properties { needs: Needs::Records, checks_values
 const OF_EVENTS: Properties = Properties { timing: Timing::Event, ..OF_RECORDS };
 
 /// Reports list the models of records last, in this order.
-const RUN_MODELS: [RunModel; 9] = [
+const RUN_MODELS: [RunModel; 10] = [
     RunModel { name: COMMAND, properties: Properties { needs: Needs::History, ..OF_RECORDS }, check: programs::check },
     RunModel { name: MEMBERSHIP, properties: polls::MEMBERSHIP_PROPERTIES, check: |_| None },
     RunModel { name: MODEL_PROGRAM, properties: Properties::DEFAULT, check: |_| None },
@@ -49,6 +51,11 @@ const RUN_MODELS: [RunModel; 9] = [
     },
     RunModel { name: ASSERTIONS, properties: OF_RECORDS, check: |run| Some(run.facts.assertions.verdict()) },
     RunModel { name: STEPS, properties: OF_RECORDS, check: |run| Some(steps::check(&steps::due_steps(run))) },
+    RunModel {
+        name: RECOVERY,
+        properties: Properties { counts: &[("heals", "heal")], ..OF_RECORDS },
+        check: recovery::check,
+    },
     RunModel { name: RESTARTS, properties: OF_EVENTS, check: |run| Some(programs::check_restarts(run)) },
     RunModel { name: FORBIDDEN_LOGS, properties: forbidden_logs::PROPERTIES, check: forbidden_logs::check },
     RunModel { name: LIMITS, properties: Properties { timing: Timing::Count, ..OF_RECORDS }, check: limits::check },
@@ -92,6 +99,9 @@ pub(crate) fn expected(plan: &Plan, record: &RunRecord<'_>) -> Expectations {
     // A node that never met a fault is not a finding.
     if outcome.faults.iter().all(|fault| fault.from.is_none()) {
         expect.remove(RESTARTS);
+    }
+    if record.case.as_ref().is_some_and(|case| case.faults.is_empty()) {
+        expect.retain(|model, expected| model != RECOVERY || *expected == Expectation::Violated);
     }
     // Without a history, the workload never started, and the problems explain why.
     expect.retain(|model, _| record.case.is_some() || properties(model).timing == Timing::Event);

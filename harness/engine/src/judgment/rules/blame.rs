@@ -7,6 +7,7 @@
 
 use hearsay_checkers::{Judgement, Reason, Verdict};
 use hearsay_plan::internal::steps::STEPS;
+use hearsay_workloads::internal::RECOVERY;
 use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 
 use super::delays::{delays_explain, undelayed_violation};
@@ -16,6 +17,7 @@ use super::programs::written_violation_before;
 use crate::exit::Outcome;
 use crate::judgment::models::forbidden_logs::first_match_time;
 use crate::judgment::models::properties;
+use crate::judgment::models::recovery::overdue_at;
 use crate::judgment::{Findings, Run};
 use crate::record::{Cause, Incident, NOTE_PREFIX, Problem, ProblemKind, Severity, StepStatus, seconds};
 use crate::schedule::may_stop_nodes;
@@ -93,7 +95,7 @@ fn onset(run: &Run<'_>, incident: &Incident) -> Option<u64> {
 /// Returns a violation of the same model that had occurred before `end`.
 fn violation_before(run: &Run<'_>, verdict: &Verdict, end: u64) -> Option<Verdict> {
     let wrong_step = run.facts.steps.iter().find(|it| it.status == StepStatus::Violated && verdict.checker == STEPS);
-    if let Some(time) = first_match_time(verdict).or(wrong_step.and_then(|step| step.to)) {
+    if let Some(time) = first_match_time(verdict).or(overdue_at(verdict)).or(wrong_step.and_then(|step| step.to)) {
         return (time < end).then(|| verdict.clone());
     }
 
@@ -135,6 +137,14 @@ pub(super) fn judged_exit(_: &Run<'_>, findings: &mut Findings) {
     let restarts = findings.verdicts.iter().find(|it| it.verdict.checker == RESTARTS);
     let is_judged = restarts.is_some_and(|it| it.verdict.judgement == Judgement::Violated);
     findings.problems.retain(|it| !is_judged || !matches!(it.kind, NodeDied | FaultDidNotBite | HealNotProven));
+}
+
+/// Lets an expected violation of `recovery` stand for the recoveries that were not verified.
+pub(super) fn judged_recovery(_: &Run<'_>, findings: &mut Findings) {
+    let recovery = findings.verdicts.iter().find(|it| it.verdict.checker == RECOVERY);
+    let is_judged = recovery
+        .is_some_and(|it| it.expectation == Expectation::Violated && it.verdict.judgement == Judgement::Violated);
+    findings.problems.retain(|it| !is_judged || it.kind != ProblemKind::HealNotProven);
 }
 
 /// Turns the refused operations into notes. A counterexample is valid however many other operations failed.

@@ -206,6 +206,10 @@ const BOUNDARIES: &[Boundary] = &[
         let expect = [(either(applies, "restarts", "linearizable").to_owned(), either(applies, Violated, Holds))];
         correct().with_plan(|plan| plan.expect = expect.into()).with_problem(ProblemKind::NodeDied)
     }),
+    boundary("judged-recovery", [AsExpected, Unknown], |applies| {
+        let fixture = own(either(applies, "recovery: violated", "recovery: holds"), CORRECT);
+        fixture.given("recovery", either(applies, "not-ready", "")).with_problem(ProblemKind::HealNotProven)
+    }),
     boundary("violation-first", [AsExpected, Unknown], |applies| {
         let fixture = own(either(applies, "linearizable: violated", "linearizable: holds"), CORRECT);
         fixture
@@ -223,6 +227,12 @@ const BOUNDARIES: &[Boundary] = &[
         let write = either(applies, "p2 w y=1 [1900..1910]", "p2 w y=1 [2100..2110]");
         let fixture = own("linearizable: holds", &format!("{CORRECT}{write}"));
         fixture.with_plan(|plan| plan.faults = vec![PlannedFault::new("f1".to_owned(), 1_000, 1_000, upgrade)])
+    }),
+    boundary("lasting-outage", [Unknown, AsExpected], |applies| {
+        let read = |second: u64| format!("p3 r x [{second}000..{second}010] fail\n");
+        let warmup = String::from_iter((1..=9).map(|at| format!("p4 r x=2 [{at}00..{at}10]\n")));
+        let history = warmup + CORRECT + &String::from_iter((3..19).map(read));
+        own(either(applies, "linearizable: holds", "linearizable: holds, recovery: any"), &history)
     }),
     boundary("stalled-writes", [Unknown, AsExpected], |applies| {
         own("linearizable: holds", &format!("{CORRECT}{}", failed_writes(either(applies, 10, 9))))
@@ -336,7 +346,8 @@ fn a_stall_excuses_only_the_holds_of_a_lock_that_it_can_have_ended() {
 #[test]
 fn a_later_stall_excuses_neither_a_hold_whose_release_was_refused_nor_a_repeated_token() {
     let of = |process: u64, line: String| line.replace(":process 0", &format!(":process {process}"));
-    let acquires = edn(100, "ok", ":acquire, :value 7") + &of(1, edn(110, "ok", ":acquire, :value 7"));
+    let acquire = |time_ms| edn(time_ms, "ok", ":acquire, :value 7").replacen(", :value 7", "", 1);
+    let acquires = acquire(100) + &of(1, acquire(110));
     let history = acquires + &edn(120, "info", ":release") + &of(1, edn(130, "ok", ":release")) + PHASES;
     for (model, stall_ms, expected) in
         [("mutex", 0, Unknown), ("mutex", 14_000, Violation), ("fenced-lock", 0, Violation)]

@@ -10,14 +10,17 @@ use hearsay_checkers::{Case, FaultWindow};
 use hearsay_faults::internal::Fault;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::STEPS;
-use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_workloads::internal::{RECOVERY, Setting, WorkloadSpec};
 use hearsay_workloads::{DataType, Expectation};
 
+use crate::judgment::models::recovery::lasting_outage;
 use crate::judgment::{Findings, Run};
-use crate::record::{Problem, ProblemKind, Span, final_reads_from, seconds, spans};
+use crate::record::{ProblemKind, Span, final_reads_from, seconds, spans};
 use crate::report::outcome_of;
+use crate::schedule::Topic;
 use crate::schedule::final_reads::PHASE;
-use crate::schedule::{Load, Topic};
+
+pub(super) const LASTING_OUTAGE: &str = "lasting-outage";
 
 /// This many successes are always enough.
 const SUFFICIENT_SUCCESSES: u64 = 10;
@@ -47,11 +50,7 @@ struct Attempts<'a> {
 fn workload<'r, 'a>(run: &'r Run<'a>, findings: &Findings) -> Option<(&'a Plan, Vec<&'r Span<'a>>)> {
     let is_open = !findings.has_violation() && run.spans().iter().any(Span::is_ok);
     let plan = run.plan.filter(|plan| is_open && plan.runs_workload())?;
-    let slots = Load::from_plan(plan).slots();
-    let steps = plan.workload_sessions()..plan.sessions();
-    let is_step =
-        |span: &Span<'_>| span.process.is_some_and(|process| !steps.is_empty() && steps.contains(&(process.0 % slots)));
-    Some((plan, run.spans().iter().filter(|span| !is_step(span)).collect()))
+    Some((plan, run.workload_spans()))
 }
 
 pub(super) fn nothing_ran(run: &Run<'_>, _: &Findings) -> Vec<String> {
@@ -176,16 +175,25 @@ pub fn stalled_writes(plan: &Plan, case: &Case) -> Option<Stall> {
     stalled_cluster(plan, case, &writes).or_else(|| stuck_node(case, &writes))
 }
 
-/// Refuses the pass of a run with a stall. Only a paced plan gives a single node time to recover after each fault.
-pub(super) fn refuse_stall(run: &Run<'_>, findings: &mut Findings) {
-    let Some((plan, mut writes)) = workload(run, findings).filter(|_| run.is_entire) else { return };
+/// Describes a lasting loss of service in a run that does not check `recovery`.
+pub(super) fn lasting_outages(run: &Run<'_>, findings: &Findings) -> Vec<String> {
+    let is_due = run.plan.is_some_and(|plan| !plan.expect.contains_key(RECOVERY) && !plan.is_paced());
+    // A node that does not answer has its own problem.
+    let is_unverified = findings.problems.iter().any(|problem| problem.kind == ProblemKind::HealNotProven);
+    let outage = (is_due && !is_unverified && !findings.has_violation()).then(|| lasting_outage(run)).flatten();
+    let help = "To make this a violation, expect `recovery: holds`. To allow it, expect `recovery: any`";
+    Vec::from_iter(outage.map(|outage| format!("the cluster did not recover. {help}. {outage}")))
+}
+
+/// Describes the stalls that are too short for `recovery`, or that concern operations with a condition. Only a paced
+/// plan gives a single node time to recover after each fault.
+pub(super) fn stalls(run: &Run<'_>, findings: &Findings) -> Vec<String> {
+    let is_reported = findings.rules.iter().any(|applied| applied.rule == LASTING_OUTAGE);
+    let is_due = |plan: &Plan| !is_reported && plan.expect.get(RECOVERY) != Some(&Expectation::Any);
+    let Some((plan, mut writes)) = workload(run, findings).filter(|(plan, _)| is_due(plan)) else { return Vec::new() };
     writes.retain(|span| is_write(plan, span));
-    let mut stuck = stuck_node(run.case, &writes);
-    let stalls = [stalled_cluster(plan, run.case, &writes), stuck.take_if(|_| plan.is_paced())];
-    for Stall { message, .. } in stalls.into_iter().flatten() {
-        findings.add(Problem { kind: ProblemKind::OperationNeverSucceeded, message });
-    }
-    findings.notes.extend(stuck.map(|stall| stall.message));
+    let stuck = plan.is_paced().then(|| stuck_node(run.case, &writes)).flatten();
+    stalled_cluster(plan, run.case, &writes).into_iter().chain(stuck).map(|stall| stall.message).collect()
 }
 
 /// Finds that writes succeeded only before the first fault, although many came after the last.

@@ -9,6 +9,7 @@
 //! traffic.rs      the times at which those programs contacted the nodes
 //! preload.rs      the keys with which the run started, and their final check
 //! incidents.rs    the failures of the harness
+//! recovery.rs     the limit of a recovery, and the requirements that it missed
 //! steps.rs        the results of the steps of a scenario
 //! ```
 
@@ -19,6 +20,7 @@ pub(crate) mod incidents;
 mod markers;
 pub(crate) mod preload;
 mod program_exits;
+mod recovery;
 pub(crate) mod runtimes;
 mod steps;
 mod traffic;
@@ -42,6 +44,7 @@ pub use program_exits::{Ending, ProgramExit};
 pub use {
     preload::{Defect, Findings, PreloadCheck, PreloadFacts},
     program_exits::{FailedTest, TestResults},
+    recovery::RecoveryFacts,
     steps::{StepReport, StepStatus},
     traffic::{DriverTraffic, Periods},
 };
@@ -84,6 +87,10 @@ pub struct Facts {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub backups: BTreeMap<String, Range<u64>>,
+    /// The conditions of the waits for a recovery. Earlier releases did not record them.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<RecoveryFacts>,
 }
 
 impl Facts {

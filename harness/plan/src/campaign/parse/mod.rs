@@ -26,7 +26,9 @@ mod zones;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use crate::script::{Step, Task};
 use hearsay_core::internal::ClusterConfig;
+use hearsay_workloads::internal::RECOVERY;
 use hearsay_workloads::internal::{Setting, WorkloadSpec};
 use hearsay_workloads::{ASSERTIONS, Expectation, OPERATIONS_MAX, RESTARTS};
 
@@ -164,6 +166,12 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
 
     if let (Some(expect), Some(checker)) = (&mut expect, main_checker) {
         expect.entry(checker.to_owned()).or_insert(Expectation::Holds);
+    }
+    let injects = |step: &Step| matches!(step.task, Task::Inject { .. });
+    let has_faults =
+        fields.get("faults").is_some() || planned_steps.is_some_and(|(steps, _)| steps.iter().any(injects));
+    if let Some(expect) = expect.as_mut().filter(|_| has_faults && fields.get("expect").is_none()) {
+        expect.insert(RECOVERY.to_owned(), Expectation::Holds);
     }
     let has_minimum = workload_spec.is_some_and(|workload| workload.load().success_in_faults_percent.is_some());
     let names_availability = fields.get("expect").is_some_and(|node| steps::entry(node, "availability").is_some());
@@ -459,7 +467,7 @@ fn read_expectations(
         on_demand.retain(|checker| !requires_own_node(checker, workload, subject));
         on_demand.extend([RESTARTS, ASSERTIONS]);
     }
-    on_demand.extend([FORBIDDEN_LOGS, PRELOAD]);
+    on_demand.extend([FORBIDDEN_LOGS, PRELOAD, RECOVERY]);
 
     let mut expect: BTreeMap<String, Expectation> =
         checkers.iter().map(|checker| ((*checker).to_owned(), Expectation::Any)).collect();

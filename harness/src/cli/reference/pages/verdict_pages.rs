@@ -154,7 +154,9 @@ fn meaning(outcome: Outcome) -> &'static str {
              recovery could not be verified, one kind of operation never succeeded, a sidecar failed, or a \
              Maelstrom node broke the protocol."
         }
-        Outcome::NotConverged => "The replicas did not converge within `phases.converge_within`.",
+        Outcome::NotConverged => {
+            "The replicas did not converge within `phases.converge_within`, or the cluster did not recover from a fault."
+        }
         Outcome::NothingRan => "No operation succeeded, so there was nothing to check.",
         Outcome::HarnessFailed => "Hearsay itself failed. This says nothing about the system under test.",
     }

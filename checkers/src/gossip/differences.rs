@@ -1,0 +1,171 @@
+//! Follows the differences between the nodes while the workload runs.
+//!
+//! The replicas of a busy key differ most of the time. Such a difference has an age only while one replica keeps the
+//! same value. Every write has its own value, so a replica cannot have changed and returned to it between two polls.
+
+use hearsay_support::internal::{SortedMap, SortedSet};
+
+use super::membership::misjudged;
+use super::replicas::{describe, differ, replicas};
+use super::state::{NodeState, State};
+use super::update::{Item, Node, Update};
+use crate::util::text::counted;
+
+/// The thing about which the nodes are wrong.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Difference {
+    /// The replicas of a key have different values.
+    Values(String),
+    /// Fewer nodes store a key than in the warm-up.
+    Copies(String),
+    /// The view of the first node is wrong about the second node.
+    View(Node, Node),
+}
+
+impl Difference {
+    /// Returns the key, unless the difference concerns a view.
+    pub fn key(&self) -> Option<&str> {
+        match self {
+            Difference::Values(key) | Difference::Copies(key) => Some(key),
+            Difference::View(..) => None,
+        }
+    }
+
+    /// Returns the kind of violation that the difference is if it lasts.
+    pub fn kind(&self, state: &State) -> &'static str {
+        match self {
+            Difference::Values(_) => "replicas-differ",
+            Difference::Copies(_) => "lost-replica",
+            Difference::View(_, peer) if state.faults.outside.contains(peer) => "former-member",
+            Difference::View(..) => "missing-member",
+        }
+    }
+
+    /// Describes the difference in the latest answers, as a clause.
+    pub fn describe(&self, state: &State) -> String {
+        match self {
+            Difference::Values(key) => {
+                format!("the replicas of {key} still differed ({})", describe(&replicas(state.members(), key)))
+            }
+            Difference::Copies(key) => {
+                let copies = counted(replicas(state.members(), key).len() as u64, "replica");
+                format!("{key} had only {copies}, and every key had more in the warm-up")
+            }
+            Difference::View(node, peer) if state.faults.outside.contains(peer) => {
+                format!("the view of {node} still contained the former member {peer}")
+            }
+            Difference::View(node, peer) => format!("the view of {node} still lacked {peer}"),
+        }
+    }
+
+    /// Returns the time until which the polls of all concerned nodes have confirmed the difference.
+    pub fn confirmed_until(&self, state: &State) -> u64 {
+        match self {
+            Difference::Values(key) | Difference::Copies(key) => polled_until(state, key),
+            Difference::View(node, _) => state.polled.get(node).map_or(0, |known| known.timelines.asked("")),
+        }
+    }
+}
+
+fn polled_until(state: &State, key: &str) -> u64 {
+    state.members().map(|(_, known)| known.timelines.asked(key)).min().unwrap_or(0)
+}
+
+/// Returns the time since which a node has had its value of a key, if it has one.
+fn held_since(known: &NodeState, key: &str) -> Option<u64> {
+    let latest = known.timelines.of(key).last()?;
+    latest.new.as_ref().is_some_and(|values| !values.is_empty()).then_some(latest.seen)
+}
+
+fn known_keys(state: &State) -> SortedSet<&str> {
+    state.members().flat_map(|(_, known)| known.contents.keys()).filter_map(Item::key).collect()
+}
+
+/// The differences in the latest answers.
+#[derive(Debug)]
+pub struct Differences {
+    has_views: bool,
+    /// The time of the first answer that showed each difference.
+    open: SortedMap<Difference, u64>,
+    is_warmed_up: bool,
+    /// The smallest number of replicas of a key in the warm-up, or 0 if it is unknown.
+    copies: usize,
+    /// The nodes that are or were members.
+    members: SortedSet<Node>,
+}
+
+impl Differences {
+    /// Starts without differences. The polls are those of either views or registers.
+    pub fn new(has_views: bool) -> Differences {
+        Differences { has_views, open: SortedMap::new(), is_warmed_up: false, copies: 0, members: SortedSet::new() }
+    }
+
+    /// Follows an update that has been applied to `state`.
+    pub fn follow(&mut self, state: &State, update: &Update) {
+        match update {
+            Update::Faults { time, faults } => {
+                self.members.extend(state.members().map(|(node, _)| node));
+                // Any fault with a known effect ends the warm-up, and so does a change of the members.
+                let has_moved = faults.outside != state.setup.outside;
+                if !self.is_warmed_up && (!faults.is_calm() || has_moved) {
+                    self.end_warmup(state);
+                }
+                if has_moved {
+                    self.open.retain(|difference, _| !matches!(difference, Difference::View(node, _) if faults.outside.contains(node)));
+                    known_keys(state).into_iter().for_each(|key| self.compare(state, key, *time));
+                }
+            }
+            Update::Answer { time, node, .. } if self.has_views => {
+                let Some((node, view)) = state.members().find(|(member, _)| member == node) else { return };
+                let wrong: SortedSet<Node> = misjudged(state, node, view).collect();
+                for &peer in &state.setup.all {
+                    self.set(Difference::View(node, peer), wrong.contains(&peer), *time);
+                }
+            }
+            Update::Answer { time, added, removed, .. } => {
+                added.iter().chain(removed).filter_map(Item::key).for_each(|key| self.compare(state, key, *time));
+            }
+            _ => {}
+        }
+    }
+
+    fn end_warmup(&mut self, state: &State) {
+        // A node that has not been asked for a key looks like a replica without a value.
+        let is_complete = |key: &&str| {
+            let first_seen = state.members().filter_map(|(_, known)| Some(known.timelines.of(key).first()?.seen)).min();
+            first_seen.is_some_and(|seen| seen <= polled_until(state, key))
+        };
+        let initial = || state.polled.iter().filter(|(node, _)| !state.setup.outside.contains(node));
+        let keys = known_keys(state).into_iter().filter(is_complete);
+        let copies = keys.map(|key| replicas(initial().map(|(node, known)| (*node, known)), key).len()).min();
+        // Replicas could move to nodes that are not polled.
+        self.copies = copies.filter(|_| state.setup.polled == state.setup.all).unwrap_or(0);
+        self.is_warmed_up = true;
+    }
+
+    fn compare(&mut self, state: &State, key: &str, time: u64) {
+        let replicas = replicas(state.members(), key);
+        let departed = self.members.iter().filter(|node| state.faults.outside.contains(node)).count();
+        self.set(Difference::Values(key.to_owned()), differ(&replicas), time);
+        self.set(Difference::Copies(key.to_owned()), replicas.len() + departed < self.copies, time);
+    }
+
+    fn set(&mut self, difference: Difference, exists: bool, time: u64) {
+        if exists {
+            self.open.entry(difference).or_insert(time);
+        } else {
+            self.open.remove(&difference);
+        }
+    }
+
+    /// Returns each difference with the time since which it has not changed.
+    pub fn ages<'a>(&'a self, state: &'a State) -> impl Iterator<Item = (&'a Difference, u64)> {
+        self.open.iter().map(|(difference, first_seen)| {
+            let unchanged_since = match difference {
+                Difference::Values(key) => state.members().filter_map(|(_, known)| held_since(known, key)).min(),
+                _ => None,
+            };
+            (difference, unchanged_since.unwrap_or(0).max(*first_seen))
+        })
+    }
+}

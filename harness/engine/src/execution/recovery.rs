@@ -1,0 +1,75 @@
+//! Decides how long the workload continues because a cluster has not recovered yet.
+
+use std::ops::Range;
+
+use hearsay_checkers::gossip::Difference;
+use hearsay_support::internal::NS_PER_MS;
+
+use super::{Context, Deadline, Observer};
+use crate::record::CONFIRMATION;
+
+/// A wait for the end of all outages. It gives each outage the limit of a recovery, and the time to confirm it.
+pub(super) struct ServiceWait<'a> {
+    context: Context<'a>,
+    of_outage: Deadline<'a>,
+    /// Outages of different operations could otherwise follow each other forever.
+    overall: Deadline<'a>,
+}
+
+impl<'a> ServiceWait<'a> {
+    pub(super) fn begin(context: Context<'a>, limit: u64) -> ServiceWait<'a> {
+        // A request that starts after the limit may need its entire timeout to fail.
+        let timeout = context.plan.workload.client_timeout_ms() * NS_PER_MS;
+        let length = limit + CONFIRMATION + timeout;
+        let of_outage = Deadline::after(context.environment, length);
+        ServiceWait { context, of_outage, overall: Deadline::after(context.environment, 2 * length) }
+    }
+
+    /// Returns whether the wait continues. Once an outage has outlasted its limit, no wait of the run does.
+    pub(super) fn continues(&self) -> bool {
+        let Some(pace) = self.context.environment.pace() else { return false };
+        let mut state = pace.state();
+        let since = state.service.outage_at(self.context.environment.now());
+        let Some(since) = since.filter(|_| !state.has_lasting_outage && state.held_since.is_none()) else {
+            return false;
+        };
+        state.has_lasting_outage = self.of_outage.count_from(since).has_passed();
+        !state.has_lasting_outage && !self.overall.has_passed()
+    }
+}
+
+/// A wait for the end of the differences between the nodes.
+pub(super) struct AgreementWait<'o, 'a> {
+    observer: &'o Observer<'a>,
+    healed: u64,
+    of_difference: Deadline<'o>,
+    /// A slow poll needs time to confirm a difference after its limit, and a silent node never does.
+    overall: Deadline<'o>,
+}
+
+impl<'o, 'a> AgreementWait<'o, 'a> {
+    /// Begins a wait in a calm period that began at `healed`.
+    pub(super) fn begin(context: Context<'o>, observer: &'o Observer<'a>, limit: u64, healed: u64) -> Self {
+        let of_difference = Deadline::after(context.environment, limit);
+        AgreementWait { observer, healed, of_difference, overall: Deadline::after(context.environment, 2 * limit) }
+    }
+
+    /// Returns whether the wait for the selected differences continues. It ignores those that changed after `time`.
+    pub(super) fn continues(&self, time: u64, selects: impl Fn(&Difference) -> bool) -> bool {
+        let periods = self.observer.prefer_differences(|difference, since| since <= time && selects(difference));
+        let is_overdue =
+            |period: &Range<u64>| self.of_difference.count_from(period.start.max(self.healed)).end() < period.end;
+        !periods.is_empty() && !periods.iter().any(is_overdue) && !self.overall.has_passed()
+    }
+
+    /// Returns whether one of the differences is left.
+    pub(super) fn has_failed(&self, time: u64) -> bool {
+        !self.observer.prefer_differences(|_, since| since <= time).is_empty()
+    }
+}
+
+impl Drop for AgreementWait<'_, '_> {
+    fn drop(&mut self) {
+        self.observer.prefer_differences(|_, _| false);
+    }
+}

@@ -1,0 +1,223 @@
+//! The model `recovery`: once no fault is active, the cluster does again what it did in the warm-up.
+//!
+//! ```text
+//! outages.rs     finds the operations that kept failing
+//! shortfall.rs   decides whether failures are more than chance
+//! agreement.rs   finds the differences between the nodes that lasted
+//! ```
+//!
+//! Invariants:
+//! - A violation needs evidence from after the limit. The delays of the machine do not count toward the limit.
+//! - Only periods without any fault count.
+
+mod agreement;
+mod outages;
+mod shortfall;
+
+use std::ops::Range;
+use std::time::Duration;
+
+use hearsay_checkers::{FaultWindow, Judgement, OpIndex, Reason, Verdict};
+use hearsay_plan::internal::Plan;
+use hearsay_plan::internal::steps::Task;
+use hearsay_support::counted;
+use hearsay_support::internal::{NS_PER_MS, OrderBy};
+use hearsay_workloads::internal::RECOVERY;
+
+use crate::judgment::Run;
+use crate::record::{final_reads_from, load_end, seconds};
+use crate::schedule::recovery_limit;
+
+/// The evidence with the time at which a violation was complete.
+const OVERDUE_AT: &str = "overdue_at_ms";
+/// The evidence with the time at which the damage of a violation was first seen.
+const DAMAGED_AT: &str = "damaged_at_ms";
+
+/// A period without faults.
+struct Calm<'a> {
+    /// The fault that ended last.
+    fault: &'a FaultWindow,
+    time: Range<u64>,
+    /// Whether the period lasts until the end of the workload.
+    is_last: bool,
+}
+
+/// A way in which the cluster had not recovered.
+struct Damage<'a> {
+    fault: &'a FaultWindow,
+    kind: &'static str,
+    /// A clause that says what still failed.
+    clause: String,
+    /// The most frequent error.
+    error: Option<&'a str>,
+    operation: Option<OpIndex>,
+    /// The period in which the damage was seen.
+    since: u64,
+    until: u64,
+    /// Whether the damage is proven to have outlasted the limit.
+    is_overdue: bool,
+}
+
+impl Damage<'_> {
+    fn describe(&self) -> String {
+        let FaultWindow { id, name, to, .. } = self.fault;
+        let age = seconds(self.until.saturating_sub(*to));
+        let error = self.error.map(|error| format!(" The most frequent error was: {error}")).unwrap_or_default();
+        let Damage { clause, kind, .. } = self;
+        format!(
+            "{id} ({name}) was healed at {}. After {age} without a fault, {clause} (`{kind}`).{error}",
+            seconds(*to)
+        )
+    }
+}
+
+/// The input of the checks.
+struct Examination<'r, 'a> {
+    run: &'r Run<'a>,
+    plan: &'a Plan,
+    calms: Vec<Calm<'a>>,
+    limit: u64,
+}
+
+impl<'r, 'a> Examination<'r, 'a> {
+    fn of(run: &'r Run<'a>) -> Option<Self> {
+        let plan = run.plan?;
+        let recorded = run.facts.recovery.as_ref().map_or(0, |facts| facts.limit);
+        let limit = recorded.max(recovery_limit(plan, Duration::ZERO).as_nanos() as u64);
+
+        let mut faults = Vec::from_iter(&run.case.faults);
+        faults.order_by_key(|fault| fault.from);
+        let ended = load_end(run.case);
+        let mut calms = Vec::new();
+        let mut latest: Option<&FaultWindow> = None;
+        for (position, &fault) in faults.iter().enumerate() {
+            let fault = *latest.insert(latest.filter(|latest| latest.to > fault.to).unwrap_or(fault));
+            let next = faults.get(position + 1);
+            let time = fault.to..next.map_or(ended, |next| next.from);
+            calms.extend((!time.is_empty()).then_some(Calm { fault, time, is_last: next.is_none() }));
+        }
+        Some(Examination { run, plan, calms, limit })
+    }
+
+    /// Returns the time at which the limit has passed after `start`, without the delays of the machine.
+    fn deadline(&self, start: u64) -> u64 {
+        // Each round adds the delays of the time that the previous round has added.
+        const ROUNDS_MAX: usize = 100;
+        let extend =
+            |end: &u64| Some(start + self.limit + self.run.records.delays.lost(start..*end)).filter(|it| it > end);
+        std::iter::successors(Some(start), extend).take(ROUNDS_MAX).last().unwrap_or(start)
+    }
+
+    /// Returns whether a command of a scenario ran before `time`. It may have changed the cluster on purpose.
+    fn follows_command(&self, time: u64) -> bool {
+        let first_operation = self.run.spans().first().map(|span| span.time.start);
+        let mut steps = self.plan.steps.iter().zip(&self.run.facts.steps);
+        steps.any(|(step, report)| {
+            let is_between = report.from.is_some_and(|from| from < time) && report.to >= first_operation;
+            matches!(step.task, Task::Command(_)) && !step.is_check() && is_between
+        })
+    }
+
+    /// Returns the damage that the probes found after the last fault.
+    fn unmet_requirements(&self) -> Option<Damage<'a>> {
+        let unmet = self.run.facts.recovery.as_ref()?.unmet.as_ref()?;
+        let fault = self.run.case.faults.iter().max_by_key(|fault| fault.to)?;
+        let clause = format!("the cluster had not passed Hearsay's probes {unmet}");
+        let until = load_end(self.run.case);
+        Some(Damage {
+            fault,
+            kind: "not-ready",
+            clause,
+            error: None,
+            operation: None,
+            since: fault.to,
+            until,
+            is_overdue: true,
+        })
+    }
+
+    fn is_proven(&self, damage: &Damage<'_>) -> bool {
+        damage.is_overdue && !self.follows_command(damage.until)
+    }
+
+    /// Explains why a damage is no violation.
+    fn doubt(&self, damage: &Damage<'_>) -> String {
+        match damage.is_overdue {
+            true => "A command of the scenario may have caused this.".to_owned(),
+            false => format!("The run did not observe the cluster for the entire limit of {}.", seconds(self.limit)),
+        }
+    }
+}
+
+pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
+    let examination = Examination::of(run)?;
+    let mut verdict = Verdict::new(RECOVERY);
+    if run.case.faults.is_empty() {
+        return Some(verdict.unknown(Reason::NothingToJudge, "The run had no fault from which to recover."));
+    }
+
+    let service = outages::examine(&examination);
+    let mut damages = service.damages;
+    damages.extend(agreement::examine(&examination));
+    damages.extend(examination.unmet_requirements());
+    damages.order_by_key(|damage| (!examination.is_proven(damage), damage.until));
+    verdict.count("heals", examination.calms.len() as u64);
+    verdict.count("limit_ms", examination.limit / NS_PER_MS);
+
+    let Some(first) = damages.first() else {
+        if final_reads_from(run.case).is_none() {
+            return Some(verdict.unknown(Reason::NotObserved, "The run ended before its recovery was complete."));
+        }
+        let longest = service.longest.map(|(fault, time)| {
+            verdict.count("outage_max_ms", time / NS_PER_MS);
+            format!(" The longest outage after a heal lasted {}, after {}.", seconds(time), fault.id)
+        });
+        let faults = counted(run.case.faults.len() as u64, "fault");
+        let sentence = format!("The cluster recovered from {faults}.{}", longest.unwrap_or_default());
+        return Some(verdict.because(Judgement::Holds, sentence));
+    };
+    if !examination.is_proven(first) {
+        return Some(
+            verdict.unknown(Reason::NotObserved, format!("{} {}", examination.doubt(first), first.describe())),
+        );
+    }
+
+    for damage in damages.iter().filter(|damage| examination.is_proven(damage)) {
+        if verdict.kinds.iter().all(|found| found.kind != damage.kind) {
+            verdict.explanation.push(damage.describe());
+        }
+        verdict.found(damage.kind, 1);
+        verdict.violations += 1;
+    }
+    verdict.liveness = true;
+    verdict.operations.extend(first.operation);
+    verdict.count(DAMAGED_AT, first.since / NS_PER_MS);
+    verdict.count(OVERDUE_AT, first.until / NS_PER_MS);
+    Some(verdict.because(
+        Judgement::Violated,
+        format!(
+            "If the system needs more time, raise `phases.converge_within` above the limit of {}.",
+            seconds(examination.limit)
+        ),
+    ))
+}
+
+/// Returns the time at which a violation of this model was complete.
+pub(crate) fn overdue_at(verdict: &Verdict) -> Option<u64> {
+    verdict.evidence.get(OVERDUE_AT).map(|time_ms| *time_ms as u64 * NS_PER_MS)
+}
+
+/// Returns the time at which the damage was first seen, if a verdict is a violation of `recovery`.
+pub fn damaged_at(verdict: &Verdict) -> Option<u64> {
+    verdict.evidence.get(DAMAGED_AT).map(|time_ms| *time_ms as u64 * NS_PER_MS)
+}
+
+/// Describes the first lasting loss of service, for a run that does not check the model.
+pub(crate) fn lasting_outage(run: &Run<'_>) -> Option<String> {
+    let examination = Examination::of(run).filter(|_| !run.case.faults.is_empty())?;
+    let damages = outages::examine(&examination).damages;
+    damages.iter().min_by_key(|damage| (!damage.is_overdue, damage.until)).map(Damage::describe)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,148 @@
+//! Replays the operations of each calm period, and examines the outages that lasted.
+
+use std::ops::Range;
+
+use hearsay_checkers::FaultWindow;
+use hearsay_core::NodeId;
+use hearsay_support::internal::{OrderBy, SortedMap};
+
+use super::shortfall::{Proof, Shortfall};
+use super::{Calm, Damage, Examination};
+use crate::record::{Attempt, Baseline, CONFIRMATION, SECOND, Service, Span};
+
+/// An outage at the end of a run that is shorter than this says nothing about the recovery.
+const LAST_OUTAGE_MIN: u64 = 2 * SECOND;
+
+/// The results of the replay.
+#[derive(Default)]
+pub(super) struct Outages<'a> {
+    pub(super) damages: Vec<Damage<'a>>,
+    /// The longest time from a heal to the last failure of the outages that followed it at once.
+    pub(super) longest: Option<(&'a FaultWindow, u64)>,
+}
+
+fn attempt_of<'a>(span: &Span<'a>) -> Attempt<'a> {
+    // The name of a node may be followed by its incarnation.
+    let digits = span.node.and_then(|name| name.strip_prefix('n')?.split(|it: char| !it.is_ascii_digit()).next());
+    let node = NodeId(digits.and_then(|digits| digits.parse().ok()).unwrap_or(0));
+    Attempt {
+        kind: span.kind(),
+        node,
+        key: span.key.unwrap_or_default(),
+        time: span.time.clone(),
+        outcome: span.outcome,
+        error: span.error,
+    }
+}
+
+pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Outages<'a> {
+    let Examination { run, plan, .. } = *examination;
+    let mut spans = run.workload_spans();
+    spans.order_by_key(|span| span.time.end);
+    let planned_end = run.case.phases.iter().find(|phase| phase.name == "warmup").map(|phase| phase.to);
+    let warmup_end = run.facts.recovery.as_ref().and_then(|facts| facts.warmup_end).or(planned_end).unwrap_or(0);
+
+    let mut service = Service::new(plan);
+    let ending_in = |time: Range<u64>| {
+        let position = |time| spans.partition_point(|span| span.time.end < time);
+        &spans[position(time.start)..position(time.end)]
+    };
+    for span in ending_in(0..warmup_end) {
+        service.add(&attempt_of(span));
+    }
+
+    let mut found = Outages::default();
+    let mut replayed_until = warmup_end;
+    for calm in &examination.calms {
+        service.restart(None);
+        for span in ending_in(replayed_until.min(calm.time.start)..calm.time.start) {
+            service.add(&attempt_of(span));
+        }
+        replayed_until = calm.time.end;
+        let spans = ending_in(calm.time.clone());
+        service.restart(Some(calm.time.start));
+        let ended = |span: &&Span<'a>| Some((span.kind().to_owned(), service.add(&attempt_of(span))?));
+        let mut outages = Vec::from_iter(spans.iter().filter_map(ended));
+        outages.extend(service.outages().map(|(kind, since)| (kind.to_owned(), since..calm.time.end)));
+
+        for (kind, time) in outages {
+            let Some(baseline) = service.baseline(&kind) else { continue };
+            let first = spans.partition_point(|span| span.time.end < time.start);
+            let during = spans[first..].iter().take_while(|span| span.time.end <= time.end);
+            let spans =
+                Vec::from_iter(during.filter(|span| span.kind() == kind && span.time.start >= time.start).copied());
+            let outage = Outage { examination, calm, baseline, time, spans };
+            found.damages.extend(outage.damage());
+            found.longest =
+                [found.longest, outage.length().map(|it| (calm.fault, it))].into_iter().flatten().max_by_key(|it| it.1);
+        }
+    }
+    found
+}
+
+/// A period in which one kind of operation was suspected to fail.
+struct Outage<'e, 'r, 'a> {
+    examination: &'e Examination<'r, 'a>,
+    calm: &'e Calm<'a>,
+    baseline: &'e Baseline,
+    time: Range<u64>,
+    spans: Vec<&'r Span<'a>>,
+}
+
+impl<'a> Outage<'_, '_, 'a> {
+    /// Returns the time from the heal to the last failure, if the outage followed the heal and has ended.
+    fn length(&self) -> Option<u64> {
+        let last = self.spans.iter().rfind(|span| !self.baseline.is_served(&attempt_of(span)))?;
+        let follows_heal =
+            self.time.start < self.calm.time.start + LAST_OUTAGE_MIN && self.time.end < self.calm.time.end;
+        follows_heal.then(|| last.time.start - self.calm.time.start)
+    }
+
+    fn damage(&self) -> Option<Damage<'a>> {
+        let Range { start, end } = self.time;
+        let limit = self.examination.limit;
+        let reaches_end = self.calm.is_last && end == self.calm.time.end && end - start >= LAST_OUTAGE_MIN;
+        if end - start < limit && !reaches_end {
+            return None;
+        }
+
+        let deadline = self.examination.deadline(start);
+        let until = end.min(deadline + CONFIRMATION);
+        let from = start.midpoint(end.min(deadline));
+        let shortfall = self.shortfall(from..until, Proof::Strong)?;
+        let is_overdue = self.shortfall(deadline..until, Proof::Weak).is_some();
+        // A suspicion lasts longer than the failures that raised it.
+        let last_moments = until.saturating_sub(LAST_OUTAGE_MIN)..until;
+        let is_unchanged =
+            self.attempts(last_moments.clone()).next().is_none() || self.shortfall(last_moments, Proof::Weak).is_some();
+        if !(is_overdue || (end == self.calm.time.end && is_unchanged)) {
+            return None;
+        }
+
+        let failures = self.attempts(from..until).filter(|span| shortfall.includes(&attempt_of(span), self.baseline));
+        let mut errors: SortedMap<&str, u64> = SortedMap::new();
+        failures.clone().filter_map(|span| span.error).for_each(|error| *errors.entry(error).or_default() += 1);
+        Some(Damage {
+            fault: self.calm.fault,
+            kind: shortfall.kind(),
+            clause: shortfall.describe(self.spans.first()?.kind()),
+            error: errors.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error),
+            operation: failures.clone().next().map(|span| span.index),
+            since: start,
+            until,
+            is_overdue,
+        })
+    }
+
+    /// Returns the operations that began in a period, without the failures that a delay of the machine can explain.
+    fn attempts(&self, period: Range<u64>) -> impl Iterator<Item = &Span<'a>> + Clone {
+        let delays = &self.examination.run.records.delays;
+        let counts =
+            move |span: &&Span<'_>| period.contains(&span.time.start) && (span.is_ok() || !delays.disturb(&span.time));
+        self.spans.iter().copied().filter(counts)
+    }
+
+    fn shortfall(&self, period: Range<u64>, proof: Proof) -> Option<Shortfall<'a>> {
+        Shortfall::find(&Vec::from_iter(self.attempts(period).map(attempt_of)), self.baseline, proof)
+    }
+}

@@ -1,0 +1,157 @@
+//! Tests the model on histories in which a function decides whether each write succeeds.
+
+use hearsay_checkers::{Judgement, Verdict};
+
+use crate::judgment::rules::fixture::{Fixture, stall};
+
+/// One write. The only fault lasts from 3 s to 4 s.
+struct Write {
+    time_ms: u64,
+    node: u64,
+    key: u64,
+    /// A number below 100 that is independent of the node and the key.
+    draw: u64,
+}
+
+/// Returns a run with 50 writes in each second, which ends at `end_s`.
+fn fixture(end_s: u64, succeeds: impl Fn(&Write) -> bool) -> Fixture {
+    let line = |number: u64| {
+        let hash = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+        let write = Write { time_ms: number * 20, node: number % 3 + 1, key: number % 20, draw: hash % 100 };
+        let Write { time_ms, node, key, .. } = write;
+        let outcome = if succeeds(&write) { "ok" } else { "fail" };
+        format!("p0 w k{key}={} [{time_ms}..{}] {outcome} @n{node}\n", number + 1, time_ms + 1)
+    };
+    let phases = format!("phase warmup [0..3000]\nphase faults [3000..4000]\nphase healed [4000..{end_s}000]\n");
+    let phases = format!("{phases}phase final-reads [{end_s}000..{end_s}001]\n");
+    let history = String::from_iter((0..end_s * 50).map(line)) + &phases + "fault f1 [3000..4000]";
+    let campaign = "cluster: {nodes: 3}\nworkload: {register: {}}\nphases: {warmup: 1s}\nexpect: {recovery: holds}";
+    Fixture::new(campaign, &history)
+}
+
+fn summary(verdict: &Verdict) -> &str {
+    match verdict.judgement {
+        Judgement::Holds => "holds",
+        Judgement::Unknown => "unknown",
+        Judgement::Violated => &verdict.kinds[0].kind,
+    }
+}
+
+/// Returns the result for a cluster that works in one way in the warm-up, and in another way after it.
+fn result(before: fn(&Write) -> bool, after: fn(&Write) -> bool) -> String {
+    let fixture = fixture(45, |write| if write.time_ms < 3_000 { before(write) } else { after(write) });
+    summary(&fixture.verdict("recovery")).to_owned()
+}
+
+#[test]
+fn a_reliable_operation_must_succeed_on_every_node_and_key() {
+    assert_eq!(result(|_| true, |_| true), "holds");
+    assert_eq!(result(|_| true, |_| false), "no-service");
+    assert_eq!(result(|_| true, |it| it.node != 2), "unavailable-node");
+    assert_eq!(result(|_| true, |it| it.key != 7), "unavailable-key");
+    assert_eq!(result(|_| true, |it| it.draw >= 30), "low-success");
+    assert_eq!(result(|_| true, |it| it.draw >= 10), "holds");
+}
+
+#[test]
+fn a_leader_may_move_but_not_vanish() {
+    assert_eq!(result(|it| it.node == 1, |it| it.node == 3), "holds");
+    assert_eq!(result(|it| it.node == 1, |_| false), "no-service");
+    assert_eq!(result(|it| it.node == 1, |it| it.node == 3 && it.key != 7), "unavailable-key");
+    assert_eq!(result(|it| it.node != 1, |it| it.node == 1), "unavailable-node");
+    assert_eq!(result(|it| it.key % 3 + 1 == it.node, |it| it.key % 2 + 1 == it.node), "holds", "shards move");
+    assert_eq!(result(|it| it.node == 1, |it| it.key % 3 + 1 == it.node), "holds", "shards spread");
+    assert_eq!(
+        result(|it| it.key % 3 + 1 == it.node, |it| it.key % 3 + 1 == it.node && it.key != 7),
+        "unavailable-key"
+    );
+}
+
+#[test]
+fn rare_failures_in_the_warmup_hide_no_damage() {
+    assert_eq!(result(|it| it.draw >= 8, |it| it.draw >= 20), "holds");
+    assert_eq!(result(|it| it.draw >= 8, |it| it.draw >= 50), "low-success");
+    assert_eq!(result(|it| it.draw >= 8, |it| it.draw >= 8 && it.key != 7), "unavailable-key");
+}
+
+#[test]
+fn an_unreliable_operation_may_become_somewhat_worse() {
+    assert_eq!(result(|it| it.draw >= 30, |it| it.draw >= 60), "holds");
+    assert_eq!(result(|it| it.draw >= 30, |it| it.draw >= 95), "low-success");
+    assert_eq!(result(|_| false, |_| false), "holds", "the warm-up promises nothing");
+    assert_eq!(result(|_| false, |it| it.time_ms < 4_000), "no-service", "a later success does");
+}
+
+#[test]
+fn an_outage_must_outlast_the_limit() {
+    assert_eq!(result(|_| true, |it| it.time_ms > 33_500), "holds");
+    assert_eq!(result(|_| true, |it| it.time_ms > 37_000), "low-success");
+    assert_eq!(result(|_| true, |it| !(33_000..38_000).contains(&it.time_ms)), "holds", "a later, brief outage");
+    assert_eq!(result(|_| true, |it| it.time_ms < 8_000), "no-service", "a later, lasting outage");
+}
+
+#[test]
+fn a_run_that_ends_during_an_outage_is_unknown() {
+    assert_eq!(summary(&fixture(20, |it| it.time_ms < 3_000).verdict("recovery")), "unknown");
+}
+
+#[test]
+fn a_run_that_ends_early_is_unknown() {
+    let fixture = fixture(20, |_| true).with(|it| it.record.case.as_mut().unwrap().to_mut().phases.truncate(3));
+    assert_eq!(summary(&fixture.verdict("recovery")), "unknown");
+}
+
+/// Returns the result for 20 operations in each second. `end` returns the type and the error of each completion.
+fn result_of(workload: &str, f: &str, end: fn(u64, bool) -> &'static str) -> String {
+    let operation = |number: u64| {
+        let fields = format!(":process 0, :f :{f}, :node \"n{}\"", number % 3 + 1);
+        let line = |time: u64, kind| format!("{{{fields}, :time {time}000000, :type {kind}}}\n");
+        line(number * 50 + 1, ":invoke") + &line(number * 50 + 2, end(number, number >= 60))
+    };
+    let phases =
+        "phase warmup [0..3000]\nphase healed [4000..45000]\nphase final-reads [45000..45001]\nfault f1 [3000..4000]";
+    let campaign =
+        format!("subject: etcd\nworkload: {{{workload}}}\nphases: {{warmup: 1s}}\nexpect: {{recovery: holds}}");
+    let history = String::from_iter((0..900).map(operation)) + phases;
+    summary(&Fixture::new(&campaign, &history).verdict("recovery")).to_owned()
+}
+
+#[test]
+fn a_refusal_is_a_failure_only_if_no_condition_can_explain_it() {
+    const MISMATCH: &str = ":fail, :error \"precondition-failed: 3\"";
+    const OTHER: &str = ":fail, :error \"no\"";
+    assert_eq!(
+        result_of("cas: {}", "cas", |at, is_late| if is_late || at % 2 == 0 { MISMATCH } else { ":ok" }),
+        "holds"
+    );
+    assert_eq!(
+        result_of("cas: {}", "cas", |at, is_late| if is_late { OTHER } else { [MISMATCH, ":ok"][at as usize % 2] }),
+        "no-service"
+    );
+    let stops = |at, is_late| if is_late || at % 2 == 0 { OTHER } else { ":ok" };
+    assert_eq!(result_of("cas: {}", "cas", stops), "holds");
+    assert_eq!(result_of("lock: {}", "acquire", stops), "holds");
+    assert_eq!(result_of("lock: {lease: 2s}", "acquire", stops), "no-service");
+}
+
+#[test]
+fn transfers_may_fail_more_often_but_not_through_one_node() {
+    assert_eq!(
+        result_of("bank: {}", "transfer", |at, is_late| if is_late && at % 5 < 2 { ":fail" } else { ":ok" }),
+        "holds"
+    );
+    assert_eq!(
+        result_of("bank: {}", "transfer", |at, is_late| if is_late && at % 3 == 0 { ":fail" } else { ":ok" }),
+        "unavailable-node"
+    );
+}
+
+#[test]
+fn the_delays_of_the_machine_do_not_count_toward_the_limit() {
+    let result = |length_ms| {
+        let fixture = fixture(50, |it| !(3_000..38_000).contains(&it.time_ms));
+        let fixture = fixture.with(|it| it.record.records.to_mut().delays = stall(10_000, length_ms));
+        summary(&fixture.verdict("recovery")).to_owned()
+    };
+    assert_eq!([result(600), result(6_000)], ["low-success", "holds"]);
+}

@@ -1,0 +1,190 @@
+//! Follows whether a cluster serves its clients as it did in the warm-up.
+//!
+//! Execution reports each result as it arrives, and waits while there is an outage. Judgment replays the history in the
+//! same way. An outage is only a suspicion, which one failure can raise. Times are in nanoseconds.
+
+use std::ops::Range;
+
+use hearsay_checkers::Outcome;
+use hearsay_core::NodeId;
+use hearsay_plan::internal::Plan;
+use hearsay_support::internal::{SortedMap, SortedSet};
+
+use super::baseline::Vocabulary;
+use super::{Attempt, Baseline, SECOND};
+
+/// The time after the limit in which operations show that an outage has outlasted it.
+pub(crate) const CONFIRMATION: u64 = 5 * SECOND;
+
+/// The share of failures that a warm-up without failures is assumed to have missed.
+const FAILED_SHARE_MIN: f64 = 0.045;
+/// The probability below which consecutive failures of a key raise a suspicion.
+const KEY_CHANCE_MAX: f64 = 1e-3;
+/// The most successes that a reliable operation needs after its failures. A system that fails a third of the requests
+/// practically never makes up for that many.
+const DEBT_MAX: f64 = 42.0;
+/// The debt of an unreliable operation grows more slowly, and must disappear as quickly.
+const UNRELIABLE_DEBT_MAX: f64 = 5.0;
+/// The time after which a failure is forgotten if the clients no longer use its node or its key.
+const MEMORY: u64 = 10 * SECOND;
+
+/// The failures of one key since its latest success.
+#[derive(Debug)]
+struct FailingKey {
+    /// The probability of these failures in the warm-up.
+    chance: f64,
+    forgotten_at: u64,
+}
+
+/// The results of one kind of operation since the latest fault.
+#[derive(Debug, Default)]
+struct Progress {
+    /// The nodes whose latest operation succeeded, and the others.
+    serving: SortedSet<NodeId>,
+    failing: SortedSet<NodeId>,
+    /// The start of the latest operation at each node, and the time at which its result is forgotten.
+    latest: SortedMap<NodeId, Range<u64>>,
+    keys: SortedMap<String, FailingKey>,
+    /// The number of successes that must follow before the failures so far count as over.
+    debt: f64,
+    /// The nodes that have had a success.
+    servers: SortedSet<NodeId>,
+    /// The start of the current outage.
+    outage: Option<u64>,
+}
+
+impl Progress {
+    fn add(&mut self, attempt: &Attempt<'_>, baseline: &Baseline) {
+        let Attempt { node, key, ref time, .. } = *attempt;
+        // A request that waited for its timeout says nothing about the time after a later request.
+        if self.latest.get(&node).is_some_and(|latest| latest.start > time.start) && !self.failing.contains(&node) {
+            return;
+        }
+        let forgotten_at = time.end + MEMORY.max(2 * (time.end - time.start));
+        self.latest.insert(node, time.start..forgotten_at);
+
+        if baseline.is_served(attempt) {
+            self.failing.remove(&node);
+            self.serving.insert(node);
+            self.keys.remove(key);
+            self.debt = (self.debt - 1.0).max(0.0);
+            self.servers.insert(node);
+            return;
+        }
+        self.failing.insert(node);
+        let is_relapse = self.serving.remove(&node);
+        let usual = if !baseline.expects_reliability(self.servers.len()) {
+            // The debt grows if the share of successes is below a third of the usual share.
+            self.debt = (self.debt + baseline.share() / (3.0 - baseline.share())).min(UNRELIABLE_DEBT_MAX);
+            1.0 - baseline.share()
+        } else if is_relapse {
+            // The usual failures add a third of the debt that the successes repay.
+            let usual = baseline.failed_share().max(FAILED_SHARE_MIN);
+            self.debt = (self.debt + 1.0 / (3.0 * usual)).min(DEBT_MAX);
+            usual
+        } else {
+            return;
+        };
+        if baseline.covers_key(key) && !self.servers.is_empty() {
+            let chance = self.keys.get(key).map_or(1.0, |failing| failing.chance) * usual;
+            self.keys.insert(key.to_owned(), FailingKey { chance, forgotten_at });
+        }
+    }
+
+    fn forget(&mut self, now: u64) {
+        self.failing.retain(|node| self.latest[node].end > now);
+        self.keys.retain(|_, key| key.forgotten_at > now);
+    }
+
+    fn is_refused(&self, baseline: &Baseline) -> bool {
+        match baseline.expects_reliability(self.servers.len()) {
+            true => baseline.lacks_nodes(&self.failing, &self.serving),
+            false => self.servers.is_empty() && !self.failing.is_empty(),
+        }
+    }
+
+    fn is_suspect(&self, baseline: &Baseline) -> bool {
+        self.is_refused(baseline) || self.debt >= 1.0 || self.keys.values().any(|key| key.chance < KEY_CHANCE_MAX)
+    }
+}
+
+/// The service of a cluster, for each kind of operation.
+#[derive(Debug, Default)]
+pub(crate) struct Service {
+    vocabulary: Vocabulary,
+    is_warmed_up: bool,
+    /// The end of the latest fault, unless another is active.
+    calm_since: Option<u64>,
+    baselines: SortedMap<String, Baseline>,
+    progress: SortedMap<String, Progress>,
+}
+
+impl Service {
+    /// Starts in the warm-up.
+    pub(crate) fn new(plan: &Plan) -> Service {
+        Service { vocabulary: Vocabulary::of(plan), ..Service::default() }
+    }
+
+    /// Ends the warm-up and the current outages. Only operations that start after `calm_since` count from now on.
+    pub(crate) fn restart(&mut self, calm_since: Option<u64>) {
+        self.is_warmed_up = true;
+        self.calm_since = calm_since;
+        self.progress.clear();
+    }
+
+    /// Adds a result. Returns the period of the outage that it ends, if it ends one.
+    pub(crate) fn add(&mut self, attempt: &Attempt<'_>) -> Option<Range<u64>> {
+        let kind = attempt.kind;
+        if !self.baselines.contains_key(kind) {
+            self.baselines.insert(kind.to_owned(), Baseline::new(self.vocabulary, kind));
+        }
+        let baseline = self.baselines.get_mut(kind)?;
+        if !self.is_warmed_up {
+            baseline.add(attempt);
+        } else if attempt.outcome == Outcome::Ok && !baseline.has_succeeded() {
+            baseline.is_assumed = true;
+        }
+        self.calm_since.filter(|since| attempt.time.start >= *since && baseline.has_succeeded())?;
+        if !self.progress.contains_key(kind) {
+            self.progress.insert(kind.to_owned(), Progress::default());
+        }
+
+        let progress = self.progress.get_mut(kind)?;
+        progress.forget(attempt.time.start);
+        progress.add(attempt, baseline);
+        if progress.is_suspect(baseline) {
+            progress.outage.get_or_insert(attempt.time.start);
+            return None;
+        }
+        progress.outage.take().map(|since| since..attempt.time.end)
+    }
+
+    pub(crate) fn baseline(&self, kind: &str) -> Option<&Baseline> {
+        self.baselines.get(kind)
+    }
+
+    /// Returns each kind of operation that has an outage, with the start of the outage.
+    pub(crate) fn outages(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.progress.iter().filter_map(|(kind, progress)| Some((kind.as_str(), progress.outage?)))
+    }
+
+    /// Returns the start of the oldest outage for which there is recent evidence.
+    pub(crate) fn outage_at(&mut self, now: u64) -> Option<u64> {
+        let outages = self.progress.iter_mut().filter_map(|(kind, progress)| {
+            progress.forget(now);
+            let is_in_use = progress.latest.values().any(|latest| latest.end > now);
+            progress.outage.filter(|_| is_in_use && progress.is_suspect(&self.baselines[kind]))
+        });
+        outages.min()
+    }
+
+    /// Returns whether some kind of operation has failed since the latest fault, and has not succeeded.
+    pub(crate) fn has_stopped(&self) -> bool {
+        self.progress.values().any(|progress| progress.outage.is_some() && progress.servers.is_empty())
+    }
+
+    /// Returns whether fewer nodes serve some kind of operation than in the warm-up.
+    pub(crate) fn is_refused(&self) -> bool {
+        self.progress.iter().any(|(kind, progress)| progress.is_refused(&self.baselines[kind]))
+    }
+}

@@ -1,0 +1,89 @@
+//! The model `recovery`, and the waits that collect its evidence.
+
+use hearsay_engine::exit::Outcome::{AsExpected, NotConverged, Unknown};
+use hearsay_simulated_subject::{Bug, Case, Run, Timing};
+
+use crate::cases::{Expect, run, seconds, with_bug, with_timing};
+
+const LOAD: &str = "workload: {register: {keys: 9, clients: 3, rate: 60, mix: {read: 45, write: 45, delete: 10}}}";
+const ONE_CRASH: &str =
+    "phases: {warmup: 2s, faults: 3s, healed: 1s}\nfaults: {between: 500ms, kinds: [crash: {nodes: one, for: 2s}]}";
+
+fn broken(bug: Bug) -> Case {
+    with_bug(bug, Case::default())
+}
+
+#[track_caller]
+fn expect_violation(run: &Run, kind: &str) {
+    run.expect(NotConverged);
+    let recovery = run.report.verdicts.iter().find(|judged| judged.verdict.checker == "recovery").unwrap();
+    assert_eq!(recovery.verdict.kinds.first().map(|found| found.kind.as_str()), Some(kind), "{}", run.text());
+}
+
+#[test]
+fn a_violation_names_the_fault_the_damage_and_the_error() {
+    for (bug, kind, damage) in [
+        (Bug::StaysReadOnly, "no-service", "operations had failed"),
+        (Bug::ShardStaysUnreadable, "unavailable-key", "every `read` of k"),
+        (Bug::ShedsWrites, "low-success", "operations had failed"),
+    ] {
+        let run = run(&broken(bug), &format!("{LOAD}\n{ONE_CRASH}"));
+        expect_violation(&run, kind);
+        run.expect_text("f1 (crash) was healed at").expect_text(damage).expect_text("error was: an internal error");
+    }
+}
+
+#[test]
+fn the_expectation_decides_the_outcome_of_a_lasting_outage() {
+    for (expect, outcome) in [
+        ("read-your-writes: holds", Unknown),
+        ("read-your-writes: holds, recovery: any", AsExpected),
+        ("read-your-writes: holds, recovery: holds", NotConverged),
+        ("recovery: violated", AsExpected),
+    ] {
+        run(&broken(Bug::ShedsWrites), &format!("{LOAD}\n{ONE_CRASH}\nexpect: {{{expect}}}")).expect(outcome);
+    }
+}
+
+#[test]
+fn a_slow_recovery_holds_only_within_its_limit() {
+    let slow = with_timing(Timing { read_only: seconds(40), ..Timing::default() });
+    let phases = |limit| format!("phases: {{warmup: 45s, faults: 3s, healed: 1s, converge_within: {limit}}}");
+    let faults = "faults: {between: 500ms, kinds: [crash: {nodes: one, for: 2s}]}\nexpect: {recovery: holds}";
+    run(&slow, &format!("{LOAD}\n{}\n{faults}", phases("41s"))).expect(AsExpected).expect_text("a heal lasted 39.");
+    expect_violation(&run(&slow, &format!("{LOAD}\n{}\n{faults}", phases("33s"))), "unavailable-node");
+}
+
+#[test]
+fn a_scenario_that_ends_with_its_heal_is_checked() {
+    let steps = format!("{LOAD}\nsteps: [workload: start, wait: 2s, crash: {{target: n2, for: 1s}}]");
+    expect_violation(&run(&broken(Bug::StaysReadOnly), &steps), "no-service");
+    run(&Case::default(), &steps).expect(AsExpected);
+}
+
+#[test]
+fn a_campaign_without_a_healed_phase_is_checked() {
+    let campaign = format!("{LOAD}\n{}", ONE_CRASH.replace("faults: 3s, healed: 1s", "faults: 3s"));
+    let run = run(&Case::default(), &campaign);
+    let healed = run.expect(AsExpected).report.operations.iter().find(|it| it.phase == "healed");
+    assert!(healed.is_some_and(|operations| operations.ok > 100), "{}", run.text());
+}
+
+#[test]
+fn a_restart_of_all_nodes_hides_no_divergence() {
+    let campaign = "workload: {register: {keys: 9, clients: 3, rate: 60, key_life: 1s}}\n\
+        phases: {warmup: 2s, faults: 9s, healed: 2s}\n\
+        faults: {between: 2s, kinds: [crash: {nodes: one, for: 1s}, crash: {nodes: all, for: 1s}]}";
+    // The seed must put the restart of all nodes last.
+    let mut cases = (1..50).map(|seed| Case { seed, ..broken(Bug::IgnoresRestarted) });
+    let restarted =
+        |case: &Case| Vec::from_iter(case.plan(campaign).unwrap().faults.iter().map(|it| it.fault.processes().len()));
+    let case = cases.find(|case| restarted(case).ends_with(&[1, 3])).unwrap();
+    expect_violation(&run(&case, campaign), "replicas-differ");
+    run(&Case { bug: None, ..case }, campaign).expect(AsExpected);
+}
+
+#[test]
+fn a_replica_that_nobody_replaces_is_a_violation() {
+    expect_violation(&run(&broken(Bug::LeavesRing), &format!("{LOAD}\n{ONE_CRASH}")), "lost-replica");
+}
