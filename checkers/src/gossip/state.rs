@@ -163,6 +163,12 @@ impl State {
         &self.faults
     }
 
+    /// Returns whether a condition holds for every polled member.
+    #[doc(hidden)]
+    pub fn all_members(&self, condition: impl Fn(Node) -> bool) -> bool {
+        self.members().all(|(node, _)| condition(node))
+    }
+
     /// Returns whether a node has answered since it last started.
     pub fn is_serving(&self, node: Node) -> bool {
         self.polled.get(&node).is_some_and(|state| state.serving_since.is_some())

@@ -59,6 +59,7 @@ pub mod internal {
     pub use crate::record::histories::store_history;
     pub use crate::record::observation::{Faults, Observation, Reply, load_observations};
     pub use crate::record::reply_error::ReplyError;
+    pub use crate::record::resources::{ResourceSample, UsagePoint, load_resources, usage};
     pub use crate::record::semantics::sessions::likely_sessions;
     pub use crate::record::{RunRecord, escape_controls, shell_word};
     pub use crate::report::about::about;
@@ -66,6 +67,7 @@ pub mod internal {
     pub use crate::report::curves::{Curve, curves};
     pub use crate::report::expectations::outcome_of;
     pub use crate::report::legacy::reports_data_loss;
+    pub use crate::report::recoveries::{Elapsed, RecoveryTimes};
     pub use crate::report::results::{Results, StalenessMeasurement};
     pub use crate::report::types::{AppliedRule, PreventedOperations, RuleEffect, RunReport};
     pub use crate::schedule::polls::Topic;
@@ -73,4 +75,5 @@ pub mod internal {
     pub use crate::schedule::timeline::recovery_limit;
     pub use crate::schedule::{final_reads, load, non_members, timeline, tombstones_collected};
     pub use hearsay_checkers::gossip::Item;
+    pub use hearsay_plan::internal::Measure;
 }

@@ -28,6 +28,7 @@ mod loaded_targets;
 mod log_patterns;
 mod make;
 mod manual_fault;
+mod measures;
 mod node_logs;
 mod preload;
 pub mod promises;
@@ -79,6 +80,7 @@ pub mod internal {
     pub use crate::criteria::{Abilities, PassCriteria};
     pub use crate::make::{add_standard_preload, make_plan};
     pub use crate::manual_fault::ManualFault;
+    pub use crate::measures::Measure;
     pub use crate::preload::{PRELOAD, Preload};
     pub use crate::ring::{Coordinators, members_at_end, topology_at, topology_at_end};
     pub use crate::schedule::separates_nodes;

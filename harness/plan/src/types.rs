@@ -65,7 +65,8 @@ pub struct Plan {
     pub phases: Phases,
     /// The expected verdict of each checker: `holds`, `violated` or `any`.
     pub expect: BTreeMap<String, hearsay_workloads::Expectation>,
-    /// The minimum and maximum of each counter, summed over all processes of all nodes.
+    /// The minimum and maximum of each [`Measure`](crate::internal::Measure), and of each counter summed over all
+    /// processes of all nodes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, (u64, u64)>,
     /// The campaign's patterns for the nodes' logs. The subject may add its own.

@@ -94,7 +94,7 @@ impl Layout {
     pub fn details(self, report: &RunReport, verbose: bool) -> String {
         let mut text = ReportWriter::new(self);
         text.steps(&report.steps);
-        text.faults(&report.faults, &report.roles);
+        text.faults(report);
         text.versions(&report.versions, &report.roles);
         text.operations(report);
         text.results(&report.results(), verbose);
@@ -298,7 +298,7 @@ impl ReportWriter {
     }
 
     /// Adds the table of faults, with their times and evidence.
-    fn faults(&mut self, faults: &[FaultReport], roles: &NodeRoles) {
+    fn faults(&mut self, RunReport { faults, recoveries, roles, .. }: &RunReport) {
         if faults.is_empty() {
             return;
         }
@@ -307,6 +307,7 @@ impl ReportWriter {
         for fault in faults {
             let mut nodes = roles.label(&fault.nodes);
             let mut evidence = fault_evidence(fault);
+            evidence.extend(recoveries.iter().find(|it| it.fault == fault.id).map(|it| format!("recovery: {it}")));
             if nodes.chars().count() > chars_max {
                 evidence.insert(0, format!("nodes: {nodes}"));
                 nodes = "(see evidence)".to_owned();

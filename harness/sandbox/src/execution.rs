@@ -125,7 +125,13 @@ async fn start_run_and_stop<S: System>(
 
     let stop = watch::Sender::new(None);
     let machine = machine.with_stop(stop.subscribe());
-    let testbed = ProcessTestbed { system: &system, machine: &machine, directory, records_events: plan.record_events };
+    let testbed = ProcessTestbed {
+        system: &system,
+        machine: &machine,
+        directory,
+        records_events: plan.record_events,
+        sampler: Default::default(),
+    };
     let environment = LiveEnvironment::new(plan, directory, &testbed, &monitor, &stop, progress)?;
 
     let mut stopped_early = None;
@@ -158,6 +164,7 @@ async fn start_run_and_stop<S: System>(
     let ended = machine.now();
     let timeout_max = if outcome.interrupted { INTERRUPTED_STOP_TIMEOUT } else { Duration::MAX };
     let stopped = system.nodes().end(stop_timeout.unwrap_or(STOP_TIMEOUT).min(timeout_max)).await;
+    testbed.sampler.take();
     let load_began = environment.load_began();
     let measured = environment.save_delays(stopped_early.unwrap_or(shutdown_began));
     outcome.log_verdict = log_watch.and_then(|watch| watch.finish(load_began, shutdown_began));

@@ -62,6 +62,7 @@ mod processes;
 mod procfs;
 pub mod progress;
 pub mod recorder;
+mod resources;
 mod run_files;
 pub mod shell;
 mod stability;

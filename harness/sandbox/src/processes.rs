@@ -1,5 +1,6 @@
 //! The testbed of real processes: a [`System`] on a [`Machine`].
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
@@ -19,6 +20,7 @@ use crate::logs::log_time;
 use crate::machine::Machine;
 use crate::process::restarts::Stage;
 use crate::recorder::{Line, Recorder};
+use crate::resources::Sampler;
 use crate::system::System;
 use crate::testbed::Testbed;
 
@@ -29,6 +31,7 @@ pub(crate) struct ProcessTestbed<'a, S> {
     pub(crate) directory: &'a RunDirectory,
     /// Whether the run stores the disk operations and the log lines of the nodes.
     pub(crate) records_events: bool,
+    pub(crate) sampler: Cell<Option<Sampler>>,
 }
 
 #[async_trait(?Send)]
@@ -74,6 +77,7 @@ impl<S: System> Testbed for ProcessTestbed<'_, S> {
         if self.records_events {
             self.machine.events.record(recorder.start());
         }
+        self.sampler.set(Some(Sampler::start(self.system.nodes().clone(), self.directory, recorder.start())));
         self.system.start_programs(recorder.start());
     }
 

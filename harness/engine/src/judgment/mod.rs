@@ -7,6 +7,7 @@
 //! ```
 
 pub(crate) mod coverage;
+mod degradation;
 pub(crate) mod keys;
 pub(crate) mod models;
 pub(crate) mod notes;
@@ -81,6 +82,7 @@ fn describe(run: &Run<'_>, Findings { verdicts, problems, notes, rules, is_delay
         roles: run.plan.map(NodeRoles::of).unwrap_or_default(),
         phases: executed.phases.clone(),
         faults: executed.faults.clone(),
+        recoveries: Vec::new(),
         steps: run.facts.steps.clone(),
         versions: executed.versions.clone(),
         operations: Vec::new(),
@@ -106,6 +108,7 @@ fn add_statistics(plan: &Plan, run: &Run<'_>, report: &mut RunReport) {
     if run.record.outcome.undone != UnstartedOperations::default() {
         report.operations_prevented = prevented::count_prevented(run);
     }
+    report.recoveries = models::recovery::times(run);
     let has_registers =
         matches!(plan.workload, WorkloadSpec::Register(_)) || plan.workload.data_type() == Some(DataType::Cas);
     if has_registers && plan.runs_workload() && !plan.expect.contains_key(STALENESS) {

@@ -53,6 +53,7 @@ pub(crate) fn explain(run: &Run<'_>, findings: &mut Findings) {
         run.facts.preload.as_ref().and_then(preload_note),
     ];
     findings.notes.extend(notes.into_iter().flatten().filter(|_| run.is_entire));
+    findings.notes.extend(run.is_entire.then(|| super::degradation::notes(run)).into_iter().flatten());
     findings.notes.extend(overload_note(run, findings));
 }
 

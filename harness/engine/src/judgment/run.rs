@@ -91,6 +91,12 @@ impl<'a> Run<'a> {
         self.views.spans.get_or_init(|| spans(self.case))
     }
 
+    /// Returns the time of the first fault, or the end of the warm-up if there was none.
+    pub(crate) fn warmup_end(&self) -> u64 {
+        let planned = || Some(self.case.phases.iter().find(|phase| phase.name == "warmup")?.to);
+        self.facts.recovery.as_ref().and_then(|facts| facts.warmup_end).or_else(planned).unwrap_or(0)
+    }
+
     /// Returns the operations without those of steps, which may be meant to fail.
     pub(crate) fn workload_spans(&self) -> Vec<&Span<'a>> {
         let Some(plan) = self.plan else { return self.spans().iter().collect() };

@@ -143,6 +143,7 @@ impl From<RunReport> for current::RunReport {
             operations_prevented: Default::default(),
             roles: Default::default(),
             steps: Vec::new(),
+            recoveries: Vec::new(),
         }
     }
 }
@@ -186,6 +187,7 @@ impl From<current::RunReport> for RunReport {
             operations_prevented: _,
             roles: _,
             steps: _,
+            recoveries: _,
             rules,
             overloaded: _,
         } = value;

@@ -11,6 +11,7 @@ pub(crate) mod outcome;
 pub mod overload;
 pub(crate) mod problem;
 pub(crate) mod reply_error;
+pub(crate) mod resources;
 pub(crate) mod semantics;
 mod service;
 pub mod sightings;
@@ -47,6 +48,7 @@ pub(crate) use outcome::{
 pub(crate) use overload::{NOTE_PREFIX, Overload};
 pub(crate) use problem::{Problem, ProblemKind};
 pub(crate) use reply_error::{CORRUPT_AT_NODE, NO_RESPONSE, PROGRAM_ENDED, ReplyError};
+pub(crate) use resources::{ResourceSample, UsagePoint, usage};
 pub(crate) use semantics::derive_semantics;
 pub(crate) use semantics::replicas::facts_of;
 pub(crate) use service::{CONFIRMATION, Service};
@@ -116,6 +118,8 @@ pub struct Records {
     pub facts: Option<Facts>,
     /// The history files of the programs of the `command` workload.
     pub(crate) histories: Vec<ProgramHistory>,
+    /// The resource usage of the nodes.
+    pub(crate) resources: Vec<ResourceSample>,
     /// The totals of the nodes' counters before the first delay or incident, if the run had any.
     pub(crate) early_counts: BTreeMap<String, u64>,
     /// Whether the records were loaded from a run. Runs of earlier releases may have none.
@@ -146,6 +150,7 @@ impl Records {
             versions,
             facts,
             histories: ProgramHistory::load_all(directory)?,
+            resources: resources::load_resources(directory)?,
             is_loaded: true,
         })
     }

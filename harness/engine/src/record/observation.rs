@@ -3,7 +3,6 @@
 //! Times are in nanoseconds since the start of the run. A node is written as its number.
 
 use std::collections::BTreeSet;
-use std::io::BufRead;
 
 use hearsay_checkers::gossip;
 use hearsay_checkers::gossip::{Item, Node, Update};
@@ -12,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ReplyError;
 use crate::schedule::checked_nodes;
-use crate::store::{RunDirectory, StoreError, open_lines, unless_missing};
+use crate::store::{RunDirectory, StoreError, load_lines};
 
 /// A node's reply to a poll.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -170,17 +169,5 @@ impl Observation {
 /// # Errors
 /// Returns an error if the file is unreadable or malformed.
 pub fn load_observations(directory: &RunDirectory) -> Result<Vec<Observation>, StoreError> {
-    let path = directory.observations();
-    let unreadable = |source| StoreError::Io { action: "cannot read", path: path.clone(), source };
-    let file = unless_missing(open_lines(&path)).map_err(unreadable)?;
-    let mut lines = file.into_iter().flat_map(BufRead::lines).zip(1_u64..).peekable();
-    let mut observations = Vec::new();
-    while let Some((line, number)) = lines.next() {
-        match serde_json::from_str(&line.map_err(unreadable)?) {
-            Ok(observation) => observations.push(observation),
-            Err(error) if error.is_eof() && lines.peek().is_none() => {}
-            Err(error) => return Err(StoreError::Damaged { path, reason: format!("line {number}: {error}") }),
-        }
-    }
-    Ok(observations)
+    load_lines(&directory.observations())
 }

@@ -7,6 +7,7 @@ pub(crate) mod expectations;
 pub(crate) mod legacy;
 pub mod marks;
 pub(crate) mod operations;
+pub(crate) mod recoveries;
 pub(crate) mod results;
 pub(crate) mod stored;
 pub(crate) mod types;
@@ -23,5 +24,6 @@ pub use crate::legacy::report::{RunReport, operations_by_phase, operations_of_ca
 
 pub(crate) use coverage::{Coverage, Gap, ModelCoverage};
 pub(crate) use operations::count_by_phase;
+pub(crate) use recoveries::{Elapsed, RecoveryTimes};
 pub(crate) use results::StalenessMeasurement;
 pub(crate) use types::{AppliedRule, PreventedOperations, RuleEffect};

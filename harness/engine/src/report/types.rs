@@ -6,7 +6,7 @@ use hearsay_checkers::{Phase, Verdict};
 use hearsay_workloads::Expectation;
 use serde::{Deserialize, Serialize};
 
-use super::{Coverage, PhaseOperations, StalenessMeasurement};
+use super::{Coverage, PhaseOperations, RecoveryTimes, StalenessMeasurement};
 use crate::exit::Outcome;
 use crate::record::{FaultReport, Problem, Simulation, StepReport, UnavailableFaults, VersionSpan};
 use crate::schedule::NodeRoles;
@@ -49,6 +49,9 @@ pub struct RunReport {
     pub phases: Vec<Phase>,
     /// The faults, in plan order.
     pub faults: Vec<FaultReport>,
+    /// The times of the recoveries from the faults.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recoveries: Vec<RecoveryTimes>,
     /// The results of the steps, if the campaign is a scenario.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<StepReport>,

@@ -8,6 +8,7 @@
 //!   faults.jsonl       each fault step, with its evidence
 //!   metrics.jsonl      the nodes' counters, sampled every second
 //!   observations.jsonl the nodes' answers to polls, in the gossip workloads
+//!   resources.jsonl    the resource usage of real nodes
 //!   events.json        the nodes' disk operations and log messages, for `hearsay explore`
 //!   phases.json        phases and fault windows, for the checkers
 //!   final_state.json   the final contents of each node
@@ -22,7 +23,7 @@
 //! store/latest         a link to the newest run
 //! ```
 //!
-//! After a run is checked, the history, the metrics and the observations are compressed with gzip.
+//! After a run is checked, the history, the samples and the observations are compressed with gzip.
 
 mod case;
 mod compression;
@@ -37,6 +38,7 @@ use serde::Serialize;
 pub use case::{Observed, load_case, load_json, needs_recording, recording_of};
 pub use compression::{open_lines, plain_or_compressed};
 pub use jsonl::JsonLines;
+pub(crate) use jsonl::load_lines;
 
 #[allow(deprecated)]
 #[cfg(not(without_legacy))]
@@ -159,6 +161,11 @@ impl RunDirectory {
     pub fn observations(&self) -> PathBuf {
         self.path.join("observations.jsonl")
     }
+    /// Returns the path of the nodes' resource usage, which is compressed like the history.
+    #[doc(hidden)]
+    pub fn resources(&self) -> PathBuf {
+        self.path.join("resources.jsonl")
+    }
     /// Returns the path of the phases and fault windows.
     pub fn phases(&self) -> PathBuf {
         self.path.join("phases.json")
@@ -192,12 +199,13 @@ impl RunDirectory {
         self.path.join("data")
     }
 
-    /// Compresses the history, the counter samples and the observations.
+    /// Compresses the history, the samples and the observations.
     ///
     /// # Errors
     /// Returns an error if a compressed file cannot be written. The original file is then kept.
     pub fn pack(&self) -> Result<(), StoreError> {
-        [self.history(), self.metrics(), self.observations()].iter().try_for_each(|path| compression::compress(path))
+        let files = [self.history(), self.metrics(), self.observations(), self.resources()];
+        files.iter().try_for_each(|path| compression::compress(path))
     }
 
     /// Removes the nodes' data.

@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use super::PageOperation;
 use super::arrows::{Arrow, arrows};
+use super::resources;
 use super::series::{Chart, Samples, Series};
 use super::types::Page;
 use hearsay_engine::exit::Outcome;
@@ -118,6 +119,7 @@ impl<'a> Data<'a> {
             samples: Samples::of(page.samples),
             left_out: all.len() - included.len(),
         };
+        data.samples.charts.extend(resources::charts(page.resources, end));
         data.fill_columns(page.slots, &included.iter().map(|&position| &all[position]).collect::<Vec<_>>());
         data
     }
@@ -126,7 +128,13 @@ impl<'a> Data<'a> {
     pub(super) fn add_curves(&mut self, curves: &[Curve]) {
         let chart = |curve: &Curve| {
             let (times, values) = curve.points.iter().map(|&(time, value)| (time, Some(value))).unzip();
-            Chart { name: curve.name, unit: "", times: Some(times), lines: vec![(String::new(), values)] }
+            Chart {
+                name: curve.name,
+                unit: "",
+                times: Some(times),
+                lines: vec![(String::new(), values)],
+                is_per_node: false,
+            }
         };
         self.samples.charts.splice(..0, curves.iter().map(chart));
         self.end = curves.iter().flat_map(|curve| &curve.points).map(|(time, _)| *time).fold(self.end, u64::max);

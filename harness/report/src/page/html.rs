@@ -343,7 +343,7 @@ fn render_metrics(data: &Data<'_>, faults: &[FaultReport]) -> Markup {
         html! { figure { figcaption { (caption) } div.plot data-plot=(name) role="img" aria-label=(caption) { (PreEscaped(svg)) } } }
     };
     let caption = |chart: &Chart| match chart.lines.len() {
-        1 => [chart.name, chart.unit].join(" "),
+        lines if lines == 1 || chart.is_per_node => [chart.name, chart.unit].join(" "),
         _ => format!(
             "{}: stronger shading means more traffic, up to {} {}",
             chart.name,
@@ -370,7 +370,7 @@ fn render_metrics(data: &Data<'_>, faults: &[FaultReport]) -> Markup {
 /// nanoseconds. In a fault's report, `bit` means that it took effect and `left_out` that it was
 /// skipped.
 fn render_fault_table(page: &Page<'_>, end: u64) -> Markup {
-    let faults = &page.report.faults;
+    let RunReport { faults, recoveries, .. } = page.report;
     let ok = page.operations.iter().filter(|operation| operation.outcome == OperationOutcome::Ok);
     let mut successes: Vec<u64> = ok.filter_map(|operation| operation.ended).collect();
     successes.sort_unstable();
@@ -394,6 +394,7 @@ fn render_fault_table(page: &Page<'_>, end: u64) -> Markup {
                                 th { "" } th { "fault" } th { "nodes" } th.number { "start (s)" } th.number { "end (s)" }
                                 th.number title="Longest interval without a successful operation" { "outage (s)" }
                                 th { "evidence that it took effect" } th { "evidence that it was healed" }
+                                @if !recoveries.is_empty() { th { "recovery after the heal" } }
                             }
                         }
                         tbody {
@@ -407,6 +408,7 @@ fn render_fault_table(page: &Page<'_>, end: u64) -> Markup {
                                     td.number { (format_outage(fault)) }
                                     td { (render_fault_evidence(fault.bit || fault.left_out, &fault.bit_evidence)) }
                                     td { @if fault.from.is_some() { (render_fault_evidence(fault.healed, &fault.heal_evidence)) } }
+                                    @if !recoveries.is_empty() { td { @for times in recoveries.iter().filter(|it| it.fault == fault.id) { (times) } } }
                                 }
                             }
                         }

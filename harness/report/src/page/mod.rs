@@ -21,6 +21,7 @@ mod html;
 mod logs;
 mod plots;
 mod reasons;
+mod resources;
 mod series;
 mod staleness;
 mod steps;

@@ -27,7 +27,7 @@ const HEIGHT: u32 = 110;
 const ROW_HEIGHT: u32 = 12;
 /// The maximum number of points per line and of cells per row. A day of samples would take
 /// megabytes.
-const POINTS_MAX: usize = 400;
+pub(super) const POINTS_MAX: usize = 400;
 const CELLS_MAX: usize = 120;
 /// The number of shades. Adjacent cells of equal shade merge into one rectangle.
 const SHADES: f64 = 8.0;
@@ -41,6 +41,10 @@ const FAIL: RGBColor = RGBColor(0xc2, 0x56, 0x0c);
 const INFO: RGBColor = RGBColor(0x7a, 0x4f, 0xb5);
 const BAND: RGBColor = RGBColor(0xa6, 0x7c, 0x12);
 const ACCENT: RGBColor = RGBColor(0x17, 0x67, 0xb0);
+
+/// The colors of the nodes' lines. Each is used for a solid line, and then for a dashed line.
+const NODE_COLORS: [RGBColor; 4] = [ACCENT, FAIL, INK, INFO];
+pub(super) const LINES_MAX: usize = 2 * NODE_COLORS.len();
 
 const CANNOT_FAIL: &str = "rendering to a String cannot fail";
 
@@ -97,22 +101,23 @@ impl Plots<'_> {
         })
     }
 
-    /// Plots a node metric. A single series is a line. Several series form a heat map with one row
-    /// per link.
+    /// Plots a node metric. A single series is a line, and so is each node. The series of links form a heat map.
     pub(super) fn samples(&self, times: &[u64], chart: &Chart) -> String {
         let high = chart.highest().max(1) as f64;
-        if let [(_, values)] = chart.lines.as_slice() {
+        if chart.lines.len() == 1 || chart.is_per_node {
             // Counts get only integer labels.
             let integer_label = |value: f64| if value.fract() == 0.0 { short(value) } else { String::new() };
+            // The space above the lines holds the legend.
+            let high = if chart.is_per_node { high * 1.25 } else { high };
             return self.plot(HEIGHT, high, &integer_label, &|area| {
-                let peaks: Vec<_> = peaks(times, values, POINTS_MAX).collect();
-                for segment in peaks.split(|(_, value)| value.is_none()) {
-                    let point = |(time, value): &(f64, Option<u64>)| Some((*time, (*value)? as f64));
-                    match segment.iter().filter_map(point).collect::<Vec<Point>>() {
-                        points if points.len() == 1 => {
-                            area.draw_series([Circle::new(points[0], 2, ACCENT.filled())]).expect(CANNOT_FAIL);
-                        }
-                        points => draw_line(area, points, ACCENT.stroke_width(2), false),
+                for (index, (name, values)) in chart.lines.iter().enumerate() {
+                    let color = NODE_COLORS[index % NODE_COLORS.len()];
+                    let is_dashed = index >= NODE_COLORS.len();
+                    draw_values(area, &Vec::from_iter(peaks(times, values, POINTS_MAX)), color, is_dashed);
+                    if chart.is_per_node {
+                        let label = if is_dashed { format!("{name} (dashed)") } else { name.clone() };
+                        let text = Text::new(label, (8 + 90 * index as i32, 0), font().color(&color));
+                        area.draw_series([EmptyElement::at((0.0, high)) + text]).expect(CANNOT_FAIL);
                     }
                 }
             });
@@ -177,6 +182,19 @@ fn draw_line(area: &mut Area<'_, '_>, points: Vec<Point>, style: ShapeStyle, is_
         false => area.draw_series(LineSeries::new(points, style)),
     };
     drawn.expect(CANNOT_FAIL);
+}
+
+/// Draws a line that has a gap for each missing value.
+fn draw_values(area: &mut Area<'_, '_>, values: &[(f64, Option<u64>)], color: RGBColor, is_dashed: bool) {
+    for segment in values.split(|(_, value)| value.is_none()) {
+        let point = |(time, value): &(f64, Option<u64>)| Some((*time, (*value)? as f64));
+        match segment.iter().filter_map(point).collect::<Vec<Point>>() {
+            points if points.len() == 1 => {
+                area.draw_series([Circle::new(points[0], 2, color.filled())]).expect(CANNOT_FAIL);
+            }
+            points => draw_line(area, points, color.stroke_width(2), is_dashed),
+        }
+    }
 }
 
 /// Converts one value per time step to step lines. A missing value starts a new line.

@@ -92,6 +92,9 @@ pub(super) struct Chart {
     pub(super) times: Option<Vec<u64>>,
     /// The name of each series and its value in each sample.
     pub(super) lines: Vec<(String, Vec<Option<u64>>)>,
+    /// Whether several series are drawn as lines, and not as a heat map.
+    #[serde(skip)]
+    pub(super) is_per_node: bool,
 }
 
 impl Chart {
@@ -122,7 +125,7 @@ impl Samples {
             (sender.to_string(), values)
         };
 
-        let chart = |name, unit, lines| Chart { name, unit, times: None, lines };
+        let chart = |name, unit, lines| Chart { name, unit, times: None, lines, is_per_node: false };
         // A single state means that no node diverges.
         let divergent_states =
             |sample: &Sample| sample.states.map(|states| states - 1).filter(|_| sample.differing.is_none());

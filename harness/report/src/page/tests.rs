@@ -42,6 +42,7 @@ fn report() -> RunReport {
         operations_prevented: Default::default(),
         roles: Default::default(),
         steps: Vec::new(),
+        recoveries: Vec::new(),
         coverage: Default::default(),
         verdicts: Vec::new(),
         unavailable: Default::default(),
@@ -85,7 +86,7 @@ fn violated(operations: &[u64]) -> JudgedVerdict {
 }
 
 fn page<'a>(report: &'a RunReport, operations: &'a [PageOperation]) -> Page<'a> {
-    Page { report, operations, slots: Some(10), samples: &[], smaller: None, drawing: None }
+    Page { report, operations, slots: Some(10), samples: &[], resources: &[], smaller: None, drawing: None }
 }
 
 /// Extracts the page's JSON as a browser would, up to the first closing script tag.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hearsay_checkers::Outcome;
 
-use hearsay_engine::internal::RunReport;
+use hearsay_engine::internal::{ResourceSample, RunReport};
 
 /// The content of a page. Only the report is required, because a crashed run may have little else.
 #[derive(Clone, Debug)]
@@ -19,6 +19,8 @@ pub struct Page<'a> {
     pub slots: Option<u64>,
     /// The nodes' metrics, sorted by time.
     pub samples: &'a [Sample],
+    /// The resource usage of the nodes, sorted by time.
+    pub resources: &'a [ResourceSample],
     /// The result of `hearsay shrink`, if it was run.
     pub smaller: Option<SmallerPlan>,
     /// The diagram of the messages around the violation, if there is one.

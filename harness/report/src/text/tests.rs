@@ -79,6 +79,7 @@ fn example() -> RunReport {
         operations_prevented: Default::default(),
         roles: Default::default(),
         steps: Vec::new(),
+        recoveries: Vec::new(),
         coverage: Default::default(),
         verdicts: vec![
             JudgedVerdict {

@@ -16,7 +16,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::load::Load;
 use hearsay_engine::internal::load_observations;
 use hearsay_engine::internal::{Request, RunRecord, judge, shell_word};
-use hearsay_engine::internal::{RunReport, curves};
+use hearsay_engine::internal::{RunReport, curves, load_resources};
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind};
 use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_case, load_json, write_atomically, write_json};
 use hearsay_plan::internal::Plan;
@@ -126,10 +126,18 @@ fn render_stored_run(run: &RunDirectory, report: &RunReport, plan: Option<&Plan>
     let (samples, members) = samples::samples(run, &zones)?;
     let smaller = evidence::smaller_plan(run)?;
     let observations = load_observations(run)?;
+    let resources = load_resources(run)?;
     // Drivers number their processes as they like.
     let slots = plan.filter(|plan| plan.workload.command().is_none()).map(|plan| Load::from_plan(plan).slots());
-    let page =
-        Page { report, operations: &operations, slots, samples: &samples, smaller, drawing: evidence::drawing(run) };
+    let page = Page {
+        report,
+        operations: &operations,
+        slots,
+        samples: &samples,
+        resources: &resources,
+        smaller,
+        drawing: evidence::drawing(run),
+    };
     let curves: Vec<_> =
         members.into_iter().chain(plan.into_iter().flat_map(|plan| curves(plan, &observations))).collect();
     Ok(render_page(&page, &curves, &excerpts(run, report)))
@@ -176,6 +184,7 @@ fn empty_report(name: String, about: String, outcome: Outcome) -> RunReport {
         operations_prevented: Default::default(),
         roles: Default::default(),
         steps: Vec::new(),
+        recoveries: Vec::new(),
         coverage: Default::default(),
         verdicts: Vec::new(),
         unavailable: Default::default(),
@@ -218,8 +227,15 @@ pub fn write_history_page(
     let verdicts = verdicts.iter().map(judged).collect();
     let report = RunReport { replay, verdicts, ..empty_report(file.display().to_string(), about, outcome) };
 
-    let content =
-        Page { report: &report, operations: &operations, slots: None, samples: &[], smaller: None, drawing: None };
+    let content = Page {
+        report: &report,
+        operations: &operations,
+        slots: None,
+        samples: &[],
+        resources: &[],
+        smaller: None,
+        drawing: None,
+    };
     let html = render_page(&content, &[], &[]);
     write_atomically(page, html.as_bytes()).map_err(RunsError::Store)
 }

@@ -194,7 +194,9 @@ impl Nemesis<'_> {
         let (step, text) = match proof {
             Ok(took) => {
                 report.healed = true;
-                ("proven", format!("recovered {:.1} s later", took.as_secs_f64()))
+                // The probes of a subject do not show that it has recovered.
+                let state = if self.plan.abilities().reports_status { "recovered" } else { "the nodes answered" };
+                ("proven", format!("{state} {:.1} s later", took.as_secs_f64()))
             }
             Err(missing) => ("not-proven", format!("recovery not verified {missing}; {LIMIT_HELP}")),
         };

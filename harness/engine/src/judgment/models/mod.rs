@@ -4,7 +4,7 @@
 pub(crate) mod assertions;
 pub(crate) mod forbidden_logs;
 mod history;
-mod limits;
+pub(crate) mod limits;
 pub(crate) mod polls;
 pub(crate) mod preload;
 pub(crate) mod programs;

@@ -101,7 +101,7 @@ fn violation_before(run: &Run<'_>, verdict: &Verdict, end: u64) -> Option<Verdic
 
     let earlier = match run.written_history().filter(|_| properties(&verdict.checker).checks_values) {
         Some(history) => written_violation_before(run, &verdict.checker, history.start?.saturating_add(end)),
-        None if verdict.checker == LIMITS => early_excess(run, verdict),
+        None if verdict.checker == LIMITS => early_excess(run, verdict, end),
         None => check_again(run, record_before(run, end), &verdict.checker, run.options(&verdict.checker)),
     }?;
     let sentence = format!("This occurred before {}, so no data that Hearsay lost can explain it.", seconds(end));

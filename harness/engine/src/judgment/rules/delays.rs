@@ -55,7 +55,7 @@ pub(super) fn undelayed_violation(run: &Run<'_>, failure: Failure, verdict: &Ver
         Failure::Lease if has_holds(plan) => {
             check_again(run, record_without(run, end, &expired_holds(run, plan))?, model, run.options(model))
         }
-        Failure::Count if model == LIMITS => early_excess(run, verdict),
+        Failure::Count if model == LIMITS => early_excess(run, verdict, end),
         _ => None,
     }?;
     Some(remaining.because(Judgement::Violated, "The machine delayed the run, but those delays cannot explain this."))

@@ -4,13 +4,15 @@ use std::borrow::Cow;
 
 use hearsay_checkers::internal::Needs;
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, OpIndex, Operation, Outcome, Verdict};
+use hearsay_plan::internal::Measure;
 use hearsay_support::internal::SortedSet;
 use hearsay_workloads::Expectation;
 
 use super::Rule;
+use crate::judgment::models::limits::{Measurement, measurements};
 use crate::judgment::models::{check_all, properties};
 use crate::judgment::{Findings, Run};
-use crate::record::{Facts, RunRecord};
+use crate::record::{Facts, REACTION_MAX, RunRecord, TIMER_MIN};
 use crate::schedule::final_reads::PHASE;
 
 /// Returns the record that the run would have left if it had crashed at `end`.
@@ -51,10 +53,17 @@ pub(super) fn record_without(run: &Run<'_>, end: u64, omitted: &SortedSet<OpInde
     Some(record)
 }
 
-/// Returns the verdict on the limits if a counter had exceeded its maximum before the first delay or incident.
-pub(super) fn early_excess(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
-    let counts = &run.records.early_counts;
-    run.plan?.limits.iter().any(|(name, (_, max))| counts.get(name) > Some(max)).then(|| verdict.clone())
+/// Returns the verdict on the limits if a counter had exceeded its maximum before the first delay or incident, or if a
+/// measure did before `end` and by more than the delays explain.
+pub(super) fn early_excess(run: &Run<'_>, verdict: &Verdict, end: u64) -> Option<Verdict> {
+    let is_exceeded = |name: &String, max: u64| {
+        let Some(measure) = Measure::named(name) else { return run.records.early_counts.get(name) > Some(&max) };
+        measurements(run, measure).into_iter().any(|Measurement { level, .. }| {
+            let lost = run.records.delays.lost(level.time.start.saturating_sub(REACTION_MAX)..level.time.end);
+            level.value > max && level.time.end <= end && lost < TIMER_MIN
+        })
+    };
+    run.plan?.limits.iter().any(|(name, (_, max))| is_exceeded(name, *max)).then(|| verdict.clone())
 }
 
 /// Returns the violation of a model in another record of the run, if it stands under the rules about single models.

@@ -62,9 +62,11 @@ pub const CAMPAIGN_KEYS: &[KeySpec] = &[
         "The expected verdict of each model, such as `{convergence: holds}`. With Hearsay's own node, it is required \
          for the `broadcast` and `options` workloads. For its key-value workloads, `all-guarantees` expects every \
          guaranteed model, including those that do not run by default."),
-    key!("limits", Shape::Dictionary("counter", &Shape::Range(&Shape::Integer(0, u64::MAX))), unset "no limits",
-        "Bounds on the counters in `metrics.jsonl`, summed over all nodes. A single number is a maximum. Not \
-         available for a subject."),
+    key!("limits", Shape::Dictionary("name", &Shape::Either(&[Shape::Range(&Shape::Integer(0, u64::MAX)), QUANTITY])),
+        unset "no limits",
+        "The maximums of [recovery times, latency and resources](recovery.md#limits), such as `{memory: 200MiB}`. With \
+         Hearsay's own node, also bounds on the counters in `metrics.jsonl`, summed over all nodes. A single number is a \
+         maximum."),
     key!("forbidden_logs", Shape::List(&Shape::Scalar), unset "the subject's patterns",
         "Regular expressions that no line of a node's output may match, in addition to those of the subject. The \
          checker `forbidden-logs` reports such lines. Not available with `--sim`."),
@@ -93,6 +95,7 @@ pub(super) const PRELOAD_KEYS: &[KeySpec] = &[
         "The number of requests in flight while the keys are written and checked."),
 ];
 
+const QUANTITY: Shape = Shape::Text("quantity with a unit");
 const ZONE: Shape = Shape::Text("zone");
 const LATENCY: Shape = Shape::Duration(0, crate::zones::LATENCY_MAX_MS);
 

@@ -26,6 +26,7 @@ mod zones;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use crate::measures::Measure;
 use crate::script::{Step, Task};
 use hearsay_core::internal::ClusterConfig;
 use hearsay_workloads::internal::RECOVERY;
@@ -431,21 +432,24 @@ fn check_operation_count(workload: &WorkloadSpec, rate: Place, phases: &Phases, 
 }
 
 fn read_limits(node: &Node, is_subject: bool, reader: &mut Reader) -> Option<BTreeMap<String, (u64, u64)>> {
-    if is_subject {
-        reader.note(
-            Mistake::new(node.place, "`limits` cannot be checked, because the nodes of a subject report no counters")
-                .help("remove `limits`"),
-        );
-    }
     let mut limits = BTreeMap::new();
-    for (counter, value) in
-        reader.map(node, "limits", "a map from counters to maximums or ranges, such as {hints_dropped: 0}")?
-    {
-        let limit = match value.value {
-            Value::List(_) => reader.range(value, &counter.name, 0..=u64::MAX),
-            _ => reader.number(value, &counter.name, 0..=u64::MAX).map(|max| (0, max)),
+    for (key, value) in reader.map(node, "limits", "a map such as {memory: 200MiB} or {hints_dropped: 0}")? {
+        let limit = match (Measure::named(&key.name), &value.value) {
+            (Some(measure), _) => measure.read(value, reader).map(|max| (0, max)),
+            _ if is_subject => {
+                let measures = Vec::from_iter(Measure::all().map(Measure::key));
+                let message = format!("cannot limit `{}`, because the nodes of a subject report no counters", key.name);
+                reader.note_nearest(
+                    Mistake::new(key.place, message).allowed(measures.join(", ")),
+                    &key.name,
+                    &measures,
+                );
+                None
+            }
+            (None, Value::List(_)) => reader.range(value, &key.name, 0..=u64::MAX),
+            (None, _) => reader.number(value, &key.name, 0..=u64::MAX).map(|max| (0, max)),
         };
-        limits.extend(limit.map(|limit| (counter.name.clone(), limit)));
+        limits.extend(limit.map(|limit| (key.name.clone(), limit)));
     }
     Some(limits)
 }

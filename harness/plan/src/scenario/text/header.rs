@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::{FlowMap, NotExpressible, SUBJECT_FILE, flow, list, serialized, string};
 use crate::campaign::{default_cluster, is_setting, keys_of_workload};
 use crate::internal::Plan;
+use crate::measures::Measure;
 use crate::script::{COMMAND_PREFIX, STEPS, verbs};
 use crate::subject::{self, Direction, Subject, standard_workloads};
 use crate::targets::count;
@@ -21,6 +22,14 @@ const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
 const SETTINGS_OF_STEPS: [&str; 4] = ["isolation", "lease", "max_staleness", "max_stale_reads"];
 /// From this size on, the default failure detector depends on the campaign.
 const SWIM_NODES_MIN: usize = 20;
+
+fn limits(plan: &Plan) -> String {
+    let bounds = |(name, (min, max)): (&String, &(u64, u64))| match Measure::named(name) {
+        Some(measure) => format!("{name}: {}", measure.write(*max)),
+        None => format!("{}: [{min}, {max}]", string(name)),
+    };
+    format!("{{{}}}", Vec::from_iter(plan.limits.iter().map(bounds)).join(", "))
+}
 
 /// Returns the sections that precede the steps, and the subject's file if the scenario needs one.
 pub(super) fn write(plan: &Plan, about: &str) -> Result<(String, Option<String>), NotExpressible> {
@@ -37,7 +46,7 @@ pub(super) fn write(plan: &Plan, about: &str) -> Result<(String, Option<String>)
 
     let deadline_ms = Some(plan.phases.converge_within_ms).filter(|ms| *ms != CONVERGE_WITHIN_DEFAULT_MS);
     sections.add_some("phases", deadline_ms.map(|ms| format!("{{converge_within: {}}}", show_ms(ms))));
-    sections.add_some("limits", (!plan.limits.is_empty()).then(|| flow(&serialized(&plan.limits))));
+    sections.add_some("limits", (!plan.limits.is_empty()).then(|| limits(plan)));
     for (key, patterns) in
         [("forbidden_logs", &plan.log_patterns.forbidden), ("allowed_logs", &plan.log_patterns.allowed)]
     {

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
+use hearsay_engine::internal::{Elapsed, RunReport};
 use hearsay_engine::report::JudgedVerdict;
 use hearsay_workloads::Expectation;
 use serde::{Deserialize, Serialize};
@@ -62,6 +62,12 @@ pub struct Configuration {
     /// The stale reads in all runs, if the workload has registers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     staleness: Option<StaleReads>,
+    /// The longest time from a heal until the clients were served.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    time_to_service: Option<Elapsed>,
+    /// The longest time from a heal until the views or the replicas agreed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    time_to_agreement: Option<Elapsed>,
 }
 
 /// The value of one axis.
@@ -154,6 +160,8 @@ impl Configuration {
             models: BTreeMap::new(),
             operations: Operations::default(),
             staleness: None,
+            time_to_service: None,
+            time_to_agreement: None,
         }
     }
 
@@ -167,6 +175,10 @@ impl Configuration {
         if let Some(counts) = StaleReads::counts_of(report) {
             self.staleness.get_or_insert_default().add(&counts);
         }
+        for times in &report.recoveries {
+            self.time_to_service = self.time_to_service.max(times.service);
+            self.time_to_agreement = self.time_to_agreement.max(times.agreement());
+        }
         let replay = format!("{} --seed {}", self.command, report.seed);
         for judged in &report.verdicts {
             self.models.entry(judged.verdict.checker.clone()).or_default().add(Cell::of(judged, report, &replay));
@@ -178,6 +190,8 @@ impl Configuration {
         self.runs += other.runs;
         self.overloaded += other.overloaded;
         self.operations.add(&other.operations);
+        self.time_to_service = self.time_to_service.max(other.time_to_service);
+        self.time_to_agreement = self.time_to_agreement.max(other.time_to_agreement);
         if let Some(other) = &other.staleness {
             self.staleness.get_or_insert_default().add(&other.counts);
         }

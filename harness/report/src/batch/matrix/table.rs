@@ -16,11 +16,13 @@ const COLUMN_GAP: usize = 2;
 /// The heading of a column of figures, and the function that formats its entries.
 type Figure = (&'static str, fn(&Configuration) -> Option<String>);
 
-const OPERATION_FIGURES: [Figure; 4] = [
+const OPERATION_FIGURES: [Figure; 6] = [
     ("availability", |row| row.operations.availability.map(percentage)),
     ("in-faults", |row| row.operations.availability_in_faults.map(percentage)),
     ("p50", |row| row.operations.p50_ms.map(milliseconds)),
     ("p99", |row| row.operations.p99_ms.map(milliseconds)),
+    ("to-service", |row| row.time_to_service.map(|time| time.to_string())),
+    ("to-agreement", |row| row.time_to_agreement.map(|time| time.to_string())),
 ];
 const STALENESS_FIGURES: [Figure; 2] = [
     ("stale", |row| Some(row.staleness.as_ref()?.share_text())),
@@ -194,6 +196,14 @@ fn legend(all: &[Configuration]) -> Vec<String> {
         (
             all.iter().any(|row| row.operations.availability_in_faults.is_some()),
             "in-faults: the availability of the operations that were due while a fault was active.",
+        ),
+        (
+            all.iter().any(|row| row.time_to_service.is_some()),
+            "to-service: the longest time from a heal until the clients were served.",
+        ),
+        (
+            all.iter().any(|row| row.time_to_agreement.is_some()),
+            "to-agreement: the longest time from a heal until the views or the replicas agreed.",
         ),
         (reads().next().is_some(), stale.as_str()),
         (reads().any(|reads| reads.unclassified > 0), "?: the share omits reads that could not be classified."),

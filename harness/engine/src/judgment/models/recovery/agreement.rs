@@ -1,12 +1,15 @@
-//! Replays the polls, and finds the first difference between the nodes that outlasted the limit.
+//! Replays the polls, to see how long the differences between the nodes lasted.
 
-use hearsay_checkers::gossip::{Differences, State};
+use hearsay_checkers::gossip::{Differences, State, Update};
+use hearsay_support::internal::SortedSet;
 
-use super::{Damage, Examination};
+use super::{Calm, Damage, Examination};
 use crate::record::Observation;
+use crate::report::Elapsed;
 use crate::schedule::polls::setup;
 use crate::schedule::{Topic, checks_agreement};
 
+/// Returns the first difference that outlasted the limit.
 pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a>> {
     let Examination { run, plan, limit, .. } = *examination;
     let long = Vec::from_iter(examination.calms.iter().filter(|calm| calm.time.end - calm.time.start > limit));
@@ -43,4 +46,43 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
         }
     }
     None
+}
+
+/// Returns for each calm period the time until the polls showed an agreement, unless they showed nothing.
+pub(super) fn times(examination: &Examination<'_, '_>) -> Vec<Option<Elapsed>> {
+    let Examination { run, plan, ref calms, .. } = *examination;
+    let topic = Topic::from_plan(plan);
+    if matches!(topic, None | Some(Topic::Deliveries)) {
+        return vec![None; calms.len()];
+    }
+    let has_views = topic == Some(Topic::Views);
+    let mut state = State::new(setup(plan));
+    let mut differences = Differences::new(has_views);
+    let mut observations = run.records.observations.iter().peekable();
+
+    let time_of = |calm: &Calm<'_>| {
+        let mut answered = SortedSet::new();
+        // The time at which every node had answered. Replicas that differ only later have received new writes.
+        let mut surveyed = None;
+        let mut elapsed = None;
+        while let Some(observation) = observations.next_if(|it| it.time() < calm.time.end) {
+            let update = observation.for_checkers();
+            state.apply(&update);
+            differences.follow(&state, &update);
+
+            let Update::Answer { time, node, .. } = update else { continue };
+            if time < calm.time.start || elapsed.is_some_and(|it: Elapsed| it.reached) {
+                continue;
+            }
+            answered.insert(node);
+            if surveyed.is_none() && state.all_members(|member| answered.contains(&member)) {
+                surveyed = Some(time);
+            }
+            let agree =
+                surveyed.is_some_and(|old| differences.ages(&state).all(|(_, since)| !has_views && since > old));
+            elapsed = Some(Elapsed::new(time - calm.time.start, agree));
+        }
+        elapsed
+    };
+    calms.iter().map(time_of).collect()
 }

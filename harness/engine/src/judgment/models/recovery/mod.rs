@@ -26,7 +26,8 @@ use hearsay_workloads::internal::RECOVERY;
 
 use crate::judgment::Run;
 use crate::record::{final_reads_from, load_end, seconds};
-use crate::schedule::recovery_limit;
+use crate::report::RecoveryTimes;
+use crate::schedule::{Topic, recovery_limit};
 
 /// The evidence with the time at which a violation was complete.
 const OVERDUE_AT: &str = "overdue_at_ms";
@@ -168,9 +169,10 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
         if final_reads_from(run.case).is_none() {
             return Some(verdict.unknown(Reason::NotObserved, "The run ended before its recovery was complete."));
         }
-        let longest = service.longest.map(|(fault, time)| {
-            verdict.count("outage_max_ms", time / NS_PER_MS);
-            format!(" The longest outage after a heal lasted {}, after {}.", seconds(time), fault.id)
+        let times = examination.calms.iter().zip(service.times).filter_map(|(calm, time)| Some((calm.fault, time?)));
+        let longest = times.max_by_key(|(_, time)| *time).map(|(fault, time)| {
+            verdict.count("outage_max_ms", time.ms);
+            format!(" The longest outage after a heal lasted {time}, after {}.", fault.id)
         });
         let faults = counted(run.case.faults.len() as u64, "fault");
         let sentence = format!("The cluster recovered from {faults}.{}", longest.unwrap_or_default());
@@ -200,6 +202,20 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
             seconds(examination.limit)
         ),
     ))
+}
+
+/// Returns the times of the recovery from each fault that left no other fault active.
+pub(crate) fn times(run: &Run<'_>) -> Vec<RecoveryTimes> {
+    let Some(examination) = Examination::of(run).filter(|it| !it.calms.is_empty()) else { return Vec::new() };
+    let has_views = Topic::from_plan(examination.plan) == Some(Topic::Views);
+    let times = outages::examine(&examination).times.into_iter().zip(agreement::times(&examination));
+    let observed = examination.calms.iter().zip(times).filter(|(_, times)| *times != (None, None));
+    Vec::from_iter(observed.map(|(calm, (service, agreement))| RecoveryTimes {
+        fault: calm.fault.id.clone(),
+        service,
+        views: agreement.filter(|_| has_views),
+        convergence: agreement.filter(|_| !has_views),
+    }))
 }
 
 /// Returns the time at which a violation of this model was complete.

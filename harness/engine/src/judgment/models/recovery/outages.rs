@@ -2,13 +2,13 @@
 
 use std::ops::Range;
 
-use hearsay_checkers::FaultWindow;
 use hearsay_core::NodeId;
 use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::shortfall::{Proof, Shortfall};
 use super::{Calm, Damage, Examination};
 use crate::record::{Attempt, Baseline, CONFIRMATION, SECOND, Service, Span};
+use crate::report::Elapsed;
 
 /// An outage at the end of a run that is shorter than this says nothing about the recovery.
 const LAST_OUTAGE_MIN: u64 = 2 * SECOND;
@@ -17,8 +17,8 @@ const LAST_OUTAGE_MIN: u64 = 2 * SECOND;
 #[derive(Default)]
 pub(super) struct Outages<'a> {
     pub(super) damages: Vec<Damage<'a>>,
-    /// The longest time from a heal to the last failure of the outages that followed it at once.
-    pub(super) longest: Option<(&'a FaultWindow, u64)>,
+    /// For each calm period, the time until the clients were served, unless no operation ended in it.
+    pub(super) times: Vec<Option<Elapsed>>,
 }
 
 fn attempt_of<'a>(span: &Span<'a>) -> Attempt<'a> {
@@ -39,8 +39,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Outages<'a> {
     let Examination { run, plan, .. } = *examination;
     let mut spans = run.workload_spans();
     spans.order_by_key(|span| span.time.end);
-    let planned_end = run.case.phases.iter().find(|phase| phase.name == "warmup").map(|phase| phase.to);
-    let warmup_end = run.facts.recovery.as_ref().and_then(|facts| facts.warmup_end).or(planned_end).unwrap_or(0);
+    let warmup_end = run.warmup_end();
 
     let mut service = Service::new(plan);
     let ending_in = |time: Range<u64>| {
@@ -65,6 +64,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Outages<'a> {
         let mut outages = Vec::from_iter(spans.iter().filter_map(ended));
         outages.extend(service.outages().map(|(kind, since)| (kind.to_owned(), since..calm.time.end)));
 
+        let mut elapsed = first_service(calm, spans);
         for (kind, time) in outages {
             let Some(baseline) = service.baseline(&kind) else { continue };
             let first = spans.partition_point(|span| span.time.end < time.start);
@@ -73,11 +73,21 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Outages<'a> {
                 Vec::from_iter(during.filter(|span| span.kind() == kind && span.time.start >= time.start).copied());
             let outage = Outage { examination, calm, baseline, time, spans };
             found.damages.extend(outage.damage());
-            found.longest =
-                [found.longest, outage.length().map(|it| (calm.fault, it))].into_iter().flatten().max_by_key(|it| it.1);
+            elapsed = elapsed.max(outage.length());
         }
+        found.times.push(elapsed);
     }
     found
+}
+
+/// Returns the time until an operation had succeeded, and so had the operations that were waiting at that moment.
+fn first_service(calm: &Calm<'_>, spans: &[&Span<'_>]) -> Option<Elapsed> {
+    let successes = || spans.iter().filter(|span| span.is_ok());
+    let Some(first) = successes().next() else {
+        return Some(Elapsed::new(spans.last()?.time.end - calm.time.start, false));
+    };
+    let waiting = successes().filter(|span| span.time.start <= first.time.end);
+    Some(Elapsed::new(waiting.map(|span| span.time.end).max()? - calm.time.start, true))
 }
 
 /// A period in which one kind of operation was suspected to fail.
@@ -90,12 +100,12 @@ struct Outage<'e, 'r, 'a> {
 }
 
 impl<'a> Outage<'_, '_, 'a> {
-    /// Returns the time from the heal to the last failure, if the outage followed the heal and has ended.
-    fn length(&self) -> Option<u64> {
+    /// Returns the time from the heal to the last failure, if the outage followed the heal.
+    fn length(&self) -> Option<Elapsed> {
+        let Range { start: healed, end } = self.calm.time;
         let last = self.spans.iter().rfind(|span| !self.baseline.is_served(&attempt_of(span)))?;
-        let follows_heal =
-            self.time.start < self.calm.time.start + LAST_OUTAGE_MIN && self.time.end < self.calm.time.end;
-        follows_heal.then(|| last.time.start - self.calm.time.start)
+        let has_ended = self.time.end < end || last.time.end + SECOND < end;
+        (self.time.start < healed + LAST_OUTAGE_MIN).then(|| Elapsed::new(last.time.start - healed, has_ended))
     }
 
     fn damage(&self) -> Option<Damage<'a>> {

@@ -1,0 +1,110 @@
+//! Samples the resource usage of the nodes' processes, and writes it to `resources.jsonl`.
+
+use std::os::unix::fs::MetadataExt;
+use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use ::procfs::process::{Process, all_processes};
+use hearsay_core::NodeId;
+use hearsay_engine::internal::ResourceSample;
+use hearsay_engine::store::{JsonLines, RunDirectory};
+use hearsay_support::internal::SortedMap;
+
+use crate::node_disk::contents;
+use crate::overload::nanoseconds;
+use crate::process::Nodes;
+
+const INTERVAL_MIN: Duration = Duration::from_millis(500);
+/// A pause is this many times as long as the round before it, so that a large cluster costs little CPU time.
+const PAUSE_PER_ROUND: u32 = 50;
+/// A pause is at least this fraction of the run so far, so that a long run has a small file.
+const PAUSES_PER_RUN: u32 = 1_000;
+
+/// A thread that samples until this value is dropped.
+pub(crate) struct Sampler {
+    /// Dropping the sender stops the thread.
+    thread: Option<(Sender<()>, JoinHandle<()>)>,
+}
+
+impl Sampler {
+    /// Starts to sample. If the file cannot be written, the run only lacks its samples.
+    pub(crate) fn start(nodes: Nodes, directory: &RunDirectory, load_began: Instant) -> Sampler {
+        let Ok(mut file) = JsonLines::create(&directory.resources()) else { return Sampler { thread: None } };
+        let (running, stop) = mpsc::channel();
+        let work = move || {
+            let mut pause = Duration::ZERO;
+            let mut cost = Duration::ZERO;
+            while stop.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
+                let time = load_began.elapsed();
+                if sample_all(&nodes, nanoseconds(time)).iter().any(|sample| file.append(sample).is_err()) {
+                    return;
+                }
+                // A single slow round has usually waited for a lock or for the CPU.
+                let previous_cost = std::mem::replace(&mut cost, load_began.elapsed() - time);
+                pause = INTERVAL_MIN.max(cost.min(previous_cost) * PAUSE_PER_ROUND).max(time / PAUSES_PER_RUN);
+            }
+        };
+        let thread = thread::Builder::new().name("resources".to_owned()).spawn(work);
+        Sampler { thread: thread.ok().map(|thread| (running, thread)) }
+    }
+}
+
+impl Drop for Sampler {
+    fn drop(&mut self) {
+        if let Some((running, thread)) = self.thread.take() {
+            drop(running);
+            _ = thread.join();
+        }
+    }
+}
+
+fn network_of(pid: u32) -> Option<u64> {
+    Some(std::fs::metadata(format!("/proc/{pid}/ns/net")).ok()?.ino())
+}
+
+/// Samples the running nodes. Every process in the network namespace of a node belongs to it.
+fn sample_all(nodes: &Nodes, time: u64) -> Vec<ResourceSample> {
+    let mut networks: SortedMap<u64, Vec<u32>> = SortedMap::new();
+    for pid in all_processes().into_iter().flatten().flatten().map(|process| process.pid.cast_unsigned()) {
+        network_of(pid).into_iter().for_each(|network| networks.entry(network).or_default().push(pid));
+    }
+    network_of(std::process::id()).inspect(|own| _ = networks.remove(own));
+
+    let sample = |node| {
+        let pid = nodes.pid(node)?;
+        let pids = networks.get(&network_of(pid)?);
+        let mut sample = sample_node(nodes, node, pids.map_or(&[pid], Vec::as_slice));
+        sample.sent_bytes = pids.and_then(|_| sent_bytes(pid));
+        // The other values of a process that has exited meanwhile are incomplete.
+        (nodes.pid(node) == Some(pid)).then_some(ResourceSample { time, pid, ..sample })
+    };
+    nodes.all().into_iter().filter_map(sample).collect()
+}
+
+fn sample_node(nodes: &Nodes, node: NodeId, pids: &[u32]) -> ResourceSample {
+    let sum = |read: fn(&Process) -> Option<u64>| {
+        pids.iter().filter_map(|pid| read(&Process::new(pid.cast_signed()).ok()?)).reduce(u64::saturating_add)
+    };
+    ResourceSample {
+        node: node.to_string(),
+        cpu_ms: sum(|process| {
+            // The time of a child that has exited is added to that of its parent.
+            let stat = process.stat().ok()?;
+            let ticks = stat.utime + stat.stime + (stat.cutime + stat.cstime).cast_unsigned();
+            Some(ticks * 1_000 / ::procfs::ticks_per_second())
+        }),
+        memory_bytes: sum(|process| {
+            let status = process.status().ok()?;
+            Some((status.rssanon.or(status.vmrss)? + status.vmswap.unwrap_or(0)) * 1_024)
+        }),
+        disk_bytes: nodes.places(node).and_then(|places| Some(contents(&places.disk).ok()?.bytes)),
+        open_files: sum(|process| Some(process.fd_count().ok()? as u64)),
+        ..ResourceSample::default()
+    }
+}
+
+fn sent_bytes(pid: u32) -> Option<u64> {
+    let devices = Process::new(pid.cast_signed()).ok()?.dev_status().ok()?;
+    Some(devices.values().filter(|device| device.name != "lo").map(|device| device.sent_bytes).sum())
+}
