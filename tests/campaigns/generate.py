@@ -489,12 +489,34 @@ def wait_campaign(seed: int, nodes_max: int) -> Section:
     }
 
 
+def lasting_campaign(seed: int, nodes_max: int) -> Section:
+    """Returns a campaign of another profile whose last fault is never healed, with levels that survive it."""
+    rng = random.Random(f"lasting {seed}")
+    result = rng.choice([campaign, promise_campaign, promise_campaign, restore_campaign])(seed, min(nodes_max, 12))
+    settings, schedule, ((name, load),) = result["cluster"], result["faults"], result["workload"].items()
+    if name in ("broadcast", "options"):
+        result["workload"], result["expect"] = {"membership": workload(rng, "membership")}, {"membership": "holds"}
+    settings["replication"] = max(settings["replication"], 3)
+    settings["nodes"] = max(settings["nodes"], settings["replication"] + any("retire" in kind for kind in schedule["kinds"]))
+    for key in ["read_level", "write_level", "read_primaries", "write_primaries"]:
+        if load.get(key) == "all" or (isinstance(load.get(key), int) and load[key] >= settings["replication"]):
+            load[key] = "quorum"
+
+    lasting: list[Section] = [{"crash": {"nodes": "one"}}, {"partition": {"shapes": "isolate-one"}}]
+    if not any(name in CHURN for kind in schedule["kinds"] for name in kind):
+        lasting += [{"partition": {"target": "n2", "shapes": "one-way"}}, {"partition": {"target": "n1", "from": "n3"}}]
+        lasting += [{"partition": {"target": "n2", "shapes": "clients"}}]
+    schedule["lasting"] = [rng.choice(lasting)]
+    return result | {"campaign": f"lasting-{seed}"}
+
+
 PROFILES: dict[str, Callable[[int, int], Section]] = {
     "wide": campaign,
     "promises": promise_campaign,
     "restores": restore_campaign,
     "zones": zone_campaign,
     "waits": wait_campaign,
+    "lasting": lasting_campaign,
     "timings": timings.campaign,
     "anomalies": anomaly_campaign,
 }

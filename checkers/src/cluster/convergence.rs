@@ -282,10 +282,15 @@ fn check_agreement(
 fn replicas_agree(key: &FinalKey<'_>, state: &FinalState, options: &CheckOptions, facts: &Facts<'_>) -> bool {
     let Some(first) = key.entries.first() else { return true };
     let same = key.entries.iter().all(|entry| entry.value == first.value && siblings(entry) == siblings(first));
-    let enough = key.entries.len() as u64 == state.replication && misplaced(key, facts).is_empty();
+    let enough = key.entries.len() as u64 == expected_copies(key, state, facts) && misplaced(key, facts).is_empty();
     let collected =
         options.tombstones_collected && first.value.is_none() && key.entries.len() as u64 <= state.replication;
     same && (enough || collected)
+}
+
+fn expected_copies(key: &FinalKey<'_>, state: &FinalState, facts: &Facts<'_>) -> u64 {
+    let lost = facts.owners.get(key.key).map_or(0, |owners| owners.intersection(&facts.lost).count());
+    state.replication.saturating_sub(lost as u64)
 }
 
 /// Returns the nodes that store a key without owning it.
@@ -301,10 +306,11 @@ fn describe_replicas(key: &FinalKey<'_>, state: &FinalState, facts: &Facts<'_>) 
     if !misplaced.is_empty() {
         holders += &format!("; the key does not belong on {}", listed(&misplaced));
     }
-    if key.entries.len() as u64 == state.replication {
+    let expected = expected_copies(key, state, facts);
+    if key.entries.len() as u64 == expected {
         return holders;
     }
-    format!("{holders}; the key has {} instead of {}", counted(key.entries.len() as u64, "replica"), state.replication)
+    format!("{holders}; the key has {} instead of {expected}", counted(key.entries.len() as u64, "replica"))
 }
 
 /// Finds a stored value that no successful write can explain. Returns the kind of violation and its

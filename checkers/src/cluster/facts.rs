@@ -27,6 +27,9 @@ pub struct Facts<'a> {
     /// Whether the faults were random, so that a pass needs evidence that they made a repair necessary.
     #[doc(hidden)]
     pub requires_repair: bool,
+    /// The nodes that a fault has made unusable until the end. Their replicas are not compared.
+    #[doc(hidden)]
+    pub lost: BTreeSet<u16>,
 }
 
 impl<'a> Facts<'a> {
@@ -41,6 +44,7 @@ impl<'a> Facts<'a> {
             owners: BTreeMap::new(),
             deletes_reveal_conflicts: false,
             requires_repair: true,
+            lost: BTreeSet::new(),
         }
     }
 

@@ -1,5 +1,9 @@
 //! Extracts from a history the operations that may have changed the nodes' state.
 
+use std::ops::Range;
+
+use super::state::State;
+use super::update::Item;
 use crate::checker::case::Case;
 use crate::cluster::final_state::final_reads_start;
 use crate::history::event::{Function, History, OpIndex, Operation, Outcome};
@@ -65,7 +69,25 @@ fn operations(case: &Case) -> Vec<Operation> {
 impl Changes {
     /// Collects the changes of a case.
     pub fn of(case: &Case) -> Changes {
-        let history = History { operations: operations(case), ..History::default() };
+        Changes::from_history(case, History { operations: operations(case), ..History::default() })
+    }
+
+    /// Works like [`Changes::of`]. A value of a period may have been lost with its only replica, even if a client has
+    /// read it, unless the polls have seen it on a member.
+    #[doc(hidden)]
+    pub fn with_losses(case: &Case, period: Range<u64>, state: &State) -> Changes {
+        let mut history = History { operations: operations(case), ..History::default() };
+        let overlaps = |it: &&mut Operation| it.invoked < period.end && it.acknowledged() >= Some(period.start);
+        for operation in history.operations.iter_mut().filter(overlaps) {
+            let item = operation.value.map(|value| Item::Value(operation.key.clone(), value));
+            if item.is_none_or(|item| state.members().all(|(_, known)| !known.first_seen.contains_key(&item))) {
+                (operation.outcome, operation.completed) = (Outcome::Info, None);
+            }
+        }
+        Changes::from_history(case, history)
+    }
+
+    fn from_history(case: &Case, history: History) -> Changes {
         let changes = history.operations.iter().filter(|operation| !operation.f.is_read()).map(|operation| Change {
             index: operation.index,
             value: operation.value,

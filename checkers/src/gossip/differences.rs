@@ -51,6 +51,9 @@ impl Difference {
                 let copies = counted(replicas(state.members(), key).len() as u64, "replica");
                 format!("{key} had only {copies}, and every key had more in the warm-up")
             }
+            Difference::View(node, peer) if state.faults.lost.contains(peer) => {
+                format!("the view of {node} still contained the failed node {peer}")
+            }
             Difference::View(node, peer) if state.faults.outside.contains(peer) => {
                 format!("the view of {node} still contained the former member {peer}")
             }
@@ -104,7 +107,8 @@ impl Differences {
     pub fn follow(&mut self, state: &State, update: &Update) {
         match update {
             Update::Faults { time, faults } => {
-                self.members.extend(state.members().map(|(node, _)| node));
+                self.members
+                    .extend(state.members().map(|(node, _)| node).chain(&state.setup.polled - &state.setup.outside));
                 // Any fault with a known effect ends the warm-up, and so does a change of the members.
                 let has_moved = faults.outside != state.setup.outside;
                 if !self.is_warmed_up && (!faults.is_calm() || has_moved) {
@@ -112,7 +116,10 @@ impl Differences {
                 }
                 if has_moved {
                     self.open.retain(|difference, _| !matches!(difference, Difference::View(node, _) if faults.outside.contains(node)));
-                    known_keys(state).into_iter().for_each(|key| self.compare(state, key, *time));
+                    // Only a former member may know the key of an open difference.
+                    let open = Vec::from_iter(self.open.keys().filter_map(|it| it.key().map(str::to_owned)));
+                    let keys = known_keys(state).into_iter().chain(open.iter().map(String::as_str));
+                    keys.for_each(|key| self.compare(state, key, *time));
                 }
             }
             Update::Answer { time, node, .. } if self.has_views => {

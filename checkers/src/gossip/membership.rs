@@ -47,7 +47,7 @@ fn lists(view: &NodeState, peer: Node) -> bool {
 /// Returns the nodes about which a view is wrong in a cluster without faults.
 pub(super) fn misjudged(state: &State, node: Node, view: &NodeState) -> impl Iterator<Item = Node> {
     let is_wrong = move |peer: &Node| *peer != node && lists(view, *peer) == state.faults.outside.contains(peer);
-    state.setup.all.iter().copied().filter(is_wrong)
+    state.setup.all.difference(&state.faults.half_connected).copied().filter(is_wrong)
 }
 
 /// Returns the differences between the latest views and the members.
@@ -56,6 +56,9 @@ fn wrong_views(state: &State) -> Findings {
     for (node, view) in state.members() {
         for peer in misjudged(state, node, view) {
             match lists(view, peer) {
+                true if state.faults.lost.contains(&peer) => findings.add("former-member", None, || {
+                    format!("The view of {node} still contains {peer}, which has failed for good.")
+                }),
                 true => findings.add("former-member", None, || {
                     format!("The view of {node} still contains {peer}, which is not a member of the cluster.")
                 }),
@@ -78,7 +81,7 @@ pub fn has_converged(state: &State) -> bool {
 pub fn view_errors(state: &State, failed: &BTreeSet<Pair>) -> [usize; 2] {
     let (mut stale, mut missing) = (0, 0);
     for (node, view) in state.running() {
-        for &peer in state.setup.all.iter().filter(|peer| **peer != node) {
+        for &peer in state.setup.all.difference(&state.faults.half_connected).filter(|peer| **peer != node) {
             let has_failed = failed.contains(&(node, peer)) || state.faults.outside.contains(&peer);
             stale += usize::from(has_failed && lists(view, peer));
             missing += usize::from(!has_failed && !lists(view, peer));
@@ -322,7 +325,12 @@ pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
     let mut conclusion =
         Conclusion { definite: overdue, pending: wrong_views(&state), untested, ..Conclusion::default() };
     let members = state.setup.all.len() - state.faults.outside.len();
-    conclusion.summary = format!("After all faults were healed, every view contained all {members} members.");
+    conclusion.summary = match state.faults.lost.len() + state.faults.half_connected.len() {
+        0 => format!("After all faults were healed, every view contained all {members} members."),
+        _ => format!(
+            "The views of the {members} remaining nodes contained each other, and no node that they cannot hear."
+        ),
+    };
     if !failures.is_empty() && failures.values().all(|failure| failure.took.is_none()) {
         conclusion.summary.push_str(" No node ever noticed a failure; set `detect_within` to require that.");
     }

@@ -25,7 +25,7 @@ pub struct Setup {
     pub polled: BTreeSet<Node>,
     /// The nodes that are not members at the start.
     pub outside: BTreeSet<Node>,
-    /// The nodes that are killed in order to be replaced. Their failures never end.
+    /// The nodes that are killed in order to be replaced, or are lost. Their failures never end.
     pub replaced: BTreeSet<Node>,
     /// The time that the nodes have to agree.
     pub converge_within: u64,
@@ -205,6 +205,7 @@ impl State {
                         .entry(node)
                         .and_modify(|state| (state.restarted, state.serving_since) = (Some(*time), None));
                 }
+                self.setup.replaced.extend(&faults.lost);
                 (self.faults, self.healed) = (faults.clone(), *time);
             }
             Update::Answer { time, asked, node, added, removed } => {

@@ -50,6 +50,12 @@ pub struct Faults {
     pub paused: BTreeSet<Node>,
     /// The nodes that have not joined the cluster yet, or have left it permanently.
     pub outside: BTreeSet<Node>,
+    /// The nodes in `outside` that have failed for good, and that no member can hear.
+    #[doc(hidden)]
+    pub lost: BTreeSet<Node>,
+    /// The nodes in `outside` that some members still hear. A view may list them or not.
+    #[doc(hidden)]
+    pub half_connected: BTreeSet<Node>,
     /// The directed pairs of nodes whose packets are dropped.
     pub blocked: BTreeSet<(Node, Node)>,
     /// Whether a fault with other effects is active, such as a subject's own command.

@@ -99,6 +99,26 @@ impl Injector {
         healed.map(|()| evidence)
     }
 
+    /// Stops tracking a crash or a partition, and leaves it in effect. No other fault may follow. Returns the evidence
+    /// that a partition would have at its heal.
+    ///
+    /// # Errors
+    /// Returns an error if the harness fails.
+    #[doc(hidden)]
+    pub async fn abandon(&self, primitives: &dyn Primitives, id: &str) -> HarnessResult<Option<Evidence>> {
+        // A heal keeps the pairs of the other faults blocked, and this context counts the fault among them.
+        let context = self.context(primitives);
+        let state =
+            self.in_force.borrow_mut().get_mut(id).and_then(|(fault, state)| Some((fault.clone(), state.take()?)));
+        let mut evidence = None;
+        if let Some((fault @ Fault::Partition { .. }, state)) = state {
+            let evidence = evidence.insert(Evidence::new(id, Step::Heal));
+            fault.heal(state, &context, evidence).await.map_err(|error| with_fault_id(id, &error))?;
+        }
+        self.forget(id);
+        Ok(evidence)
+    }
+
     /// Removes a fault that had no effect, without healing it.
     pub fn forget(&self, id: &str) {
         self.in_force.borrow_mut().remove(id);

@@ -22,6 +22,7 @@ mod diagnostic;
 pub mod disk;
 mod file;
 mod inputs;
+mod lasting;
 #[cfg(not(without_legacy))]
 mod legacy;
 mod loaded_targets;
@@ -78,6 +79,7 @@ pub mod internal {
     pub use crate::calibration::{Calibration, Speed};
     pub use crate::continuation::Continuation;
     pub use crate::criteria::{Abilities, PassCriteria};
+    pub use crate::lasting::{LastingError, lost_nodes};
     pub use crate::make::{add_standard_preload, make_plan};
     pub use crate::manual_fault::ManualFault;
     pub use crate::measures::Measure;

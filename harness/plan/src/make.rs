@@ -60,6 +60,8 @@ pub(crate) fn unchecked_plan(campaign: &Campaign, seed: u64) -> Plan {
         at_leader,
         leader_faults: if at_leader { Vec::new() } else { leader_faults },
         faults,
+        lasting_fault: None,
+        lost_nodes: Vec::new(),
         triggers,
         waits: Vec::new(),
         record_events: false,
@@ -75,6 +77,7 @@ pub(crate) fn unchecked_plan(campaign: &Campaign, seed: u64) -> Plan {
     }
     add_preload(&mut plan, campaign);
     if plan.is_scenario() {
+        plan.lasting_fault = campaign.script.as_ref().and_then(|script| script.lasting_fault.clone());
         set_large_cluster_defaults(&mut plan);
         plan.fit_to_steps();
         return plan;
@@ -89,6 +92,7 @@ pub(crate) fn unchecked_plan(campaign: &Campaign, seed: u64) -> Plan {
     route_operations(&mut plan);
 
     isolate_restored_nodes(&mut plan, campaign);
+    plan.add_lasting_fault(campaign);
     plan
 }
 

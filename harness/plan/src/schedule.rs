@@ -14,7 +14,7 @@
 //! - No partition lies entirely inside a fault that stops all of its senders.
 //! - Background faults run concurrently with all others ([`background`]), unless they have a quiet
 //!   time. They then overlap no other fault.
-//! - If a subject must converge, a partition follows its last restart where possible ([`repairs`]).
+//! - If the replicas must converge, a partition follows its last restart where possible ([`repairs`]).
 //!
 //! The length, gap, targets and order of a fault come from random streams that are keyed by its
 //! variant and occurrence number. Removing a kind from the campaign therefore leaves the other
@@ -31,6 +31,7 @@ use hearsay_core::NodeId;
 use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::{ActiveFaults, Endpoint, Target, Trigger};
 use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_workloads::internal::Setting;
 use hearsay_workloads::stream;
 use rand::{Rng, RngExt};
 
@@ -73,11 +74,16 @@ pub(super) fn generate_faults(schedule: &FaultSchedule, campaign: &Campaign, see
     let mut sampler = FaultSampler { cluster: campaign.targets(), seed, occurrences: SortedMap::new() };
     let mut all = background::place_background(schedule, phases, &mut sampler);
     let schedule = &schedule.only(false);
-    let required = sample_required(schedule, &mut sampler);
+    let mut required = sample_required(schedule, &mut sampler);
+    if campaign.subject.is_some() && expects_convergence(&campaign.expect) {
+        repairs::restart_some_nodes_last(&mut required, campaign.nodes());
+    }
     let mut timeline = place_required(schedule, phases, &required);
     fill(schedule, &mut sampler, &mut timeline, (FAULTS_MAX - all.len()) / schedule.faults_per_entry());
-    if campaign.subject.is_some() && expects_convergence(&campaign.expect) {
-        repairs::end_with_partition(&mut timeline, schedule, phases, required.len());
+    // With `cold_keys: 0`, a seed of Hearsay's node keeps the plan of earlier releases.
+    let has_cold_keys = campaign.workload.load().settings.get(Setting::ColdKeys) > Some(0);
+    if expects_convergence(&campaign.expect) && (campaign.subject.is_some() || has_cold_keys) {
+        repairs::end_with_partition(&mut timeline, schedule, campaign, required.len());
     }
     background::move_out_of_outages(&mut all, &timeline);
     all.append(&mut timeline.placed);

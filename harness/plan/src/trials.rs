@@ -168,6 +168,15 @@ fn text(scenario: &Scenario, (workload, keys): (&str, &str), clocks_off: bool) -
         kind("clock: {nodes: one, offset: [-2s, 2s], for: [1s, 2s], at_least: 2}".to_owned());
     }
 
+    // The loss of a node is the loss of its disk. Every level must be met without it.
+    let levels = [*read, *write].into_iter().chain(configuration.read_primaries).chain(configuration.write_primaries);
+    let outlives_node =
+        levels.map(|level| level.replicas(*replication)).all(|it| it.is_some_and(|it| it < *replication));
+    let lasting = match configuration.lost_disks && outlives_node && *nodes > 2 {
+        true => "lasting: [crash: {nodes: one}, partition: {shapes: isolate-one}]",
+        false => "",
+    };
+
     format!(
         "campaign: promises
 about: checks the guarantees of {replication} replicas with reads at {read} and writes at {write}
@@ -192,6 +201,7 @@ faults:
   between: [200ms, 600ms]
   max_concurrent: 2
   spares: {spares}
+  {lasting}
   kinds:
 {kinds}"
     )

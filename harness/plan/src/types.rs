@@ -3,7 +3,8 @@
 //! A *subject* is a third-party system under test. A *planted* bug is one that is enabled on
 //! purpose, to test that the checkers find it.
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -84,6 +85,12 @@ pub struct Plan {
     pub leader_faults: Vec<String>,
     /// The faults, sorted by start time.
     pub faults: Vec<PlannedFault>,
+    /// The ID of the last fault, if it is never healed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lasting_fault: Option<String>,
+    /// The nodes that this fault has made unusable. Only a run knows them.
+    #[serde(skip)]
+    pub lost_nodes: Vec<NodeId>,
     /// The triggers of the faults that wait for an event, by the fault's ID.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub triggers: BTreeMap<String, Trigger>,
@@ -217,6 +224,14 @@ impl Plan {
         let mut plan = self.clone();
         change(&mut plan);
         plan
+    }
+
+    /// Returns the plan of a run that has lost these nodes.
+    pub fn without_nodes<'a>(plan: Cow<'a, Plan>, lost: &BTreeSet<NodeId>) -> Cow<'a, Plan> {
+        if lost.is_empty() {
+            return plan;
+        }
+        Cow::Owned(Plan { lost_nodes: lost.iter().copied().collect(), ..plan.into_owned() })
     }
 
     /// Returns the ring on which exactly these nodes are members.

@@ -216,14 +216,17 @@ impl Plan {
                 pair[1].id, pair[0].id
             ));
         }
-        for problem in super::ring::problems(self).into_iter().chain(self.trigger_problems()) {
+        for problem in
+            super::ring::problems(self).into_iter().chain(self.trigger_problems()).chain(self.lasting_problem())
+        {
             problems.add(problem);
         }
 
         // The faults are sorted by start time, so it suffices to compare each fault with the faults
-        // that are active when it starts. Steps have their own rules.
+        // that are active when it starts. Steps have their own rules, and a fault that is never healed ends all others.
         let mut active: Vec<&PlannedFault> = Vec::new();
-        for fault in self.faults.iter().filter(|_| !self.is_scenario()) {
+        for fault in self.faults.iter().filter(|it| !self.is_scenario() && self.lasting_fault.as_ref() != Some(&it.id))
+        {
             active.retain(|other| other.until_ms() > fault.at_ms);
             for other in &active {
                 if let Some(problem) = describe_conflict(other, fault) {

@@ -185,7 +185,7 @@ fn the_plans_of_one_seed_are_pinned() {
         let plan = make_plan(&parse("pinned.yaml", campaign).expect("the campaign is valid"), 42);
         blake3::hash(plan.to_yaml().as_bytes()).to_hex().as_str()[..16].to_owned()
     };
-    assert_eq!(hash(PINNED), "688aaa612b5a6cc5");
+    assert_eq!(hash(PINNED), "fbede9c5cd6e472a");
 }
 
 const PINNED: &str = "

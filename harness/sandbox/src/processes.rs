@@ -105,8 +105,8 @@ impl<S: System> Testbed for ProcessTestbed<'_, S> {
         self.machine.events.latest_line(node, pattern)
     }
 
-    async fn settle(&self) {
-        self.system.settle().await;
+    async fn settle(&self, lost: &[NodeId]) {
+        self.system.settle_without(lost).await;
     }
 
     async fn finish_programs(&self, load_began: Instant) -> anyhow::Result<()> {

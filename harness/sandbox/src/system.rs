@@ -80,6 +80,12 @@ pub trait System {
         std::future::ready(())
     }
 
+    /// Works like [`System::settle`], and need not wait for the `lost` nodes.
+    #[doc(hidden)]
+    fn settle_without(&self, _lost: &[NodeId]) -> impl Future<Output = ()> {
+        self.settle()
+    }
+
     /// Asks a node of a third-party system for its local state. `keys` are the registers to read,
     /// and `timeout` applies to each request.
     fn inspect(&self, _node: NodeId, _topic: Topic, _keys: &[&str], _timeout: Duration) -> impl Future<Output = Reply> {

@@ -73,8 +73,8 @@ pub trait Testbed {
     /// Returns the latest line of a node's log that matches the pattern of a step.
     fn latest_log_line(&self, node: NodeId, pattern: &str) -> Option<(Instant, String)>;
 
-    /// Waits before the final reads until no writes are still propagating.
-    async fn settle(&self);
+    /// Waits before the final reads until no writes are still propagating, except to the `lost` nodes.
+    async fn settle(&self, lost: &[NodeId]);
 
     /// Stops the drivers of the `command` workload, and runs its checks.
     async fn finish_programs(&self, load_began: Instant) -> anyhow::Result<()>;

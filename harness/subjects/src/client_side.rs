@@ -132,10 +132,11 @@ impl ClientSide {
     }
 
     /// Waits before the final reads until no writes are still propagating.
-    pub async fn settle(&self) {
+    pub async fn settle(&self, lost: &[NodeId]) {
         let Some((keys, within)) = &self.convergence else { return };
         let keys = self.fitted_keys.get().unwrap_or(keys);
-        let read_all_replicas = || join_all(self.prober.places.servers().map(|node| self.prober.held(node, keys)));
+        let servers = || self.prober.places.servers().filter(|node| !lost.contains(node));
+        let read_all_replicas = || join_all(servers().map(|node| self.prober.held(node, keys)));
         settle::until_equal(*within, SETTLED_FOR, read_all_replicas).await;
     }
 

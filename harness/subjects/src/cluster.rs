@@ -369,7 +369,11 @@ impl System for Cluster {
     }
 
     async fn settle(&self) {
-        self.clients.settle().await;
+        self.clients.settle(&[]).await;
+    }
+
+    async fn settle_without(&self, lost: &[NodeId]) {
+        self.clients.settle(lost).await;
     }
 
     async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {

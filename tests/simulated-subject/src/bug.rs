@@ -53,6 +53,8 @@ pub enum Bug {
     LeavesRing,
     /// After a restart, n2 catches up once and then takes no data from its peers.
     StopsFollowing,
+    /// No other node takes over from a leader that is down or cut off.
+    NeverFailsOver,
 }
 
 impl Bug {
@@ -72,6 +74,7 @@ impl Bug {
             Bug::ReadsWithoutLeader | Bug::AcknowledgesWithoutMajority => has_registers && has_leader,
             Bug::HangsAtRestart | Bug::StaysReadOnly | Bug::ShardStaysUnreadable | Bug::ShedsWrites => true,
             Bug::IgnoresRestarted | Bug::StopsFollowing => design.has_local_reads && design.write_copies == 1,
+            Bug::NeverFailsOver => has_leader && design.outlives_node,
             Bug::LeavesRing => design.has_local_reads,
             Bug::DropsOldUpdates => has_registers,
         }

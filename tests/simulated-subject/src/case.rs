@@ -105,7 +105,12 @@ impl Case {
     pub fn generate(seed: u64, choice: BugChoice) -> Case {
         let bug = choice.bug_of(seed);
         let mut random = stream(seed, "store-design", 0);
-        let mut designs = (0..DESIGNS_MAX).map(|_| Design::generate(&mut random));
+        let mut losses = stream(seed, "store-loss", 0);
+        let mut designs = (0..DESIGNS_MAX).map(|_| Design::generate(&mut random)).map(|design| {
+            // With five nodes, a lasting partition can take two of a key's three replicas.
+            let can_outlive = design.write_copies > 1 && design.nodes == design.replicas;
+            Design { outlives_node: losses.random_ratio(1, 2) && can_outlive, ..design }
+        });
         let design = designs.find(|design| bug.is_none_or(|bug| bug.applies_to(design)));
 
         let random = &mut stream(seed, "store-timing", 0);

@@ -62,6 +62,8 @@ pub struct Design {
     pub has_local_reads: bool,
     /// The fault that the subject file lists under `survives`.
     pub survives: Option<DataLoss>,
+    /// Whether that list also has the faults that are never healed.
+    pub outlives_node: bool,
     /// Whether the subject file declares `deletes`. Otherwise Hearsay probes for them.
     pub declares_deletes: bool,
 }
@@ -88,6 +90,7 @@ impl Default for Design {
             data_type: DataType::Register,
             has_local_reads: true,
             survives: None,
+            outlives_node: false,
             declares_deletes: true,
         }
     }
@@ -136,6 +139,7 @@ impl Design {
             data_type,
             has_local_reads: data_type == DataType::Register && random.random_ratio(3, 4),
             survives,
+            outlives_node: false,
             declares_deletes: random.random(),
         }
     }
@@ -167,9 +171,14 @@ impl Design {
             (self.coordination == Coordination::Leader, "leader: client"),
             (self.storage == Storage::Memory, "storage: memory"),
             (self.declares_deletes && self.data_type == DataType::Register, "deletes: permanent"),
-            (self.survives == Some(DataLoss::Wipe), "survives: [wipe]"),
-            (self.survives == Some(DataLoss::Restore), "survives: [restore]"),
         ];
+        let survived = [
+            (self.survives == Some(DataLoss::Wipe), "wipe"),
+            (self.survives == Some(DataLoss::Restore), "restore"),
+            (self.outlives_node, "lasting-crash, lasting-partition"),
+        ];
+        let survived = survived.into_iter().filter(|(applies, _)| *applies).map(|(_, faults)| faults);
+        lines.push(format!("survives: [{}]", Vec::from_iter(survived).join(", ")));
         lines.extend(optional.into_iter().filter(|(applies, _)| *applies).map(|(_, line)| line.to_owned()));
         lines.join("\n") + "\n"
     }
@@ -199,9 +208,10 @@ impl fmt::Display for Design {
         };
         let coordination = if self.coordination == Coordination::Leader { "with a leader" } else { "leaderless" };
         let storage = if self.storage == Storage::Disk { "on disk" } else { "in memory" };
+        let loss = if self.outlives_node { ", outlives a node" } else { "" };
         write!(
             f,
-            "{data}, {coordination}, {storage}, each key on {} of {} nodes, acknowledged by {}",
+            "{data}, {coordination}, {storage}, each key on {} of {} nodes, acknowledged by {}{loss}",
             self.replicas, self.nodes, self.write_copies
         )
     }

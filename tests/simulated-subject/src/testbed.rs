@@ -91,8 +91,8 @@ impl Testbed for Machine {
         None
     }
 
-    async fn settle(&self) {
-        self.clients.settle().await;
+    async fn settle(&self, lost: &[NodeId]) {
+        self.clients.settle(lost).await;
     }
 
     async fn finish_programs(&self, _load_began: Instant) -> anyhow::Result<()> {

@@ -3,6 +3,7 @@
 mod calibration;
 mod cases;
 mod final_reads;
+mod lasting;
 mod nemesis;
 mod recovery;
 mod repairs;

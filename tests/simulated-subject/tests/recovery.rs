@@ -50,7 +50,7 @@ fn a_slow_recovery_holds_only_within_its_limit() {
     let slow = with_timing(Timing { read_only: seconds(40), ..Timing::default() });
     let phases = |limit| format!("phases: {{warmup: 45s, faults: 3s, healed: 1s, converge_within: {limit}}}");
     let faults = "faults: {between: 500ms, kinds: [crash: {nodes: one, for: 2s}]}\nexpect: {recovery: holds}";
-    run(&slow, &format!("{LOAD}\n{}\n{faults}", phases("41s"))).expect(AsExpected).expect_text("a heal lasted 39.");
+    run(&slow, &format!("{LOAD}\n{}\n{faults}", phases("41s"))).expect(AsExpected).expect_text("outage lasted 40.");
     expect_violation(&run(&slow, &format!("{LOAD}\n{}\n{faults}", phases("33s"))), "unavailable-node");
 }
 
@@ -74,13 +74,14 @@ fn a_restart_of_all_nodes_hides_no_divergence() {
     let campaign = "workload: {register: {keys: 9, clients: 3, rate: 60, key_life: 1s}}\n\
         phases: {warmup: 2s, faults: 9s, healed: 2s}\n\
         faults: {between: 2s, kinds: [crash: {nodes: one, for: 1s}, crash: {nodes: all, for: 1s}]}";
-    // The seed must put the restart of all nodes last.
-    let mut cases = (1..50).map(|seed| Case { seed, ..broken(Bug::IgnoresRestarted) });
-    let restarted =
-        |case: &Case| Vec::from_iter(case.plan(campaign).unwrap().faults.iter().map(|it| it.fault.processes().len()));
-    let case = cases.find(|case| restarted(case).ends_with(&[1, 3])).unwrap();
-    expect_violation(&run(&case, campaign), "replicas-differ");
-    run(&Case { bug: None, ..case }, campaign).expect(AsExpected);
+    let mut plan = Case::default().plan(campaign).unwrap();
+    plan.faults.truncate(2);
+    let [first, last] = &mut plan.faults[..] else { panic!("the plan has too few faults") };
+    assert_eq!([&first.fault, &last.fault].map(|fault| fault.processes().len()), [3, 1], "the planned order");
+
+    std::mem::swap(&mut first.fault, &mut last.fault);
+    expect_violation(&broken(Bug::IgnoresRestarted).run(&plan).unwrap(), "replicas-differ");
+    Case::default().run(&plan).unwrap().expect(AsExpected);
 }
 
 #[test]

@@ -299,6 +299,10 @@ impl Search {
             notes.push(format!("The search does not use these faults of the campaign: {}.", unused.join(", ")));
         }
 
+        if self.campaign.faults.as_ref().is_some_and(|schedule| !schedule.lasting.is_empty()) {
+            notes.push("The search heals every fault, so it does not use `faults.lasting`.".to_owned());
+        }
+
         let expected = self.campaign.expect.iter().filter(|(_, expectation)| **expectation != Expectation::Any);
         let dropped = expected.filter(|(model, it)| !keeps_expectation(model, **it)).map(|(model, _)| model.as_str());
         let dropped: Vec<&str> = dropped.chain((!self.campaign.limits.is_empty()).then_some("limits")).collect();

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::{FinalEntry, FinalNode, FinalState};
-use hearsay_core::{ClientRequest, Conflict};
+use hearsay_core::{ClientRequest, Conflict, Key};
 use hearsay_faults::HarnessResult;
 use hearsay_plan::internal::topology_at_end;
 use hearsay_workloads::{DataKind, Expectation};
 
-use super::probe::convergence::{Scans, add_siblings, differing, final_entries, undelivered_hints, watch_time};
+use super::probe::convergence::{Scans, add_siblings, differing_from, final_entries, undelivered_hints, watch_time};
 use super::probe::end_state;
 use super::probe::end_state::Pruning;
 use super::probe::pending::{LastPoll, pending};
@@ -36,10 +36,15 @@ impl Execution<'_> {
 
         // After a ring change, the right number of copies may still include a former owner. With zones,
         // the copies may be in the wrong zones.
+        let lost = self.probe.non_members.borrow().lost().clone();
         let changes_ring = self.plan.faults.iter().any(|planned| planned.fault.changes_ring());
-        let checks_owners = !kind.is_fully_replicated() && (changes_ring || !self.plan.zones.is_empty());
+        let checks_owners =
+            !kind.is_fully_replicated() && (changes_ring || !self.plan.zones.is_empty() || !lost.is_empty());
         let topology = checks_owners.then(|| topology_at_end(self.plan));
-        let ring = topology.as_ref().map(|it| it.natural()).filter(|ring| ring.members().eq(members.iter().copied()));
+        let ring = topology.as_ref().map(|it| it.natural()).filter(|ring| self.probe.has_members_of(ring));
+        let expected_copies = |key: &Key| {
+            copies - ring.map_or(0, |ring| ring.replicas(key).iter().filter(|node| lost.contains(node)).count())
+        };
         let is_placed = |scans: &Scans, collected: bool| {
             let mut copies = scans.iter().flat_map(|(node, scan)| scan.iter().flatten().map(|entry| (*node, entry)));
             ring.is_none_or(|ring| {
@@ -54,10 +59,13 @@ impl Execution<'_> {
             let waited = deadline.elapsed();
             let is_late = deadline.has_passed();
             let collected = tombstones_collected(self.plan, now);
-            let equal = differing(&scans, copies, collected).is_empty() && is_placed(&scans, collected);
-            // Data that nodes store for other nodes, such as hints, must also have been delivered.
-            let has_converged =
-                equal && (!self.plan.cluster.stores_hints() || undelivered_hints(&statuses().await).is_empty());
+            let equal = differing_from(&scans, expected_copies, collected).is_empty() && is_placed(&scans, collected);
+            // Data that nodes store for other nodes, such as hints, must also have been delivered, unless
+            // those nodes are lost.
+            let has_converged = equal
+                && (!self.plan.cluster.stores_hints()
+                    || !lost.is_empty()
+                    || undelivered_hints(&statuses().await).is_empty());
             if !has_converged && !is_late && before.is_none() && waited >= deadline.limit / 2 {
                 before = Some((statuses().await, now));
             }

@@ -18,7 +18,7 @@ use hearsay_core::metadata::MemberState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::{Endpoint, HarnessResult, Primitives};
 use hearsay_plan::internal::Plan;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_support::internal::{NS_PER_MS, SortedMap};
 use hearsay_workloads::internal::WorkloadSpec;
 
 use super::probe::convergence::watch_time;
@@ -55,6 +55,8 @@ pub(crate) struct Observer<'a> {
     differences: RefCell<Differences>,
     /// The keys that every poll includes, because the run waits for their replicas to agree.
     preferred: RefCell<Keys>,
+    /// The start of the latest poll that each node has answered during the workload.
+    answered: RefCell<SortedMap<Node, u64>>,
 }
 
 type Keys = Vec<Rc<str>>;
@@ -92,6 +94,7 @@ impl<'a> Observer<'a> {
             state,
             differences,
             preferred: RefCell::default(),
+            answered: RefCell::default(),
         })
     }
 
@@ -119,6 +122,11 @@ impl<'a> Observer<'a> {
         let selected = Vec::from_iter(ages.take(PREFERRED_MAX));
         self.preferred.replace(selected.iter().filter_map(|(difference, _)| difference.key()).map(Rc::from).collect());
         selected.into_iter().map(|(difference, since)| since..difference.confirmed_until(&state)).collect()
+    }
+
+    /// Returns whether every member has answered a poll that began at or after `time`.
+    pub(crate) fn has_polled_since(&self, time: u64) -> bool {
+        self.state.borrow().all_members(|node| self.answered.borrow().get(&node) >= Some(&time))
     }
 
     /// Returns whether a node has noticed the failure of a peer, or `None` if no peer has failed.
@@ -152,9 +160,12 @@ impl<'a> Observer<'a> {
             (Endpoint::Node(from), Endpoint::Node(to)) => Some((from, to)),
             _ => None,
         };
+        let non_members = self.probe.non_members.borrow();
         let faults = Faults {
+            lost: non_members.lost() - non_members.audible(),
+            half_connected: non_members.audible().clone(),
             down: self.probe.members().into_iter().filter(|node| !self.environment.runs(*node)).collect(),
-            outside: self.probe.non_members.borrow().nodes().clone(),
+            outside: non_members.nodes().clone(),
             blocked: active.blocked.iter().filter_map(between_nodes).collect(),
             restarting: active.down,
             paused: active.paused,
@@ -196,6 +207,7 @@ impl<'a> Observer<'a> {
             let has_answered = is_up && self.poll(node, timeout, began, scope).await?;
             if has_answered {
                 previous = began;
+                self.answered.borrow_mut().insert(Node(node.0), began);
                 let time = self.environment.now().saturating_sub(began).checked_div(count);
                 if let Some(time) = time.filter(|_| self.topic == Topic::Replicas) {
                     let [_, older, newer] = latest_times.map(|known| if known == 0 { time } else { known });
@@ -253,7 +265,7 @@ impl<'a> Observer<'a> {
         };
         let records = Records { versions, ..Records::default() };
         let semantics = derive_semantics(self.plan, &case, &records);
-        let changes = Changes::of(&case);
+        let changes = Changes::with_losses(&case, self.environment.facts().unreplicated(), &self.state.borrow());
         let facts = facts_of(self.plan, &case, &records, &semantics);
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms()) + FINAL_TIMEOUT_MARGIN;
         let mut nodes = polled_nodes(self.plan);

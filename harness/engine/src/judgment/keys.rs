@@ -69,7 +69,8 @@ fn check_each_key(plan: &Plan, run: &Run<'_>, model: &str, options: &CheckOption
     let parts = split(run.case);
     let facts = facts_of(plan, run.case, run.records, run.semantics());
     let mut found = if is_polled {
-        replicas::violations_by_key(&polled_state(plan, run.records), &Changes::of(run.case), &facts)
+        let state = polled_state(plan, run.records);
+        replicas::violations_by_key(&state, &Changes::with_losses(run.case, run.facts.unreplicated(), &state), &facts)
     } else {
         let check = |part: &Case| check_history(plan, part, model, options, run.semantics(), Some(&facts));
         parts.iter().filter_map(|(key, part)| Some((key.clone(), check(part)?))).collect()

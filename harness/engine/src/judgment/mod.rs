@@ -17,6 +17,8 @@ pub(crate) mod rules;
 pub(crate) mod run;
 mod written_history;
 
+use std::borrow::Cow;
+
 use hearsay_checkers::{STALENESS, measure_staleness};
 use hearsay_plan::internal::Plan;
 use hearsay_workloads::DataType;
@@ -24,8 +26,9 @@ use hearsay_workloads::internal::WorkloadSpec;
 
 use crate::record::{RunRecord, UnstartedOperations};
 use crate::report::about::about;
+use crate::report::expectations::outcome_of;
 use crate::report::types::RunReport;
-use crate::report::{Coverage, StalenessMeasurement, count_by_phase, outcome_of};
+use crate::report::{Coverage, StalenessMeasurement, count_by_phase};
 use crate::schedule::NodeRoles;
 use notes::{add_note, has_fallen_back, name_serving_nodes};
 use prevented::prevented_operations;
@@ -44,6 +47,9 @@ pub struct Request<'a> {
 
 /// Judges a run. Only a stored run can lack its plan.
 pub fn judge(plan: Option<&Plan>, mut record: RunRecord<'_>, request: Request<'_>) -> RunReport {
+    let lost = record.records.facts.as_ref().and_then(|facts| Some(facts.recovery.as_ref()?.lost.clone()));
+    let plan = plan.map(|plan| Plan::without_nodes(Cow::Borrowed(plan), &lost.unwrap_or_default()));
+    let plan = plan.as_deref();
     plan.inspect(|plan| phases::divide_scenario(plan, &mut record));
     let mut expect = request.models.cloned().or_else(|| Some(models::expected(plan?, &record))).unwrap_or_default();
     if record.outcome.unless_failed(models::validate(&expect)).is_none() {

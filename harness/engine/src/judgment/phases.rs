@@ -7,8 +7,7 @@ use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::{Step, Task};
 use hearsay_support::internal::SortedSet;
 
-use super::rules::unexercised::is_write;
-use crate::record::{RunRecord, Span, StepReport, load_end, phases_until, spans};
+use crate::record::{RunRecord, Span, StepReport, is_write, load_end, phases_until, spans};
 use crate::schedule::final_reads::PHASE;
 use crate::schedule::recovery_limit;
 

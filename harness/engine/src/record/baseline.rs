@@ -173,6 +173,11 @@ impl Baseline {
         self.is_reliable() && (self.has_equal_nodes() || servers <= self.servers)
     }
 
+    /// Returns whether each node must serve each key. A few failures may come from nodes that do not own their key.
+    pub(crate) fn expects_every_key_everywhere(&self) -> bool {
+        self.is_reliable() && self.has_equal_nodes() && self.total.failures == 0 && self.nature == Nature::Plain
+    }
+
     fn has_equal_nodes(&self) -> bool {
         self.servers > 1 && self.servers == self.nodes.len()
     }

@@ -52,7 +52,7 @@ pub(crate) use resources::{ResourceSample, UsagePoint, usage};
 pub(crate) use semantics::derive_semantics;
 pub(crate) use semantics::replicas::facts_of;
 pub(crate) use service::{CONFIRMATION, Service};
-pub(crate) use spans::{Span, final_reads_from, load_end, spans};
+pub(crate) use spans::{Span, final_reads_from, is_write, load_end, spans};
 
 /// The record of a complete or partial run.
 #[derive(Debug, Default)]

@@ -42,6 +42,14 @@ pub struct Faults {
     /// The nodes that have not joined the cluster yet, or have left it permanently.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub outside: BTreeSet<NodeId>,
+    /// The nodes in `outside` that have failed for good, and that no member can hear.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub lost: BTreeSet<NodeId>,
+    /// The nodes in `outside` that some members still hear.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub half_connected: BTreeSet<NodeId>,
     /// The directed pairs of nodes whose packets are dropped.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub blocked: BTreeSet<(NodeId, NodeId)>,
@@ -59,6 +67,8 @@ impl Faults {
         faults.paused = checked_nodes(&self.paused);
         faults.outside = checked_nodes(&self.outside);
         faults.blocked = self.blocked.iter().map(|(from, to)| (Node(from.0), Node(to.0))).collect();
+        faults.lost = checked_nodes(&self.lost);
+        faults.half_connected = checked_nodes(&self.half_connected);
         faults.other = self.other;
         faults
     }

@@ -83,7 +83,8 @@ pub struct FaultReport {
     pub bit: bool,
     /// The evidence that the fault took effect, or the reason why there is none.
     pub bit_evidence: String,
-    /// Whether the environment removed the fault and the cluster's recovery was verified.
+    /// Whether the environment removed the fault and the cluster's recovery was verified. It is also true for a fault
+    /// that is meant to last, which has no `to`.
     pub healed: bool,
     /// The evidence of the recovery, or the reason why there is none.
     pub heal_evidence: String,
@@ -130,7 +131,8 @@ impl RunOutcome {
     pub fn observed(&self, now: u64) -> Observed {
         let windows = self.faults.iter().filter_map(|fault| {
             let (id, name, from) = (fault.id.clone(), fault.name.clone(), fault.from?);
-            Some(FaultWindow { id, name, from, to: fault.to.unwrap_or(now) })
+            // The remaining nodes must recover from a fault that is never healed as soon as it is injected.
+            Some(FaultWindow { id, name, from, to: fault.to.unwrap_or(if fault.healed { from } else { now }) })
         });
         Observed { phases: self.phases.clone(), faults: windows.collect() }
     }

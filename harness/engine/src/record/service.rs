@@ -44,7 +44,8 @@ struct Progress {
     failing: SortedSet<NodeId>,
     /// The start of the latest operation at each node, and the time at which its result is forgotten.
     latest: SortedMap<NodeId, Range<u64>>,
-    keys: SortedMap<String, FailingKey>,
+    /// The failures of each key at all nodes together, and at single nodes.
+    keys: SortedMap<(Option<NodeId>, String), FailingKey>,
     /// The number of successes that must follow before the failures so far count as over.
     debt: f64,
     /// The nodes that have had a success.
@@ -63,10 +64,13 @@ impl Progress {
         let forgotten_at = time.end + MEMORY.max(2 * (time.end - time.start));
         self.latest.insert(node, time.start..forgotten_at);
 
+        let has_failing_keys = !self.keys.is_empty();
         if baseline.is_served(attempt) {
             self.failing.remove(&node);
             self.serving.insert(node);
-            self.keys.remove(key);
+            for place in [None, Some(node)].into_iter().filter(|_| has_failing_keys) {
+                self.keys.remove(&(place, key.to_owned()));
+            }
             self.debt = (self.debt - 1.0).max(0.0);
             self.servers.insert(node);
             return;
@@ -85,9 +89,10 @@ impl Progress {
         } else {
             return;
         };
-        if baseline.covers_key(key) && !self.servers.is_empty() {
-            let chance = self.keys.get(key).map_or(1.0, |failing| failing.chance) * usual;
-            self.keys.insert(key.to_owned(), FailingKey { chance, forgotten_at });
+        let places = [Some(None), baseline.expects_every_key_everywhere().then_some(Some(node))].into_iter().flatten();
+        for place in places.filter(|_| baseline.covers_key(key) && !self.servers.is_empty()) {
+            let failing = self.keys.entry((place, key.to_owned())).or_insert(FailingKey { chance: 1.0, forgotten_at });
+            *failing = FailingKey { chance: failing.chance * usual, forgotten_at };
         }
     }
 
@@ -181,6 +186,11 @@ impl Service {
     /// Returns whether some kind of operation has failed since the latest fault, and has not succeeded.
     pub(crate) fn has_stopped(&self) -> bool {
         self.progress.values().any(|progress| progress.outage.is_some() && progress.servers.is_empty())
+    }
+
+    /// Returns the number of kinds whose latest operation at a node succeeded.
+    pub(crate) fn kinds_served_by(&self, node: NodeId) -> usize {
+        self.progress.values().filter(|progress| progress.serving.contains(&node)).count()
     }
 
     /// Returns whether fewer nodes serve some kind of operation than in the warm-up.

@@ -4,8 +4,13 @@ use std::ops::Range;
 
 use hearsay_checkers::record::{Datum, Process, RecordedOperation};
 use hearsay_checkers::{Case, OpIndex, Operation, Outcome, ProcessId};
+use hearsay_plan::internal::Plan;
+use hearsay_workloads::internal::WorkloadSpec;
 
 use crate::schedule::final_reads::PHASE;
+
+/// The operations of the built-in workloads that change no data.
+const READ_ONLY: [&str; 8] = ["read", "scan", "poll", "assign", "revision", "watch", "final-watch", "leader"];
 
 /// One operation.
 pub(crate) struct Span<'a> {
@@ -67,6 +72,15 @@ impl<'a> Span<'a> {
     /// Returns the function. A transaction that only reads is a `read`.
     pub(crate) fn kind(&self) -> &'a str {
         if !self.steps.is_empty() && self.first_write().is_none() { "read" } else { self.f }
+    }
+}
+
+/// Returns whether an operation may change data.
+pub(crate) fn is_write(plan: &Plan, span: &Span<'_>) -> bool {
+    match &plan.workload {
+        WorkloadSpec::Command(_) => span.kind() != "get" && !READ_ONLY.contains(&span.kind()),
+        WorkloadSpec::Custom(custom) => custom.operation(span.kind()).is_some_and(|operation| !operation.read_only),
+        _ => !READ_ONLY.contains(&span.kind()),
     }
 }
 

@@ -3,8 +3,9 @@
 use hearsay_checkers::{STALENESS, Staleness, Verdict};
 use serde::Serialize;
 
+use super::expectations::outcome_of;
 use super::types::RunReport;
-use super::{AppliedRule, Coverage, JudgedVerdict, RuleEffect, outcome_of};
+use super::{AppliedRule, Coverage, JudgedVerdict, RuleEffect};
 use crate::exit::Outcome;
 use crate::record::{Problem, UnavailableFaults};
 

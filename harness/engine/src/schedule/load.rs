@@ -45,6 +45,8 @@ pub struct Load {
     /// The number of clients of the steps, each of which has one session.
     step_clients: u64,
     readers: Vec<NodeId>,
+    /// The readers that keep their slots, but make no reads.
+    lost: Vec<NodeId>,
 }
 
 /// The maximum number of nodes that read every key. In a larger cluster, the readers are spread
@@ -76,7 +78,16 @@ impl Load {
         let clients = workload.clients;
         let sessions = plan.workload_sessions();
         let step_clients = plan.sessions() - sessions;
-        Load { settings, is_sloppy: plan.cluster.sloppy, timeout, clients, sessions, step_clients, readers }
+        Load {
+            settings,
+            is_sloppy: plan.cluster.sloppy,
+            timeout,
+            clients,
+            sessions,
+            step_clients,
+            readers,
+            lost: plan.lost_nodes.clone(),
+        }
     }
 
     /// Returns the time that a client waits for a response.
@@ -117,7 +128,11 @@ impl Load {
 
     /// Returns the nodes that serve final reads, each with the slot of its reader.
     pub fn readers(&self) -> impl Iterator<Item = (NodeId, u64)> + '_ {
-        self.readers.iter().copied().zip(self.sessions + self.step_clients..)
+        self.readers
+            .iter()
+            .copied()
+            .zip(self.sessions + self.step_clients..)
+            .filter(|(node, _)| !self.lost.contains(node))
     }
 }
 

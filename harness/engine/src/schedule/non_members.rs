@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
 use hearsay_faults::internal::Fault;
+use hearsay_faults::{ActiveFaults, Endpoint};
 use hearsay_plan::internal::Plan;
 
 /// Returns the plan's initial members and spare nodes.
@@ -14,12 +15,15 @@ pub fn all_nodes(plan: &Plan) -> BTreeSet<NodeId> {
     (1..=members + plan.spares).map(NodeId).collect()
 }
 
-/// The nodes outside the cluster: spares that have not joined, and members that were retired or
-/// replaced.
+/// The nodes outside the cluster: spares that have not joined, members that were retired or
+/// replaced, and members that a fault has made unusable until the end.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NonMembers {
     nodes: BTreeSet<NodeId>,
     changes: bool,
+    lost: BTreeSet<NodeId>,
+    /// The lost nodes whose packets still reach a member, directly or through each other.
+    audible: BTreeSet<NodeId>,
 }
 
 impl NonMembers {
@@ -28,7 +32,7 @@ impl NonMembers {
     pub fn from_plan(plan: &Plan) -> NonMembers {
         let members: BTreeSet<NodeId> = plan.cluster.members.iter().copied().collect();
         let changes = plan.faults.iter().any(|planned| planned.fault.changes_ring());
-        NonMembers { nodes: all_nodes(plan).difference(&members).copied().collect(), changes }
+        NonMembers { nodes: all_nodes(plan).difference(&members).copied().collect(), changes, ..NonMembers::default() }
     }
 
     /// Applies the membership change of `fault`, if it has one.
@@ -38,6 +42,29 @@ impl NonMembers {
         if let Some(node) = change.joining_node() {
             self.nodes.remove(&node);
         }
+    }
+
+    /// Removes the nodes that a fault makes unusable from the `members`.
+    pub(crate) fn lose(&mut self, lost: &BTreeSet<NodeId>, fault: &Fault, members: &[NodeId]) {
+        let ActiveFaults { down, blocked, .. } = ActiveFaults::combined([fault]);
+        let mut unheard = Vec::from_iter(lost.difference(&down).copied());
+        let mut receivers = Vec::from_iter(members.iter().copied().filter(|node| !lost.contains(node)));
+        while let Some(receiver) = receivers.pop() {
+            let is_heard = |node: &mut NodeId| !blocked.contains(&(Endpoint::Node(*node), Endpoint::Node(receiver)));
+            let heard = Vec::from_iter(unheard.extract_if(.., is_heard));
+            self.audible.extend(&heard);
+            receivers.extend(heard);
+        }
+        self.nodes.extend(lost);
+        self.lost.extend(lost);
+    }
+
+    pub(crate) fn lost(&self) -> &BTreeSet<NodeId> {
+        &self.lost
+    }
+
+    pub(crate) fn audible(&self) -> &BTreeSet<NodeId> {
+        &self.audible
     }
 
     /// Returns whether `node` is outside the cluster.

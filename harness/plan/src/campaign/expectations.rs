@@ -141,6 +141,7 @@ fn promised(
 
 /// Adds the worst effects that the schedule can have with any seed.
 fn with_faults(mut scenario: Scenario, schedule: &FaultSchedule, phases: &Phases) -> Scenario {
+    scenario.configuration.lost_disks |= !schedule.lasting.is_empty();
     // One sample of each fault variant is enough to learn its effects.
     for variant in schedule.kinds.iter().flat_map(|kind| &kind.variants) {
         let fault = variant.draw(scenario.configuration.nodes, &mut stream(0, "fault-sample", 0));

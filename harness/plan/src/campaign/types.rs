@@ -88,6 +88,8 @@ pub struct Script {
     pub(crate) faults: Vec<ScriptedFault>,
     /// The number of nodes that join during the steps.
     pub(crate) spares: u16,
+    /// The ID of the fault that is never healed.
+    pub(crate) lasting_fault: Option<String>,
 }
 
 /// The fault of a step.
@@ -206,6 +208,9 @@ pub struct FaultSchedule {
     pub at_leader: bool,
     /// The kinds of faults to sample from.
     pub kinds: Vec<FaultKind>,
+    /// The kinds from which the fault that is never healed is sampled.
+    #[doc(hidden)]
+    pub lasting: Vec<FaultKind>,
 }
 
 impl FaultSchedule {
@@ -251,6 +256,6 @@ impl FaultSchedule {
     /// Returns a copy with only the background kinds, or with only the other kinds.
     pub fn only(&self, background: bool) -> FaultSchedule {
         let kinds = self.kinds.iter().filter(|kind| kind.is_background() == background).cloned().collect();
-        FaultSchedule { kinds, ..*self }
+        FaultSchedule { kinds, lasting: Vec::new(), ..*self }
     }
 }

@@ -13,6 +13,10 @@ pub(super) fn freeze_cluster(mut cluster: internal::ClusterConfig, zones: &mut Z
     ClusterConfig::try_from(cluster).map_err(|error| error.0)
 }
 
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
 /// Implements `From` and `TryFrom` for the frozen struct `$Name` and `v2::$Name`. The field `$nested`
 /// contains a frozen type, which `$up` and `$down` convert. The other fields are copied. A new field
 /// of the successor does not compile until the conversion handles it. A field `$added` after the
@@ -38,7 +42,7 @@ macro_rules! conversions {
 
             #[inline]
             fn try_from(v2::$Name { $nested, $($field,)* $($added)? }: v2::$Name) -> Result<$Name, String> {
-                $(if $added != Default::default() {
+                $(if !$crate::legacy::conversions::is_default(&$added) {
                     return Err(format!("`{}` needs `v2::{}`", stringify!($added), stringify!($Name)));
                 })?
                 Ok($Name { $nested: $down?, $($field),* })

@@ -93,10 +93,11 @@ impl Plan {
             }
         }
         self.leader_faults = targets;
+        self.lasting_fault.take_if(|fault| !injected.contains(fault));
         self.faults.retain(|planned| injected.contains(&planned.id));
         self.steps.retain_mut(|step| match &mut step.task {
             Task::Heal { faults } => {
-                faults.retain(|fault| injected.contains(fault));
+                faults.retain(|fault| injected.contains(fault) && self.lasting_fault.as_ref() != Some(fault));
                 !faults.is_empty()
             }
             Task::Backup { fault } => injected.contains(fault),

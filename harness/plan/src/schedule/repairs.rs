@@ -1,4 +1,4 @@
-//! Arranges the faults of a subject so that no restart and no early repair can hide a bug in its
+//! Arranges the faults so that no restart and no early repair can hide a bug in a system's
 //! anti-entropy.
 
 use hearsay_faults::PartitionShape;
@@ -7,7 +7,7 @@ use super::{Placed, SampledFault, Timeline, shortened};
 use crate::campaign::internal::{Campaign, FaultSchedule};
 use crate::internal::{Fault, PacketChoice, Plan, PlannedFault, Variant};
 use crate::targets::Cluster;
-use crate::{Endpoint, FAULTS_MAX, Phases};
+use crate::{Endpoint, FAULTS_MAX};
 
 /// The time for which a restored node is cut off from its peers.
 const ISOLATION_MS: u64 = 2_000;
@@ -21,15 +21,37 @@ pub fn separates_nodes(fault: &Fault) -> bool {
         if blocked.iter().any(|(from, to)| *from != Endpoint::Clients && *to != Endpoint::Clients))
 }
 
+/// Puts a restart of some nodes after the restarts of all nodes. Those would erase its damage, and no wait can come
+/// between two faults that overlap.
+pub(super) fn restart_some_nodes_last(required: &mut [SampledFault], nodes: u16) {
+    let restarts = |sampled: &SampledFault| sampled.fault.restarts() && sampled.triggered.is_none();
+    let hits_all = |sampled: &SampledFault| sampled.fault.processes().len() >= nodes.into();
+    let last = required.iter().rposition(restarts).filter(|last| hits_all(&required[*last]));
+    let partial = required.iter().rposition(|it| restarts(it) && !hits_all(it) && it.fault.empties().is_empty());
+    if let Some((last, partial)) = last.zip(partial) {
+        required.swap(last, partial);
+    }
+}
+
 /// Makes a long partition the last fault unless one follows the last restart, because many systems repair
 /// everything when a node starts. The first `required` faults must stay, and others make room.
-pub(super) fn end_with_partition(timeline: &mut Timeline, schedule: &FaultSchedule, phases: &Phases, required: usize) {
-    let Some(position) = timeline.placed.iter().rposition(|placed| separates_nodes(&placed.fault)) else { return };
+pub(super) fn end_with_partition(
+    timeline: &mut Timeline,
+    schedule: &FaultSchedule,
+    campaign: &Campaign,
+    required: usize,
+) {
+    // Hearsay's nodes are compared only at the end, so their history must prove that a replica missed a write. That is
+    // most likely for an isolated node.
+    let isolates = |fault: &Fault| matches!(fault, Fault::Partition { shape: PartitionShape::IsolateOne, .. });
+    let can_isolate = campaign.subject.is_none() && timeline.placed.iter().any(|it| isolates(&it.fault));
+    let is_suitable = if can_isolate { isolates } else { separates_nodes };
+    let Some(position) = timeline.placed.iter().rposition(|placed| is_suitable(&placed.fault)) else { return };
     let restarts = timeline.placed.iter().filter(|placed| placed.fault.restarts() || placed.fault.changes_ring());
     let Some(restarted_ms) = restarts.map(|restart| restart.until_ms).max() else { return };
     let is_sufficient = |(placed, sampled): (&Placed, &SampledFault)| {
         let is_long = 2 * sampled.length_ms >= sampled.duration.min_ms + sampled.duration.max_ms;
-        separates_nodes(&placed.fault) && placed.from_ms > restarted_ms && is_long
+        is_suitable(&placed.fault) && placed.from_ms > restarted_ms && is_long
     };
     let has_triggers = timeline.placed.iter().any(|placed| placed.triggered.is_some());
     if has_triggers || timeline.placed.iter().zip(&timeline.samples).any(is_sufficient) {
@@ -42,7 +64,7 @@ pub(super) fn end_with_partition(timeline: &mut Timeline, schedule: &FaultSchedu
     let required = required - usize::from(position < required);
     let fewer = (required..=others.len()).rev().map(|count| (count, 100));
     for (count, percent) in fewer.chain([80, 60, 40, 20, 0].map(|percent| (required, percent))) {
-        let mut attempt = Timeline::new(schedule, phases, schedule.at_once);
+        let mut attempt = Timeline::new(schedule, &campaign.phases, schedule.at_once);
         if others[..count].iter().chain([&last]).all(|sampled| attempt.place(&shortened(sampled, schedule, percent))) {
             *timeline = attempt;
             return;

@@ -62,6 +62,8 @@ pub(super) enum Survived {
     Retire,
     Replace,
     AddressChange,
+    LastingCrash,
+    LastingPartition,
 }
 
 /// The place where a subject keeps its data.

@@ -98,9 +98,11 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         unset "Hearsay probes the client program",
         "The effect of deleting a register. A `permanent` delete is ordered like any other write. With \
          `reveal-conflicts`, a delete may reveal a value that had lost a conflict, as in CouchDB."),
-    key!("survives", Shape::List(&Shape::Word(&["wipe", "restore", "join", "retire", "replace", "address-change"])),
+    key!("survives", Shape::List(&Shape::Word(&["wipe", "restore", "join", "retire", "replace", "address-change",
+        "lasting-crash", "lasting-partition"])),
         default "[]",
-        "Additional faults under which the promises hold. The standard campaign injects them."),
+        "Additional faults under which the promises hold. The standard campaign injects them. A `lasting` fault is \
+         [never healed](recovery.md#faults-that-are-never-healed)."),
     key!("repair_interval", Shape::Duration(1, super::behavior::REPAIR_INTERVAL_MAX_MS), unset "at most 2s",
         "The time between two runs of the system's anti-entropy. The standard campaign allows that time for a \
          repair after a node has lost data, and before it checks convergence."),

@@ -215,9 +215,30 @@ impl Faults {
             self.kinds.push(format!("{}: {{{parameters}}}", fault.name()));
         }
 
+        let lasting = lasting_faults(subject, survived).join(", ");
+        self.settings.extend((!lasting.is_empty()).then(|| format!("lasting: [{lasting}]")));
+
         let spares = survived.iter().filter(|fault| matches!(fault, Survived::Join | Survived::Replace)).count();
         self.settings.extend((spares > 0).then(|| format!("spares: {spares}")));
     }
+}
+
+/// Returns the choices for a last fault that is never healed.
+fn lasting_faults(subject: &Subject, survived: &[Survived]) -> Vec<String> {
+    // A fault cannot name its nodes if the members change.
+    let has_fixed_members =
+        !survived.iter().any(|it| matches!(it, Survived::Join | Survived::Retire | Survived::Replace));
+    let target = if subject.can_name_leader() && has_fixed_members { ", target: leader" } else { "" };
+    let mut faults = Vec::new();
+    if Survived::LastingCrash.applies_to(subject) {
+        faults.push(format!("crash: {{nodes: one{target}}}"));
+    }
+    if Survived::LastingPartition.applies_to(subject) {
+        faults.push(format!("partition: {{shapes: isolate-one{target}}}"));
+        let partial = ["partition: {target: n1, shapes: one-way}", "partition: {target: n1, from: n2}"];
+        faults.extend(partial.into_iter().filter(|_| has_fixed_members).map(str::to_owned));
+    }
+    faults
 }
 
 impl Survived {
@@ -238,6 +259,8 @@ impl Survived {
             Survived::Retire => "retire",
             Survived::Replace => "replace",
             Survived::AddressChange => "address-change",
+            Survived::LastingCrash => "lasting-crash",
+            Survived::LastingPartition => "lasting-partition",
         }
     }
 
@@ -245,8 +268,8 @@ impl Survived {
     fn nodes_min(self) -> u16 {
         match self {
             Survived::Join | Survived::AddressChange => 1,
-            Survived::Wipe | Survived::Restore | Survived::Replace => 2,
-            Survived::Retire => 3,
+            Survived::Wipe | Survived::Restore | Survived::Replace | Survived::LastingCrash => 2,
+            Survived::Retire | Survived::LastingPartition => 3,
         }
     }
 
@@ -270,7 +293,10 @@ impl Subject {
         let mut omissions = Vec::new();
         let mut omit = |name: String, explanation: String| omissions.push(Omission { name, explanation });
         let mut undeclared = Vec::new();
-        for fault in Survived::ALL.into_iter().filter(|fault| !faults.contains(&fault.name())) {
+        let lasting = [Survived::LastingCrash, Survived::LastingPartition]
+            .into_iter()
+            .filter(|fault| members < fault.nodes_min().into());
+        for fault in Survived::ALL.into_iter().filter(|fault| !faults.contains(&fault.name())).chain(lasting) {
             let (name, nodes) = (format!("`{}`", fault.name()), fault.nodes_min());
             match (self.levels.behavior.survives.contains(&fault), members >= nodes.into()) {
                 (true, false) => omit(name, format!("This fault needs at least {nodes} nodes.")),

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use hearsay_engine::internal::{Measure, ResourceSample, UsagePoint, usage};
-use hearsay_support::internal::OrderBy;
+use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::plots::{LINES_MAX, POINTS_MAX};
 use super::series::Chart;
@@ -15,6 +15,13 @@ const MIB: u64 = 1 << 20;
 pub(super) fn charts(samples: &[ResourceSample], end: u64) -> Vec<Chart> {
     let samples = &samples[..samples.partition_point(|sample| sample.time <= end)];
     let mut rounds = Vec::from_iter(samples.iter().map(|sample| sample.time));
+    // A line has a gap at each restart, even if no node was sampled meanwhile.
+    let mut latest = SortedMap::new();
+    for sample in samples {
+        let previous = latest.insert(&sample.node, sample).filter(|previous| previous.pid != sample.pid);
+        rounds.extend(previous.map(|_| sample.time.saturating_sub(1)));
+    }
+    rounds.sort_unstable();
     rounds.dedup();
     let groups = rounds.chunks(rounds.len().div_ceil(POINTS_MAX).max(1));
     let times = Vec::from_iter(groups.filter_map(|group| group.last().copied()));
@@ -28,7 +35,7 @@ pub(super) fn charts(samples: &[ResourceSample], end: u64) -> Vec<Chart> {
         // Sort n2 before n10.
         nodes.order_by_key(|(node, _)| (node.len(), *node));
 
-        let (size_unit, size) = if highest < 100 * MIB { ("(KiB)", KIB) } else { ("(MiB)", MIB) };
+        let (size_unit, size) = if highest < 10 * MIB { ("(KiB)", KIB) } else { ("(MiB)", MIB) };
         let (name, unit, divisor) = match resource {
             Measure::Cpu => ("CPU usage", "(% of one core)", 1),
             Measure::Memory => ("Memory", size_unit, size),

@@ -314,6 +314,23 @@ fn names_in_plots_stay_text() {
     assert!(html.contains("&lt;script&gt;alert(1)") && !html.contains("<script>alert"));
 }
 
+#[test]
+fn the_plots_of_resources_have_a_bounded_size() {
+    let sample = |number: u64| hearsay_engine::internal::ResourceSample {
+        time: number / 100,
+        node: format!("n{}", number % 100),
+        memory_bytes: Some((number % 100) << 20),
+        ..Default::default()
+    };
+    let resources = Vec::from_iter((0..200_000).map(sample));
+    let operations = [operation(0, 0, "read", None, (1, 2_000))];
+    let html = render_page(&Page { resources: &resources, ..page(&report(), &operations) });
+    assert!(html.len() < 300_000, "{} bytes", html.len());
+    assert!(
+        html.contains("Memory (MiB)") && html.contains("n92") && !html.contains("n91") && !html.contains("Open files")
+    );
+}
+
 /// Returns operations of 50 clients, some of which fail.
 fn many(count: u64) -> Vec<PageOperation> {
     let one = |at: u64| {

@@ -120,7 +120,8 @@ pub(crate) async fn run<T: Testbed>(
     let clock = ReadClock { origin: Instant::now(), monitor: Some(monitor) };
     let deadline = Deadline::of_convergence(&clock, plan);
     let client = |slot, settings, operations| testbed.client(slot, settings, operations);
-    read_in_rounds(plan, &deadline, &StoredHistory { recorder, directory }, client, testbed.settle()).await
+    read_in_rounds(plan, &deadline, &StoredHistory { recorder, directory }, client, testbed.settle(&plan.lost_nodes))
+        .await
 }
 
 /// Runs the final readers of a plan. `client` creates a reader, as [`System::client`](crate::System::client) does.

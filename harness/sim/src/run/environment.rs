@@ -1,4 +1,4 @@
-//! The engine's [`Environment`] for a simulated run, and an executor that runs on virtual time.
+//! The engine's [`Environment`](hearsay_engine::internal::Environment) for a simulated run, and an executor that runs on virtual time.
 //!
 //! The run is a single future. It waits for timers, which are events in the world's queue, and for
 //! conditions, which are checked after a client event or a node's death. Wake-ups follow the order

@@ -128,7 +128,10 @@ impl Store {
 
     fn note_skipped_repair(&mut self, node: NodeId, write: &Write) {
         let is_in_flight = self.network.pushes.iter().any(|push| push.to == node && push.write.cell == write.cell);
-        if *self.node(node).disk.value(write.cell) != write.value && !is_in_flight {
+        // The node gets the write from any peer that it does not ignore.
+        let is_source = |peer: &NodeId| !self.ignores(node, *peer) && !self.node(*peer).disk.lacks(write);
+        let has_source = !self.skips_repair(node, write) && self.peers(node).iter().any(is_source);
+        if *self.node(node).disk.value(write.cell) != write.value && !is_in_flight && !has_source {
             self.note_effect(format!("anti-entropy left an outdated value on {node}"));
         }
     }

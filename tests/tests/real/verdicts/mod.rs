@@ -5,6 +5,7 @@ mod evidence;
 mod gossip;
 mod preload;
 mod python_store;
+mod recovery;
 mod scenarios;
 mod staleness;
 mod subject_verdicts;

@@ -7,7 +7,7 @@
 //! In a scenario, the workload is *held* until a step starts it, and its operations pause while it is held.
 
 use std::borrow::Cow;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -50,6 +50,9 @@ pub(crate) struct PaceState {
     pub(crate) held_since: Option<u64>,
     /// In a scenario, the planned time of the current step in milliseconds. It decides which nodes are members.
     pub(crate) step_ms: Option<u64>,
+    /// The nodes that a fault has made unusable until the end, and the servers that take their operations.
+    lost: BTreeSet<NodeId>,
+    remaining: Vec<NodeId>,
     pub(crate) open_operations: u64,
     pub(crate) successes: u64,
 }
@@ -65,10 +68,10 @@ impl Pace {
         Pace(Mutex::new(state).into(), Mutex::new(Continuation::of(plan)).into())
     }
 
-    /// Returns the plan with the operations that were added until the workload ended.
+    /// Returns the plan with the operations that were added until the workload ended, and with the lost nodes.
     pub fn executed<'a>(&self, plan: &'a Plan) -> Cow<'a, Plan> {
         let state = self.state();
-        plan.with_operations(&state.added, state.ended.div_ceil(NS_PER_MS))
+        Plan::without_nodes(plan.with_operations(&state.added, state.ended.div_ceil(NS_PER_MS)), &state.lost)
     }
 
     /// Locks the state. The other methods lock it too.
@@ -108,6 +111,12 @@ impl PaceState {
         self.held_since = self.held_since.or(Some(now).filter(|_| !runs));
     }
 
+    /// Sends all later operations for the `lost` nodes to the `remaining` servers.
+    pub(crate) fn lose(&mut self, lost: &BTreeSet<NodeId>, remaining: Vec<NodeId>) {
+        self.lost.clone_from(lost);
+        self.remaining = remaining;
+    }
+
     /// Takes the next added operation of a client if it is due. Both times exclude the pause.
     pub(super) fn next_added(&mut self, client: u32, now: u64) -> Due {
         let waiting = self.waiting.entry(client).or_default();
@@ -121,12 +130,15 @@ impl PaceState {
         Due::Now(operation.clone())
     }
 
-    /// Counts an operation as open, and moves it away from a node that has not joined yet because the faults are late.
+    /// Counts an operation as open, and moves it away from a node that is lost, or has not joined because the faults are late.
     pub(super) fn begin(&mut self, now: u64, operation: &mut PlannedOperation) {
         self.open_operations += 1;
         let delayed_ms = (self.extension > 0).then(|| now.saturating_sub(self.extension) / NS_PER_MS);
         if let Some((coordinators, planned_ms)) = self.coordinators.as_ref().zip(self.step_ms.or(delayed_ms)) {
             coordinators.redirect(planned_ms, &mut operation.node);
+        }
+        if self.lost.contains(&operation.node) && !self.remaining.is_empty() {
+            operation.node = self.remaining[operation.client as usize % self.remaining.len()];
         }
     }
 }

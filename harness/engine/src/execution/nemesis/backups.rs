@@ -99,7 +99,10 @@ impl Nemesis<'_> {
         // others, so its repair precedes the first fault after the restore.
         let mut later = upcoming.iter().filter(|it| it.step == FaultStep::Inject).map(|it| self.fault(it.index));
         let next_risk = later.find(|fault| fault.changes_ring() || !fault.empties().is_empty());
-        if self.fault(index).empties().is_empty() && !next_risk.is_some_and(|fault| fault.changes_ring()) {
+        if self.fault(index).empties().is_empty()
+            && !self.is_lasting(index)
+            && !next_risk.is_some_and(|fault| fault.changes_ring())
+        {
             return Ok(());
         }
 

@@ -62,6 +62,12 @@ impl Nemesis<'_> {
             return self.skip(index, format!("skipped: {}", left_before(node)), None);
         }
 
+        if self.is_lasting(index)
+            && let Err(error) = self.plan.can_outlive(fault)
+        {
+            return self.skip(index, format!("skipped: {error}"), None);
+        }
+
         // A node whose disk is held may not respond.
         if fault.restarts() && !is_triggered {
             let statuses = self.probe.brief_statuses(ActiveFaults::combined([fault]).absent).await;
@@ -106,7 +112,7 @@ impl Nemesis<'_> {
         Ok(())
     }
 
-    fn update_failover(&self) {
+    pub(super) fn update_failover(&self) {
         self.environment.failover().inspect(|failover| failover.update(self.now(), &self.probe.active()));
     }
 
@@ -125,6 +131,9 @@ impl Nemesis<'_> {
     }
 
     async fn heal(&mut self, index: usize) -> HarnessResult<()> {
+        if self.is_lasting(index) && self.ledger.injected.contains_key(&index) {
+            return self.abandon(index).await;
+        }
         let Some(injected) = self.ledger.injected.remove(&index) else { return Ok(()) };
         let (id, fault) = (&self.plan.faults[index].id, &self.fault(index).clone());
         let mut evidence = self.probe.injector.heal(self.environment.primitives(), id).await?;

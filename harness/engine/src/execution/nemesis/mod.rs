@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Invariants:
-//! - Every injected fault is healed, even if the run ends early.
+//! - Every injected fault is healed, even if the run ends early, unless it is meant to last ([`lasting`]).
 //! - The environment supplies evidence that a fault took effect, and the nodes' responses verify
 //!   the recovery.
 //! - Every step is written to `faults.jsonl` as it happens.
@@ -20,6 +20,7 @@
 mod backups;
 mod gaps;
 mod injection;
+mod lasting;
 mod ledger;
 mod recovery_waits;
 mod repeats;

@@ -17,6 +17,10 @@ use crate::schedule::{Topic, checks_agreement, may_stop_nodes};
 
 /// A younger difference between replicas is usually a write in flight.
 const DIFFERENCE_AGE_MIN: u64 = SECOND;
+/// The time for which a healed cluster takes writes before a fault that would erase every difference.
+const WRITING_MIN: u64 = 2 * SECOND;
+/// The longest wait for a round of polls.
+const POLL_WAIT_MAX: u64 = 10 * SECOND;
 /// The percentage of a run that optional waits for an agreement may use.
 const AGREEMENT_PERCENT_MAX: u64 = 10;
 
@@ -35,6 +39,8 @@ pub(super) struct RecoveryWaits {
     has_lasting_difference: bool,
     /// Whether the nodes have had the time to notice a failure.
     has_tested_detection: bool,
+    /// The time before which all writes have spread, at the fault that is never healed.
+    pub(super) replicated_until: Option<u64>,
 }
 
 impl Nemesis<'_> {
@@ -97,10 +103,37 @@ impl Nemesis<'_> {
         let faults = Vec::from_iter(self.overlapping(index).chain([self.fault(index)]));
         let restarts_all = ActiveFaults::combined(faults.iter().copied()).down.len() >= self.probe.members().len();
         let is_affordable = self.recovery_waits.agreement_time <= self.now() / 100 * AGREEMENT_PERCENT_MAX;
-        if faults.into_iter().any(may_stop_nodes) && (restarts_all || is_affordable) {
-            let age_min = if restarts_all { 0 } else { DIFFERENCE_AGE_MIN };
-            self.await_agreement(self.now().saturating_sub(age_min), tolerance).await;
+        if restarts_all {
+            self.await_fresh_agreement(tolerance).await;
+        } else if is_affordable && faults.into_iter().any(may_stop_nodes) {
+            self.await_agreement(self.now().saturating_sub(DIFFERENCE_AGE_MIN), tolerance).await;
         }
+    }
+
+    /// Lets the recovered cluster take some writes, polls every node, and waits until the differences are gone. Returns
+    /// the time before which all writes have spread.
+    async fn await_fresh_agreement(&mut self, tolerance: u64) -> u64 {
+        let Some(observer) = self.observer.filter(|_| self.may_await_agreement() && self.has_continuation()) else {
+            self.await_agreement(self.now(), tolerance).await;
+            return self.now();
+        };
+        let wait = self.begin_wait(tolerance);
+        let written = self.now().max(self.recovery_waits.healed + WRITING_MIN);
+        self.wait_until(wait, WRITING_MIN + POLL_WAIT_MAX, |_| observer.has_polled_since(written)).await;
+        self.await_agreement(self.now(), tolerance).await;
+        written
+    }
+
+    fn may_await_agreement(&self) -> bool {
+        checks_agreement(self.plan) && !self.recovery_waits.has_lasting_difference && self.ledger.injected.is_empty()
+    }
+
+    /// Waits for the service and for the agreement, however long the earlier waits have been.
+    pub(super) async fn await_complete_recovery(&mut self) {
+        if self.may_await_recovery() {
+            self.await_operations(0).await;
+        }
+        self.recovery_waits.replicated_until = Some(self.await_fresh_agreement(0).await);
     }
 
     /// Keeps the first failure of a run until another node has noticed it. Views that never change would pass otherwise.
@@ -118,11 +151,18 @@ impl Nemesis<'_> {
 
     /// Waits until the cluster serves again, before the healed phase.
     pub(super) async fn await_last_recovery(&mut self) {
-        if self.plan.abilities().reports_status || self.plan.is_paced() || self.plan.phases.healed_ms == 0 {
+        // No status shows whether the remaining nodes have noticed a loss.
+        let has_lost_nodes = !self.probe.non_members.borrow().lost().is_empty();
+        let reports_status = self.plan.abilities().reports_status && !has_lost_nodes;
+        if reports_status || self.plan.is_paced() || self.plan.phases.healed_ms == 0 {
             return;
         }
         self.pass_time_until(self.faults_end()).await;
-        if self.may_await_recovery() {
+        if has_lost_nodes {
+            let timeout = self.plan.workload.client_timeout_ms() * NS_PER_MS;
+            self.wait_for(self.begin_wait(0), self.environment.sleep_until(self.now() + timeout)).await;
+        }
+        if self.may_await_recovery() || has_lost_nodes {
             self.await_operations(self.plan.phases.healed_ms * NS_PER_MS / 2).await;
         }
     }
@@ -156,8 +196,7 @@ impl Nemesis<'_> {
 
     /// Waits until the differences between the nodes that have not changed since `time` are gone.
     async fn await_agreement(&mut self, time: u64, tolerance: u64) {
-        let is_due = checks_agreement(self.plan) && !self.recovery_waits.has_lasting_difference;
-        let Some(observer) = self.observer.filter(|_| is_due && self.ledger.injected.is_empty()) else { return };
+        let Some(observer) = self.observer.filter(|_| self.may_await_agreement()) else { return };
         let agreement = AgreementWait::begin(self.context(), observer, self.limit(), self.recovery_waits.healed);
         // Views need no operations.
         let can_wait = || Topic::from_plan(self.plan) == Some(Topic::Views) || self.has_continuation();

@@ -46,7 +46,9 @@ impl Nemesis<'_> {
             }
             let gap_ms = steps[..position].last().map_or(0, |previous| at_ms - previous.at_ms);
             match step {
+                FaultStep::Inject if self.is_lasting(index) => self.prepare_lasting_fault().await?,
                 FaultStep::Inject => self.await_recovery(index, gap_ms).await,
+                FaultStep::Heal if self.is_lasting(index) => {}
                 FaultStep::Heal => {
                     self.hold_partition(index).await;
                     self.await_detection().await;
@@ -83,7 +85,9 @@ impl Nemesis<'_> {
                 self.await_service(gap_ms).await;
             }
         }
-        self.repeat_idle_faults().await?;
+        if self.plan.lasting_index().is_none() {
+            self.repeat_idle_faults().await?;
+        }
         self.await_last_recovery().await;
         Ok(ScheduleEnd::Complete)
     }
@@ -143,11 +147,14 @@ impl Nemesis<'_> {
         self.plan.phases.faults_until_ms() * NS_PER_MS + self.environment.pace().map_or(0, Pace::extension)
     }
 
-    /// Returns whether a fault no longer fits in the fault phase. A change of the members is never skipped.
+    /// Returns whether a fault no longer fits in the fault phase. A change or a loss of members is never skipped.
     fn is_too_late(&self, index: usize) -> bool {
         let extension = self.environment.pace().map_or(0, Pace::extension);
         let end = self.plan.faults[index].until_ms() * NS_PER_MS + self.delay();
-        self.delay() > extension && end > self.faults_end() && !self.fault(index).changes_ring()
+        self.delay() > extension
+            && end > self.faults_end()
+            && !self.fault(index).changes_ring()
+            && !self.is_lasting(index)
     }
 
     fn skip_all(&mut self, steps: &[PlannedStep], obstacle: &Obstacle) -> HarnessResult<()> {

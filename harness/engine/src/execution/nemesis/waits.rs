@@ -183,7 +183,7 @@ impl Nemesis<'_> {
         let index = upcoming[0].index;
         let fault = self.fault(index).clone();
         let wait = self.begin_wait(self.plan.faults[index].duration_ms * NS_PER_MS / 2);
-        let is_destructive = self.destroys_data(&fault);
+        let is_destructive = self.destroys_data(&fault) || self.is_lasting(index);
         let active = self.obstructing();
 
         if is_destructive || (active.is_empty() && self.overlapping(index).any(|later| self.destroys_data(later))) {

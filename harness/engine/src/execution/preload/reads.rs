@@ -202,7 +202,7 @@ impl Preloader<'_> {
         let keys = self.data.borrow().keys;
         let mut survey = Survey::new(&self.data.borrow(), true);
         let members = self.probe.members();
-        if !ring.members().eq(members.iter().copied()) {
+        if !self.probe.has_members_of(ring) {
             let reason = "a planned change of the members did not happen, so the replicas are unknown";
             survey.check.silent.insert("The cluster".to_owned(), reason.to_owned());
             survey.check.is_incomplete = true;
@@ -212,7 +212,7 @@ impl Preloader<'_> {
         let scan = RefCell::new(Scan { survey, ring, found: vec![0; keys as usize], entries: 0 });
         let results = join_all(members.iter().map(|node| self.scan_node(*node, &scan))).await;
         let Scan { mut survey, found, .. } = scan.into_inner();
-        let mut silent = Vec::new();
+        let mut silent = Vec::from_iter(self.probe.non_members.borrow().lost().iter().copied());
         for (node, result) in members.into_iter().zip(results) {
             if let Err(reason) = result {
                 survey.check.silent.insert(node.to_string(), reason.to_string());

@@ -45,6 +45,15 @@ pub(crate) fn watch_time(plan: &Plan, has_relapsed: bool) -> u64 {
 /// The result is empty if every key has `replication` equal copies. If `tombstones_collected` is
 /// true, a deleted key may be absent from any number of nodes.
 pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) -> Vec<String> {
+    differing_from(scans, |_| replication, tombstones_collected)
+}
+
+/// Works like [`differing`] for keys with different numbers of copies.
+pub(crate) fn differing_from(
+    scans: &Scans,
+    expected: impl Fn(&Key) -> usize,
+    tombstones_collected: bool,
+) -> Vec<String> {
     let mut differing = Vec::new();
     let mut by_key: SortedMap<&Key, Vec<(NodeId, &LocalEntry)>> = SortedMap::new();
     for (&node, scan) in scans {
@@ -56,6 +65,7 @@ pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) 
 
     for (key, copies) in by_key {
         let name = key.0.escape_ascii();
+        let replication = expected(key);
         let (first_node, first) = copies[0];
         let other = copies.iter().find(|(_, entry)| (entry.stamp, &entry.value) != (first.stamp, &first.value));
         let is_collected = tombstones_collected && copies.iter().all(|(_, entry)| entry.value.is_none());

@@ -11,7 +11,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hearsay_checkers::{DotLog, FinalNode, Gossip, SecondExchange};
+use hearsay_checkers::internal::Needs;
+use hearsay_checkers::{DotLog, FinalNode, Gossip, SecondExchange, find};
 use hearsay_core::{ClientResponse, Conflict, NodeId, StatusReport};
 use hearsay_plan::internal::{Plan, members_at_end};
 
@@ -19,7 +20,7 @@ use super::Statuses;
 
 /// Returns whether any of the plan's checkers needs the end state.
 pub fn is_needed(plan: &Plan) -> bool {
-    hearsay_workloads::END_CHECKERS.iter().any(|checker| plan.expect.contains_key(*checker))
+    plan.expect.keys().filter_map(|model| find(model)).any(|checker| checker.properties.needs == Needs::NodeStatus)
 }
 
 /// Returns whether the nodes must run a second anti-entropy exchange.

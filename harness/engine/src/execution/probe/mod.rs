@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use futures::future::{AbortHandle, FutureExt, abortable, join_all};
 use futures::lock::Mutex;
+use hearsay_core::ring::Ring;
 use hearsay_core::{ClientRequest, ClientResponse, Key, LocalEntry, NodeId, StatusReport};
 use hearsay_faults::internal::Fault;
 use hearsay_faults::{ActiveFaults, Evidence, Injector, Primitives, Requirements, Rings, still_off};
@@ -123,6 +124,11 @@ impl<'a> ClusterProbe<'a> {
     /// Returns the members of the cluster, given the ring changes made so far.
     pub fn members(&self) -> Vec<NodeId> {
         self.nodes.difference(self.non_members.borrow().nodes()).copied().collect()
+    }
+
+    /// Returns whether a ring consists of the members and the lost nodes.
+    pub(crate) fn has_members_of(&self, ring: &Ring) -> bool {
+        ring.members().filter(|node| !self.non_members.borrow().lost().contains(node)).eq(self.members())
     }
 
     /// Forgets the earlier polls. The clock restarts with the workload, so their times would lie in the future.

@@ -10,8 +10,7 @@ use hearsay_workloads::DataType;
 use hearsay_workloads::internal::WorkloadSpec;
 
 use super::Run;
-use super::rules::unexercised::is_write;
-use crate::record::{SECOND, Span, UsagePoint, load_end, seconds, usage};
+use crate::record::{SECOND, Span, UsagePoint, is_write, load_end, seconds, usage};
 
 const KIB: f64 = 1024.0;
 const MIB: f64 = KIB * KIB;
@@ -193,8 +192,9 @@ impl<'r, 'a> Comparison<'r, 'a> {
 
             let growth = last.value.saturating_sub(first.value) as f64;
             let levels = Vec::from_iter(parts(points).map(mean));
+            let marks = Vec::from_iter(parts(points).map(|part| &part[0]).chain([last]).map(|it| it.value as f64));
             let is_growing = growth_min.is_some_and(|min| growth > min + explained_growth)
-                && levels.windows(2).all(|pair| pair[1] - pair[0] > growth / 6.0)
+                && marks.windows(2).all(|pair| pair[1] - pair[0] > growth / 6.0)
                 && slope(points) > 4.0 * usual_slope
                 && last.value as f64 > 1.5 * usual;
             let clause = match levels.iter().all(|level| *level > high) {

@@ -32,7 +32,8 @@ fn run(limits: &str, latency_ms: fn(u64) -> u64, change: fn(u64, &mut ResourceSa
         change((round * 500).saturating_sub(4_000), &mut sample);
         sample
     };
-    Fixture::new(&format!("{campaign}\nlimits: {{{limits}}}"), &history)
+    let limits = if limits.is_empty() { String::new() } else { format!("limits: {{{limits}}}") };
+    Fixture::new(&format!("{campaign}\n{limits}"), &history)
         .with(|it| it.record.records.to_mut().resources = (0..40).map(sample).collect())
 }
 

@@ -50,7 +50,9 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
     }));
     let has = |judgement: &Judgement| findings.iter().any(|finding| finding.judgement == *judgement);
     let judgement = [Judgement::Violated, Judgement::Unknown].into_iter().find(has).unwrap_or(Judgement::Holds);
-    let explanation = findings.into_iter().filter(|it| it.judgement == judgement).map(|it| it.sentence).collect();
+    let sentences = Vec::from_iter(findings.into_iter().filter(|it| it.judgement == judgement).map(|it| it.sentence));
+    // A table shows only the first paragraph of a pass.
+    let explanation = if judgement == Judgement::Holds { vec![sentences.join(" ")] } else { sentences };
     Some(Verdict { judgement, explanation, violations: verdict.kinds.len() as u64, ..verdict })
 }
 

@@ -51,14 +51,14 @@ const RUN_MODELS: [RunModel; 10] = [
     },
     RunModel { name: ASSERTIONS, properties: OF_RECORDS, check: |run| Some(run.facts.assertions.verdict()) },
     RunModel { name: STEPS, properties: OF_RECORDS, check: |run| Some(steps::check(&steps::due_steps(run))) },
+    RunModel { name: RESTARTS, properties: OF_EVENTS, check: |run| Some(programs::check_restarts(run)) },
+    RunModel { name: FORBIDDEN_LOGS, properties: forbidden_logs::PROPERTIES, check: forbidden_logs::check },
+    RunModel { name: LIMITS, properties: Properties { timing: Timing::Count, ..OF_RECORDS }, check: limits::check },
     RunModel {
         name: RECOVERY,
         properties: Properties { counts: &[("heals", "heal")], ..OF_RECORDS },
         check: recovery::check,
     },
-    RunModel { name: RESTARTS, properties: OF_EVENTS, check: |run| Some(programs::check_restarts(run)) },
-    RunModel { name: FORBIDDEN_LOGS, properties: forbidden_logs::PROPERTIES, check: forbidden_logs::check },
-    RunModel { name: LIMITS, properties: Properties { timing: Timing::Count, ..OF_RECORDS }, check: limits::check },
 ];
 
 /// The length from which a history is checked against several models in parallel.

@@ -26,7 +26,7 @@ pub(crate) fn check(run: &Run<'_>, model: &str, semantics: &Semantics) -> Option
     }
 
     let state = polled_state(plan, run.records);
-    let changes = Changes::of(run.case);
+    let changes = Changes::with_losses(run.case, run.facts.unreplicated(), &state);
     match topic {
         Topic::Replicas => {
             Some(replicas::check_with(&state, &changes, &facts_of(plan, run.case, run.records, semantics)))

@@ -95,7 +95,8 @@ struct CollectionRun<'a> {
 
 impl<'a> CollectionRun<'a> {
     fn of(plan: &'a Plan, case: &'a Case) -> Option<CollectionRun<'a>> {
-        let planned: SortedMap<&String, &Fault> = plan.faults.iter().map(|it| (&it.id, &it.fault)).collect();
+        let healed = plan.faults.iter().filter(|it| plan.lasting_fault.as_ref() != Some(&it.id));
+        let planned: SortedMap<&String, &Fault> = healed.map(|it| (&it.id, &it.fault)).collect();
         let faults = case.faults.iter().filter_map(|window| Some((window, *planned.get(&&window.id)?))).collect();
         let mut run = CollectionRun { plan, faults, uses: SortedMap::new(), final_reads: Vec::new() };
 
@@ -154,9 +155,11 @@ impl<'a> CollectionRun<'a> {
         };
 
         let mut nodes = readers.to_vec();
-        if let Some(&source) = readers.iter().find(|node| is_through(add, **node)) {
+        if let Some(&source) = readers.iter().chain(&self.plan.lost_nodes).find(|node| is_through(add, **node)) {
             let is_reached = |node: NodeId| !blocked.contains(&(Endpoint::Node(source), Endpoint::Node(node)));
             nodes.order_by_key(|node| (is_reached(*node), *node == source));
+            // The only node that missed the add may be lost.
+            nodes.first().filter(|node| self.plan.lost_nodes.is_empty() || !is_reached(**node))?;
         }
         Some(Witness { key: key_of(add).to_owned(), nodes, expected })
     }

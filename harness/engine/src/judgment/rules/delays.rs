@@ -58,7 +58,13 @@ pub(super) fn undelayed_violation(run: &Run<'_>, failure: Failure, verdict: &Ver
         Failure::Count if model == LIMITS => early_excess(run, verdict, end),
         _ => None,
     }?;
-    Some(remaining.because(Judgement::Violated, "The machine delayed the run, but those delays cannot explain this."))
+    // A stored verdict has the sentence already.
+    let sentence = "The machine delayed the run, but those delays cannot explain this.";
+    Some(if remaining.explanation.iter().any(|it| it == sentence) {
+        remaining
+    } else {
+        remaining.because(Judgement::Violated, sentence)
+    })
 }
 
 /// Returns whether each client alternates between `acquire` and `release`. The user's programs need not do that.

@@ -10,13 +10,13 @@ use hearsay_checkers::{Case, FaultWindow};
 use hearsay_faults::internal::Fault;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::STEPS;
-use hearsay_workloads::internal::{RECOVERY, Setting, WorkloadSpec};
+use hearsay_workloads::internal::{RECOVERY, Setting};
 use hearsay_workloads::{DataType, Expectation};
 
 use crate::judgment::models::recovery::lasting_outage;
 use crate::judgment::{Findings, Run};
-use crate::record::{ProblemKind, Span, final_reads_from, seconds, spans};
-use crate::report::outcome_of;
+use crate::record::{ProblemKind, Span, final_reads_from, is_write, seconds, spans};
+use crate::report::expectations::outcome_of;
 use crate::schedule::Topic;
 use crate::schedule::final_reads::PHASE;
 
@@ -35,8 +35,6 @@ const STUCK_NS: u64 = 10_000_000_000;
 /// The operations that have no condition, so that a refusal tests nothing.
 const UNCONDITIONAL: [&str; 11] =
     ["read", "poll", MULTI_STEP, "write", "add", "append", "w", "transfer", "enqueue", "send", "generate"];
-/// The operations of the built-in workloads that change no data.
-const READ_ONLY: [&str; 8] = ["read", "scan", "poll", "assign", "revision", "watch", "final-watch", "leader"];
 
 #[derive(Default)]
 struct Attempts<'a> {
@@ -245,14 +243,6 @@ fn find_stuck_node<'a>(writes: &[&Span<'a>], faults: Range<u64>) -> Option<(&'a 
         let refusals = spans.iter().filter(|span| span.time.start >= faults.end.max(last_success + STUCK_NS));
         (refusals.count() >= REFUSALS_MIN).then_some((node, last_success))
     })
-}
-
-pub(crate) fn is_write(plan: &Plan, span: &Span<'_>) -> bool {
-    match &plan.workload {
-        WorkloadSpec::Command(_) => span.kind() != "get" && !READ_ONLY.contains(&span.kind()),
-        WorkloadSpec::Custom(custom) => custom.operation(span.kind()).is_some_and(|operation| !operation.read_only),
-        _ => !READ_ONLY.contains(&span.kind()),
-    }
 }
 
 /// Describes the operations that always succeeded before `period` and always failed after it.

@@ -1,5 +1,9 @@
 //! The facts that the model `recovery` needs in addition to the history and the polls.
 
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use hearsay_core::NodeId;
 use serde::{Deserialize, Serialize};
 
 /// The conditions under which a run waited for its cluster. Times are in nanoseconds.
@@ -13,4 +17,17 @@ pub struct RecoveryFacts {
     /// The requirements that the probes still missed when the limit had passed after the last fault.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) unmet: Option<String>,
+    /// The nodes that a fault has made unusable until the end.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) lost: BTreeSet<NodeId>,
+    /// The period whose writes may not have reached the other nodes.
+    #[serde(skip_serializing_if = "Range::is_empty")]
+    pub(crate) unreplicated: Range<u64>,
+}
+
+impl super::Facts {
+    /// Returns the period whose writes may have been lost with their node.
+    pub(crate) fn unreplicated(&self) -> Range<u64> {
+        self.recovery.as_ref().map_or(0..0, |facts| facts.unreplicated.clone())
+    }
 }

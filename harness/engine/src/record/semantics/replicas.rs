@@ -26,13 +26,15 @@ pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, records: &Records, semantic
     facts.client_timeout = plan.workload.client_timeout_ms().saturating_mul(NS_PER_MS);
     facts.client_slots = Some(Load::from_plan(plan).slots());
     facts.deletes_reveal_conflicts = plan.subject.as_ref().is_some_and(reveals_conflicts);
+    facts.lost = plan.lost_nodes.iter().map(|node| node.0).collect();
     facts.requires_repair = plan.pass_criteria().coverage;
     if plan.workload.kind().is_fully_replicated() {
         return facts;
     }
 
     let mut skipped: SortedMap<_, _> = plan.faults.iter().map(|planned| (&planned.id, &planned.fault)).collect();
-    for window in &case.faults {
+    // A lost node is never repaired.
+    for window in case.faults.iter().filter(|window| plan.lasting_fault.as_ref() != Some(&window.id)) {
         let Some(fault) = skipped.remove(&window.id) else { continue };
         // A fault that was aimed at run time may have hit other nodes than the plan names.
         let is_aimed =

@@ -153,13 +153,16 @@ pub(super) const FAULTS_KEYS: &[KeySpec] = &[
     key!("target", Shape::Word(&["any", "leader"]), default "any",
         "The node that single-node faults affect. `leader` requires a subject with a built-in client or a `leader` key. \
          A fault's own `target` takes precedence."),
+    key!("lasting", Shape::List(&Shape::Any("fault")), unset "every fault is healed",
+        "The choices for a last fault that is [never healed](recovery.md#faults-that-are-never-healed), such as \
+         `[{crash: {nodes: one}}]`."),
     key!("silent_power_cuts", Shape::Boolean, unset "the subject's value, or `true`",
         "Whether a machine sends nothing after `power-cut` and `replace`. If false, it closes and refuses TCP \
          connections as after a crash. Requires a subject."),
     key!(
         "kinds",
         Shape::List(&Shape::Choice(FAULT_SPECS)),
-        required,
+        unset "required without `lasting`",
         "The faults with their parameters, such as `[{crash: {nodes: one, for: 2s}}]`. `hearsay list faults` lists \
          them."
     ),

@@ -12,9 +12,12 @@ use crate::campaign::types::FaultSchedule;
 use crate::targets::{Cluster, count, has_random_zone};
 use hearsay_faults::internal::FAULT_KINDS;
 use hearsay_faults::internal::{FaultKind, Variant};
-use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Place, Reader, show_ms};
+use hearsay_faults::reading::{DURATION_MAX_MS, Key, Mistake, Node, Place, Reader, Value, show_ms};
 use hearsay_faults::{PartitionShape, Target};
 
+pub(super) const LASTING: &str = "lasting";
+/// The keys that concern the schedule of faults that end.
+const SCHEDULE_KEYS: [&str; 5] = ["for", "quiet", "at_least", "weight", "when"];
 const SILENT: &str = "silent_power_cuts";
 const KINDS_EXAMPLE: &str = "a list such as [{crash: {nodes: one, for: 2s}}, {wipe: {for: 2s}}]";
 
@@ -31,7 +34,9 @@ pub(super) fn read_faults(
     let between = fields.span("between", reader);
     let at_once = fields.number("max_concurrent", reader);
 
-    let items = fields.need("kinds", reader).and_then(|node| reader.list(node, "kinds", KINDS_EXAMPLE));
+    let lasting = fields.get(LASTING).map(|node| read_lasting(node, cluster, reader));
+    let items = if lasting.is_some() { fields.get("kinds") } else { fields.need("kinds", reader) };
+    let items = items.and_then(|node| reader.list(node, "kinds", KINDS_EXAMPLE));
     let kinds: Vec<FaultKind> =
         items.unwrap_or_default().iter().filter_map(|item| read_kind(item, cluster, reader)).collect();
     let spares = fields.number("spares", reader);
@@ -39,7 +44,7 @@ pub(super) fn read_faults(
     let at_leader = fields.word::<String>("target", reader).map(|target| target == "leader");
 
     let (between, at_once, spares, at_leader) = (between?, at_once?, spares?, at_leader?);
-    let schedule = FaultSchedule { between, at_once, spares, at_leader, kinds };
+    let schedule = FaultSchedule { between, at_once, spares, at_leader, kinds, lasting: lasting.unwrap_or_default() };
     check_spares(&schedule, node, reader);
     if let Some(choice) = fields.get(SILENT)
         && reader.flag(choice, SILENT).is_some()
@@ -69,7 +74,8 @@ pub(super) fn read_faults(
         Some(Target::Leader) => has_side(kind),
         ref target => matches!(target, Some(Target::Nodes(_))) || has_random_zone(kind),
     };
-    if members_change && schedule.kinds.iter().any(names_target) {
+    let lasts_in_zone = schedule.lasting.iter().any(|kind| cluster.follows_zone(kind));
+    if members_change && (lasts_in_zone || schedule.kinds.iter().chain(&schedule.lasting).any(names_target)) {
         let error = Mistake::new(node.place, "a fault cannot name its `target` if the ring's members change");
         reader.note(error.help("remove `target`, or remove `spares` and the `join`, `retire` and `replace` faults"));
     }
@@ -140,6 +146,11 @@ pub(super) fn read_kind(item: &Node, cluster: &Cluster<'_>, reader: &mut Reader)
         return None;
     }
     let (key, parameters) = reader.choice(item, "fault", FAULT_KINDS)?;
+    if let Some(length) = forever(parameters) {
+        let error = Mistake::new(length.place, "a fault under `kinds` is always healed");
+        reader.note(error.help("move it to `faults.lasting`, and remove `for`"));
+        return None;
+    }
     let errors_before = reader.mistakes.len();
     let kind = hearsay_faults::internal::read_kind(&key.name, parameters, nodes, reader)?;
     let Some(nodes) = nodes.filter(|_| reader.mistakes.len() == errors_before) else { return Some(kind) };
@@ -153,4 +164,33 @@ pub(super) fn read_kind(item: &Node, cluster: &Cluster<'_>, reader: &mut Reader)
         }
     }
     Some(entry.kind)
+}
+
+/// Returns the value of a fault's `for`, if it is `forever`.
+pub(super) fn forever(parameters: &Node) -> Option<&Node> {
+    let Value::Map(keys) = &parameters.value else { return None };
+    let (_, length) = keys.iter().find(|(key, _)| key.name == "for")?;
+    matches!(&length.value, Value::Text(word) if word == "forever").then_some(length)
+}
+
+fn read_lasting(node: &Node, cluster: &Cluster<'_>, reader: &mut Reader) -> Vec<FaultKind> {
+    let items = reader.list(node, LASTING, "a list such as [{crash: {nodes: one}}]").unwrap_or_default();
+    items.iter().filter_map(|item| read_lasting_kind(item, cluster, reader)).collect()
+}
+
+/// Reads a fault without a length.
+fn read_lasting_kind(item: &Node, cluster: &Cluster<'_>, reader: &mut Reader) -> Option<FaultKind> {
+    let Value::Map(entries) = &item.value else { return read_kind(item, cluster, reader) };
+    let [(name, parameters)] = &entries[..] else { return read_kind(item, cluster, reader) };
+    let Node { place, value: Value::Map(keys) } = parameters else { return read_kind(item, cluster, reader) };
+    if let Some((key, _)) = keys.iter().find(|(key, _)| SCHEDULE_KEYS.contains(&key.name.as_str())) {
+        let error = Mistake::new(key.place, format!("`{}` has no effect on a fault that is never healed", key.name));
+        reader.note(error.help("remove the key"));
+        return None;
+    }
+
+    let place = *place;
+    let length = (Key { place, name: "for".to_owned() }, Node { place, value: Value::Text("1h".to_owned()) });
+    let parameters = Node { place, value: Value::Map(keys.iter().cloned().chain([length]).collect()) };
+    read_kind(&Node { place: item.place, value: Value::Map(vec![(name.clone(), parameters)]) }, cluster, reader)
 }

@@ -259,9 +259,17 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         is_swim_by_default: false,
         warnings: Vec::new(),
     };
+    let listed = fields.get("faults").and_then(|node| steps::entry(node, faults::LASTING));
+    let lasting_place =
+        listed.map(|node| node.place).or(scenario.as_ref().and_then(|(parsed, _)| parsed.lasting_place));
     default_to_swim(&mut campaign, fields.get("cluster"));
     if let Some((parsed, node)) = scenario.filter(|_| reader.mistakes.is_empty()) {
         steps::report_problems(&campaign, node, &parsed.places, reader);
+    }
+    if let Some(place) = lasting_place.filter(|_| reader.mistakes.is_empty())
+        && let Some(problem) = campaign.lasting_problem()
+    {
+        reader.note(problem.at(place));
     }
     Some(campaign)
 }
@@ -436,9 +444,13 @@ fn read_limits(node: &Node, is_subject: bool, reader: &mut Reader) -> Option<BTr
     for (key, value) in reader.map(node, "limits", "a map such as {memory: 200MiB} or {hints_dropped: 0}")? {
         let limit = match (Measure::named(&key.name), &value.value) {
             (Some(measure), _) => measure.read(value, reader).map(|max| (0, max)),
-            _ if is_subject => {
+            (None, value)
+                if is_subject || matches!(value, Value::Text(text) if text.trim().parse::<u64>().is_err()) =>
+            {
                 let measures = Vec::from_iter(Measure::all().map(Measure::key));
-                let message = format!("cannot limit `{}`, because the nodes of a subject report no counters", key.name);
+                let reason =
+                    if is_subject { "the nodes of a subject report no counters" } else { "a counter has no unit" };
+                let message = format!("`{}` is not a measure, and {reason}", key.name);
                 reader.note_nearest(
                     Mistake::new(key.place, message).allowed(measures.join(", ")),
                     &key.name,

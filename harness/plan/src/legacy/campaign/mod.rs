@@ -79,7 +79,7 @@ conversions!(FaultSchedule {
     between,
     at_once,
     spares,
-    at_leader
+    at_leader; lasting
 });
 
 impl Campaign {

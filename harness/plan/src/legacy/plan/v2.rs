@@ -141,6 +141,8 @@ impl From<Plan> for current::Plan {
             triggers,
             waits,
             record_events,
+            lasting_fault: None,
+            lost_nodes: Vec::new(),
             preload: None,
             steps: Vec::new(),
             calibration: None,
@@ -186,6 +188,8 @@ impl TryFrom<current::Plan> for Plan {
             waits,
             record_events,
             preload,
+            lasting_fault,
+            lost_nodes: _,
             calibration: _,
             speed: _,
             steps,
@@ -193,6 +197,9 @@ impl TryFrom<current::Plan> for Plan {
         } = value;
         if !steps.is_empty() {
             return Err("this type cannot hold a plan with `steps`".to_owned());
+        }
+        if lasting_fault.is_some() {
+            return Err("this type cannot hold a plan with `lasting_fault`".to_owned());
         }
         if preload.is_some() {
             return Err("this type cannot hold a plan with `preload`".to_owned());

@@ -132,7 +132,8 @@ impl<'a> Writer<'a> {
 
     fn inject(&mut self, id: &'a str, target: Option<&NodeChoice>, keys: &mut FlowMap) -> &'static str {
         let fault = self.fault(id);
-        if !ends_at_once(fault, self.plan.subject.as_ref()) {
+        let is_lasting = self.plan.lasting_fault.as_deref() == Some(id);
+        if !ends_at_once(fault, self.plan.subject.as_ref()) && !is_lasting {
             self.active.push(id);
         }
         let name = match self.parameters(fault) {
@@ -153,6 +154,7 @@ impl<'a> Writer<'a> {
         for (_, nodes) in keys.0.iter_mut().filter(|(key, _)| key == "target") {
             target.inspect(|target| *nodes = target.to_string());
         }
+        keys.add_some("for", is_lasting.then_some("forever"));
         keys.add_some("when", self.plan.triggers.get(id).map(trigger));
         keys.add_some("as", self.named.contains(id).then_some(id));
         name

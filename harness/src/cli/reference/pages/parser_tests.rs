@@ -364,6 +364,11 @@ fn the_campaign_and_fault_tables_match_the_parser() {
         changed(&base, json!({"cluster": {"nodes": 7, "request_timeout": "1ms"}, "swarm": {}})),
         changed(&base, json!({"disk": {"size": "1GiB"}})),
         changed(&base, with_faults(json!([{"leave": sized}]), 0)),
+        changed(&base, {
+            let mut lasting = with_faults(json!([{"leave": sized}]), 0);
+            lasting["faults"]["lasting"] = json!([{"crash": {"nodes": "one"}}]);
+            lasting
+        }),
         changed(
             &base,
             with_faults(

@@ -68,6 +68,9 @@ impl Nemesis<'_> {
             return Ok(Effect::Missed(without_effect(report)));
         }
         let description = format!("{id} on {}", report.nodes);
+        if self.is_lasting(index) {
+            self.take_step(FaultStep::Heal, index).await?;
+        }
         if !ends_at_once(self.fault(index), self.plan.subject.as_ref()) {
             return Ok(Effect::Done(description));
         }

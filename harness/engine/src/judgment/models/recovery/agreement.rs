@@ -4,10 +4,13 @@ use hearsay_checkers::gossip::{Differences, State, Update};
 use hearsay_support::internal::SortedSet;
 
 use super::{Calm, Damage, Examination};
-use crate::record::Observation;
+use crate::record::{Observation, SECOND};
 use crate::report::Elapsed;
 use crate::schedule::polls::setup;
 use crate::schedule::{Topic, checks_agreement};
+
+/// The longest time after its last confirmation for which a difference is assumed to have lasted.
+const POLL_DELAY_MAX: u64 = SECOND;
 
 /// Returns the first difference that outlasted the limit.
 pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a>> {
@@ -60,15 +63,25 @@ pub(super) fn times(examination: &Examination<'_, '_>) -> Vec<Option<Elapsed>> {
     let mut differences = Differences::new(has_views);
     let mut observations = run.records.observations.iter().peekable();
 
+    let mut last_faults = run.records.observations.iter().rfind(|it| matches!(it, Observation::Faults { .. }));
+
     let time_of = |calm: &Calm<'_>| {
+        // The run chooses the lost nodes later, but they are lost from the start.
+        let is_lasting = calm.is_last && !plan.lost_nodes.is_empty();
         let mut answered = SortedSet::new();
         // The time at which every node had answered. Replicas that differ only later have received new writes.
         let mut surveyed = None;
+        let mut confirmed = calm.time.start;
         let mut elapsed = None;
         while let Some(observation) = observations.next_if(|it| it.time() < calm.time.end) {
             let update = observation.for_checkers();
-            state.apply(&update);
-            differences.follow(&state, &update);
+            let is_after_loss = is_lasting && observation.time() >= calm.time.start;
+            let loss = last_faults.take_if(|_| is_after_loss).map(Observation::for_checkers);
+            let is_superseded = is_after_loss && matches!(update, Update::Faults { .. });
+            for update in loss.iter().chain((!is_superseded).then_some(&update)) {
+                state.apply(update);
+                differences.follow(&state, update);
+            }
 
             let Update::Answer { time, node, .. } = update else { continue };
             if time < calm.time.start || elapsed.is_some_and(|it: Elapsed| it.reached) {
@@ -78,9 +91,15 @@ pub(super) fn times(examination: &Examination<'_, '_>) -> Vec<Option<Elapsed>> {
             if surveyed.is_none() && state.all_members(|member| answered.contains(&member)) {
                 surveyed = Some(time);
             }
-            let agree =
-                surveyed.is_some_and(|old| differences.ages(&state).all(|(_, since)| !has_views && since > old));
-            elapsed = Some(Elapsed::new(time - calm.time.start, agree));
+            let is_old = |since: u64| has_views || surveyed.is_none_or(|surveyed| since <= surveyed);
+            let old = differences.ages(&state).filter(|(_, since)| is_old(*since));
+            let latest = old.map(|(difference, _)| difference.confirmed_until(&state)).max();
+            confirmed = confirmed.max(latest.unwrap_or(0));
+            // Slow polls see the end of a difference long after it.
+            elapsed = Some(match surveyed.is_some() && latest.is_none() {
+                true => Elapsed::new(time.min(confirmed + POLL_DELAY_MAX) - calm.time.start, true),
+                false => Elapsed::new(confirmed - calm.time.start, false),
+            });
         }
         elapsed
     };

@@ -27,12 +27,15 @@ use hearsay_workloads::internal::RECOVERY;
 use crate::judgment::Run;
 use crate::record::{final_reads_from, load_end, seconds};
 use crate::report::RecoveryTimes;
-use crate::schedule::{Topic, recovery_limit};
+use crate::schedule::{Topic, list, recovery_limit};
 
 /// The evidence with the time at which a violation was complete.
 const OVERDUE_AT: &str = "overdue_at_ms";
 /// The evidence with the time at which the damage of a violation was first seen.
 const DAMAGED_AT: &str = "damaged_at_ms";
+
+/// A shorter time to service is only the gap between two operations.
+const OUTAGE_MIN_MS: u64 = 100;
 
 /// A period without faults.
 struct Calm<'a> {
@@ -60,15 +63,17 @@ struct Damage<'a> {
 }
 
 impl Damage<'_> {
-    fn describe(&self) -> String {
+    fn describe(&self, plan: &Plan) -> String {
         let FaultWindow { id, name, to, .. } = self.fault;
         let age = seconds(self.until.saturating_sub(*to));
+        let lead = match plan.lasting_fault.as_ref() == Some(id) {
+            true => {
+                format!("left the cluster without {} at {}. After {age}", list(plan.lost_nodes.iter()), seconds(*to))
+            }
+            false => format!("was healed at {}. After {age} without a fault", seconds(*to)),
+        };
         let error = self.error.map(|error| format!(" The most frequent error was: {error}")).unwrap_or_default();
-        let Damage { clause, kind, .. } = self;
-        format!(
-            "{id} ({name}) was healed at {}. After {age} without a fault, {clause} (`{kind}`).{error}",
-            seconds(*to)
-        )
+        format!("{id} ({name}) {lead}, {} (`{}`).{error}", self.clause, self.kind)
     }
 }
 
@@ -169,24 +174,30 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
         if final_reads_from(run.case).is_none() {
             return Some(verdict.unknown(Reason::NotObserved, "The run ended before its recovery was complete."));
         }
+        let has_operations =
+            service.times.iter().any(Option::is_some) || Topic::from_plan(examination.plan) == Some(Topic::Views);
         let times = examination.calms.iter().zip(service.times).filter_map(|(calm, time)| Some((calm.fault, time?)));
-        let longest = times.max_by_key(|(_, time)| *time).map(|(fault, time)| {
-            verdict.count("outage_max_ms", time.ms);
-            format!(" The longest outage after a heal lasted {time}, after {}.", fault.id)
-        });
+        let longest = times.max_by_key(|(_, time)| *time);
+        longest.inspect(|(_, time)| verdict.count("outage_max_ms", time.ms));
+        let longest = longest.filter(|(_, time)| time.ms >= OUTAGE_MIN_MS);
+        let longest = longest.map(|(fault, time)| format!(" The longest outage lasted {time}, after {}.", fault.id));
         let faults = counted(run.case.faults.len() as u64, "fault");
-        let sentence = format!("The cluster recovered from {faults}.{}", longest.unwrap_or_default());
+        let sentence = match has_operations {
+            true => format!("The cluster recovered from {faults}.{}", longest.unwrap_or_default()),
+            false => format!("The nodes answered after {faults}. No recorded workload tested their service."),
+        };
         return Some(verdict.because(Judgement::Holds, sentence));
     };
     if !examination.is_proven(first) {
-        return Some(
-            verdict.unknown(Reason::NotObserved, format!("{} {}", examination.doubt(first), first.describe())),
-        );
+        return Some(verdict.unknown(
+            Reason::NotObserved,
+            format!("{} {}", examination.doubt(first), first.describe(examination.plan)),
+        ));
     }
 
     for damage in damages.iter().filter(|damage| examination.is_proven(damage)) {
         if verdict.kinds.iter().all(|found| found.kind != damage.kind) {
-            verdict.explanation.push(damage.describe());
+            verdict.explanation.push(damage.describe(examination.plan));
         }
         verdict.found(damage.kind, 1);
         verdict.violations += 1;
@@ -232,7 +243,7 @@ pub fn damaged_at(verdict: &Verdict) -> Option<u64> {
 pub(crate) fn lasting_outage(run: &Run<'_>) -> Option<String> {
     let examination = Examination::of(run).filter(|_| !run.case.faults.is_empty())?;
     let damages = outages::examine(&examination).damages;
-    damages.iter().min_by_key(|damage| (!damage.is_overdue, damage.until)).map(Damage::describe)
+    damages.iter().min_by_key(|damage| (!damage.is_overdue, damage.until)).map(|it| it.describe(examination.plan))
 }
 
 #[cfg(test)]

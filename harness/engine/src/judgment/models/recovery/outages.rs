@@ -12,6 +12,8 @@ use crate::report::Elapsed;
 
 /// An outage at the end of a run that is shorter than this says nothing about the recovery.
 const LAST_OUTAGE_MIN: u64 = 2 * SECOND;
+/// A fault can fail requests this long before its injection is complete.
+const INJECTION_MAX: u64 = SECOND / 2;
 
 /// The results of the replay.
 #[derive(Default)]
@@ -38,6 +40,8 @@ fn attempt_of<'a>(span: &Span<'a>) -> Attempt<'a> {
 pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Outages<'a> {
     let Examination { run, plan, .. } = *examination;
     let mut spans = run.workload_spans();
+    let lost_at = examination.calms.last().map_or(0, |calm| calm.time.start);
+    spans.retain(|span| span.time.end < lost_at || !plan.lost_nodes.contains(&attempt_of(span).node));
     spans.order_by_key(|span| span.time.end);
     let warmup_end = run.warmup_end();
 
@@ -100,12 +104,20 @@ struct Outage<'e, 'r, 'a> {
 }
 
 impl<'a> Outage<'_, '_, 'a> {
-    /// Returns the time from the heal to the last failure, if the outage followed the heal.
+    /// Returns the time from the heal to the success after the last failure, if the failures were an outage.
     fn length(&self) -> Option<Elapsed> {
         let Range { start: healed, end } = self.calm.time;
-        let last = self.spans.iter().rfind(|span| !self.baseline.is_served(&attempt_of(span)))?;
-        let has_ended = self.time.end < end || last.time.end + SECOND < end;
-        (self.time.start < healed + LAST_OUTAGE_MIN).then(|| Elapsed::new(last.time.start - healed, has_ended))
+        let is_served = |span: &&&Span<'_>| self.baseline.is_served(&attempt_of(span));
+        let before_next_fault = |span: &&&Span<'_>| self.calm.is_last || span.time.end + INJECTION_MAX < end;
+        let last = self.spans.iter().filter(before_next_fault).rfind(|span| !is_served(span))?;
+        let success = self.spans.iter().filter(is_served).find(|span| span.time.start > last.time.start);
+        let has_ended = self.time.end < end || last.time.end + INJECTION_MAX + SECOND < end;
+        let until = success.map_or(last.time.end, |span| span.time.end);
+
+        // Some failures may be usual, and a single later failure is no outage.
+        let follows_heal = self.time.start < healed + LAST_OUTAGE_MIN && self.baseline.total.failures == 0;
+        let is_proven = || self.shortfall(self.time.start..last.time.start + 1, Proof::Strong).is_some();
+        (follows_heal || is_proven()).then(|| Elapsed::new(until - healed, has_ended))
     }
 
     fn damage(&self) -> Option<Damage<'a>> {

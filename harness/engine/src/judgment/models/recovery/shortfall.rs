@@ -55,8 +55,8 @@ pub(super) enum Shortfall<'a> {
     Everything(Counts),
     /// No operation succeeds through these nodes.
     Nodes(SortedSet<NodeId>),
-    /// No operation succeeds on these keys.
-    Keys(Vec<&'a str>),
+    /// No operation succeeds on these keys, either through one node or through all.
+    Keys(Option<NodeId>, Vec<&'a str>),
     /// Too many operations fail, either through one node or through all.
     Share(Option<NodeId>, Counts),
 }
@@ -119,7 +119,7 @@ impl<'a> Shortfall<'a> {
             return match all.attempts - all.failures {
                 0 => is_enough.then_some(Shortfall::Everything(all)),
                 successes if is_enough && (successes as f64) < expected / 5.0 => Some(Shortfall::Share(None, all)),
-                _ => unavailable_keys(attempts, baseline, proof).map(Shortfall::Keys),
+                _ => unavailable_keys(attempts, baseline, proof).map(|keys| Shortfall::Keys(None, keys)),
             };
         }
         if baseline.lacks_nodes(&failing, &serving) {
@@ -129,7 +129,7 @@ impl<'a> Shortfall<'a> {
         // The other nodes are standbys.
         let served = Vec::from_iter(attempts.iter().filter(|attempt| serving.contains(&attempt.node)).cloned());
         if let Some(keys) = unavailable_keys(&served, baseline, proof) {
-            return Some(Shortfall::Keys(keys));
+            return Some(Shortfall::Keys(None, keys));
         }
 
         let is_excessive = |counts: &Counts| {
@@ -147,7 +147,15 @@ impl<'a> Shortfall<'a> {
         let servers = nodes.iter().filter(|(node, _)| serving.contains(node));
         let of_all = (None, total(servers.clone().map(|(_, counts)| counts)));
         let mut groups = [of_all].into_iter().chain(servers.map(|(node, counts)| (Some(*node), *counts)));
-        groups.find(|(_, counts)| is_excessive(counts)).map(|(node, counts)| Shortfall::Share(node, counts))
+        let share =
+            groups.find(|(_, counts)| is_excessive(counts)).map(|(node, counts)| Shortfall::Share(node, counts));
+        let keys_at = |node: &NodeId| {
+            let at_node = Vec::from_iter(served.iter().filter(|attempt| attempt.node == *node).cloned());
+            Some(Shortfall::Keys(Some(*node), unavailable_keys(&at_node, baseline, proof)?))
+        };
+        let mut doubtful =
+            serving.iter().filter(|node| nodes[*node].failures > 0 && baseline.expects_every_key_everywhere());
+        share.or_else(|| doubtful.find_map(keys_at))
     }
 
     /// Returns whether an operation is one of the failures.
@@ -155,7 +163,9 @@ impl<'a> Shortfall<'a> {
         let is_affected = match self {
             Shortfall::Everything(_) | Shortfall::Share(None, _) => true,
             Shortfall::Nodes(nodes) => nodes.contains(&attempt.node),
-            Shortfall::Keys(keys) => keys.binary_search(&attempt.key).is_ok(),
+            Shortfall::Keys(node, keys) => {
+                node.is_none_or(|it| it == attempt.node) && keys.binary_search(&attempt.key).is_ok()
+            }
             Shortfall::Share(Some(node), _) => attempt.node == *node,
         };
         is_affected && !baseline.is_served(attempt)
@@ -166,24 +176,24 @@ impl<'a> Shortfall<'a> {
         match self {
             Shortfall::Everything(_) => "no-service",
             Shortfall::Nodes(_) => "unavailable-node",
-            Shortfall::Keys(_) => "unavailable-key",
+            Shortfall::Keys(..) => "unavailable-key",
             Shortfall::Share(..) => "low-success",
         }
     }
 
     /// Returns a clause for operations of this `kind`.
     pub(super) fn describe(&self, kind: &str) -> String {
+        let through = |node: &Option<NodeId>| node.map(|node| format!(" through {node}")).unwrap_or_default();
         match self {
             Shortfall::Everything(all) => format!("all of the last {} `{kind}` operations had failed", all.attempts),
             Shortfall::Nodes(nodes) => format!("every `{kind}` through {} still failed", list(nodes.iter())),
-            Shortfall::Keys(keys) => {
+            Shortfall::Keys(node, keys) => {
                 let (listed, rest) = keys.split_at(keys.len().min(LISTED_MAX));
                 let rest = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
-                format!("every `{kind}` of {}{rest} still failed", listed.join(", "))
+                format!("every `{kind}` of {}{rest}{} still failed", listed.join(", "), through(node))
             }
             Shortfall::Share(node, Counts { attempts, failures }) => {
-                let through = node.map(|node| format!(" through {node}")).unwrap_or_default();
-                format!("{failures} of the last {attempts} `{kind}` operations{through} had failed")
+                format!("{failures} of the last {attempts} `{kind}` operations{} had failed", through(node))
             }
         }
     }

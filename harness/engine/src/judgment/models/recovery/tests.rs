@@ -49,6 +49,7 @@ fn a_reliable_operation_must_succeed_on_every_node_and_key() {
     assert_eq!(result(|_| true, |_| false), "no-service");
     assert_eq!(result(|_| true, |it| it.node != 2), "unavailable-node");
     assert_eq!(result(|_| true, |it| it.key != 7), "unavailable-key");
+    assert_eq!(result(|_| true, |it| (it.node, it.key) != (2, 7)), "unavailable-key");
     assert_eq!(result(|_| true, |it| it.draw >= 30), "low-success");
     assert_eq!(result(|_| true, |it| it.draw >= 10), "holds");
 }
@@ -154,4 +155,19 @@ fn the_delays_of_the_machine_do_not_count_toward_the_limit() {
         summary(&fixture.verdict("recovery")).to_owned()
     };
     assert_eq!([result(600), result(6_000)], ["low-success", "holds"]);
+}
+
+#[test]
+fn a_limit_bounds_the_time_to_service() {
+    let limited = |limit_ms| {
+        let fixture = fixture(10, |write| !(3_000..6_500).contains(&write.time_ms));
+        fixture.with_plan(|plan| plan.limits = [("time_to_service".to_owned(), (0, limit_ms))].into())
+    };
+    assert_eq!(limited(2_600).report().recoveries[0].to_string(), "service after 2.5 s");
+    assert_eq!(limited(2_600).verdict("limits").judgement, Judgement::Holds);
+    assert_eq!(limited(2_400).verdict("limits").judgement, Judgement::Violated);
+
+    let time_of = |succeeds: fn(&Write) -> bool| fixture(20, succeeds).report().recoveries[0].to_string();
+    assert_eq!(time_of(|write| !(8_000..10_000).contains(&write.time_ms)), "service after 6.0 s", "a relapse");
+    assert_eq!(time_of(|write| write.time_ms != 8_000), "service after 0.0 s", "a single failure");
 }

@@ -9,7 +9,7 @@ use hearsay_faults::reading::{DURATION_MAX_MS, Fields, Key, KeySpec, Mistake, No
 use hearsay_faults::{Event, RingChange, Target, When, key};
 use hearsay_workloads::stream;
 
-use super::super::faults::read_kind;
+use super::super::faults::{forever, read_kind};
 use super::{Parser, WAIT, entries, entry, expanded, json_of, map, walk};
 use crate::campaign::keys::SPARES_MAX;
 use crate::campaign::types::{FaultSource, ScriptedFault};
@@ -84,7 +84,17 @@ impl Parser<'_> {
         }
         let errors_before = self.reader.mistakes.len();
         let fields = self.reader.section(&parameters, &key.name, &step_keys(&key.name))?;
-        let duration_ms: Option<u64> = fields.optional_number("for", self.reader)?;
+        let is_lasting = forever(&parameters).is_some();
+        let duration_ms: Option<u64> = if is_lasting { None } else { fields.optional_number("for", self.reader)? };
+        if self.lasting_place.is_some() {
+            let help = "move this step before the fault with `for: forever`";
+            return self.refuse(key.place, "a fault that is never healed must be the last fault", help);
+        }
+        if is_lasting && !self.active.is_empty() {
+            let message = "a fault that is never healed cannot begin while another fault is active";
+            return self.refuse(key.place, message, "add a `heal` step before this step");
+        }
+        self.lasting_place = is_lasting.then_some(key.place);
         let waits = self.read_waits(&fields)?;
         let name = fields.get("as").and_then(|node| self.read_fault_name(node));
         if self.reader.mistakes.len() > errors_before {
@@ -104,7 +114,7 @@ impl Parser<'_> {
         self.check_fault(key, &parameters, &fault, scripted.when.as_ref())?;
 
         let is_over = ends_at_once(&fault, self.context.subject.as_deref());
-        match (fields.get("for"), fields.get("wait")) {
+        match (fields.get("for").filter(|_| !is_lasting), fields.get("wait")) {
             (Some(node), _) if is_over => {
                 return self.refuse(
                     node.place,
@@ -123,7 +133,7 @@ impl Parser<'_> {
         self.record_fault(scripted, &fault, name, target.is_some());
         self.push(key, Step { waits: waits || !is_over, ..Step::new(Task::Inject { fault: id.clone(), target }) })?;
         let Some(ms) = duration_ms else {
-            self.active.extend((!is_over).then_some(self.faults.len() - 1));
+            self.active.extend((!is_over && !is_lasting).then_some(self.faults.len() - 1));
             return Some(());
         };
         self.push(key, Step::new(Task::Sleep { ms }))?;

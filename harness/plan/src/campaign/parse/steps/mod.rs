@@ -62,6 +62,8 @@ pub(super) struct Parsed {
     pub(super) disk_failure: Option<FailureMode>,
     /// The position of each step.
     pub(super) places: Vec<Place>,
+    /// The position of the fault that is never healed.
+    pub(super) lasting_place: Option<Place>,
 }
 
 /// Reads `steps`.
@@ -85,15 +87,18 @@ pub(super) fn read_steps(node: &Node, context: Context<'_>, reader: &mut Reader)
         extra_clients: 0,
         round: None,
         is_concurrent: false,
+        lasting_place: None,
     };
     parser.read_list(node, STEPS);
     parser.report_unused_backups();
 
-    let Parser { steps, places, faults, failing_disks, .. } = parser;
+    let Parser { steps, places, faults, failing_disks, lasting_place, .. } = parser;
+    let lasting_fault = lasting_place.and(faults.last()).map(|fault| fault.id.clone());
     let kinds = map(node.place, [("kinds", Node { place: node.place, value: Value::List(failing_disks) })]);
     let disk_failure = crate::disk::read_failure_mode(Some(&kinds), reader);
     (reader.mistakes.len() == errors_before).then_some(Parsed {
-        script: Script { steps, faults, spares },
+        script: Script { steps, faults, spares, lasting_fault },
+        lasting_place,
         disk_failure,
         places,
     })
@@ -136,6 +141,7 @@ struct Parser<'a> {
     /// The number of the repetition, within `repeat`.
     round: Option<u64>,
     is_concurrent: bool,
+    lasting_place: Option<Place>,
 }
 
 impl Parser<'_> {

@@ -1,0 +1,280 @@
+//! The fault that is never healed. It is the last fault of its plan.
+//!
+//! Such a fault leaves some *remaining* nodes, which are up and reach each other and the clients. The others are *lost*.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use hearsay_checkers::find;
+use hearsay_checkers::internal::Needs;
+use hearsay_core::NodeId;
+use hearsay_faults::{ActiveFaults, Endpoint, Target};
+use hearsay_support::internal::SortedMap;
+use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{Expectation, stream};
+use rand::Rng;
+use rand::seq::IndexedRandom;
+
+use crate::campaign::internal::{Campaign, FaultKind, Variant};
+use crate::diagnostic::Diagnostic;
+use crate::internal::{Fault, Plan, PlannedFault, members_at_end, separates_nodes};
+use crate::make::unchecked_plan;
+use crate::targets::{Cluster, count};
+
+/// The number of samples from which a fault is chosen, or by which the sizes of a variant are estimated.
+const SAMPLES: u64 = 16;
+
+/// The reason why a system cannot be tested under a fault that is never healed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum LastingError {
+    /// The fault has another kind.
+    #[error("only a `crash`, or a `partition` of all packets, can last until the end")]
+    Kind,
+    /// The workload cannot tell which messages were lost with their node.
+    #[error("the `{0}` workload needs all nodes to return")]
+    Workload(&'static str),
+    /// The campaign expects such a model.
+    #[error("the model `{0}` needs all nodes to return")]
+    Model(&'static str),
+    /// All servers are lost.
+    #[error("no node that serves clients would remain")]
+    NoServer,
+    /// The remaining replicas cannot meet a level, or the lost ones can hold all copies.
+    #[error("the level `{level}` cannot be guaranteed after the loss of {lost} of {replication} replicas")]
+    Level {
+        /// The name of the level.
+        level: String,
+        /// The number of lost nodes.
+        lost: usize,
+        /// The number of replicas of a key.
+        replication: u8,
+    },
+}
+
+impl LastingError {
+    fn help(&self) -> &'static str {
+        match self {
+            LastingError::Kind => "use one of these faults, or let this fault end",
+            LastingError::Workload(_) => "use another workload, or let this fault end",
+            LastingError::Model(_) => "remove the model from `expect`",
+            LastingError::NoServer => "let the fault affect fewer nodes",
+            LastingError::Level { .. } => {
+                "lose one node, or raise `replication`; the level must not need every replica or count zones"
+            }
+        }
+    }
+}
+
+/// Returns the members that a fault makes unusable. Of two nodes that cannot reach each other, the one with more
+/// broken links is lost, or else the one with the lower `rank`.
+pub fn lost_nodes<R: Ord>(fault: &Fault, members: &[NodeId], rank: impl Fn(NodeId) -> R) -> BTreeSet<NodeId> {
+    let ActiveFaults { mut down, blocked, .. } = ActiveFaults::combined([fault]);
+    let mut broken: SortedMap<NodeId, BTreeSet<NodeId>> = SortedMap::new();
+    for pair in blocked {
+        match pair {
+            (Endpoint::Node(one), Endpoint::Node(other)) if members.contains(&one) && members.contains(&other) => {
+                broken.entry(one).or_default().insert(other);
+                broken.entry(other).or_default().insert(one);
+            }
+            (Endpoint::Node(node), Endpoint::Clients) | (Endpoint::Clients, Endpoint::Node(node)) => {
+                _ = down.insert(node)
+            }
+            _ => {}
+        }
+    }
+
+    let mut lost = down;
+    loop {
+        let counts = broken.iter().filter(|(node, _)| !lost.contains(node));
+        let counts =
+            counts.map(|(node, peers)| (peers.difference(&lost).count(), *node)).filter(|(count, _)| *count > 0);
+        let Some((_, node)) = counts.max_by_key(|(count, node)| (*count, Reverse(rank(*node)))) else {
+            break;
+        };
+        lost.insert(node);
+    }
+    lost.retain(|node| members.contains(node));
+    lost
+}
+
+impl Plan {
+    /// Returns the index of the fault that is never healed.
+    pub fn lasting_index(&self) -> Option<usize> {
+        let id = self.lasting_fault.as_ref()?;
+        self.faults.iter().rposition(|planned| planned.id == *id)
+    }
+
+    /// Checks that the system can be tested after a fault that is never healed.
+    ///
+    /// # Errors
+    /// Returns the first reason why it cannot.
+    pub fn can_outlive(&self, fault: &Fault) -> Result<(), LastingError> {
+        let members = members_at_end(self);
+        let lost = lost_nodes(fault, &members, |node| self.serves_clients(node));
+        if !matches!(fault, Fault::Crash { .. } | Fault::Partition { .. }) {
+            return Err(LastingError::Kind);
+        }
+        if self.workload.kind().is_fully_replicated() && !matches!(self.workload, WorkloadSpec::Membership(_)) {
+            return Err(LastingError::Workload(self.workload.name()));
+        }
+        let must_hold = self.expect.iter().filter(|(_, expected)| **expected == Expectation::Holds);
+        let mut checkers = must_hold.filter_map(|(model, _)| find(model));
+        if let Some(checker) = checkers.find(|checker| checker.properties.needs == Needs::NodeStatus) {
+            return Err(LastingError::Model(checker.name));
+        }
+        if members.iter().all(|node| lost.contains(node) || !self.serves_clients(*node)) {
+            return Err(LastingError::NoServer);
+        }
+
+        // The guarantees of Hearsay's node allow for the loss of one copy of a value.
+        let replication = self.cluster.replication;
+        let has_levels = self.abilities().has_known_protocol && !self.workload.kind().is_fully_replicated();
+        let load = self.workload.load();
+        let levels =
+            [load.read_level, load.write_level].into_iter().chain(load.read_primaries).chain(load.write_primaries);
+        let is_endangered =
+            |needed: usize| needed + lost.len() > replication.into() || (2..=lost.len()).contains(&needed.max(2));
+        let mut levels = levels.filter(|_| has_levels);
+        match levels.find(|level| level.replicas(replication).is_none_or(|needed| is_endangered(needed.into()))) {
+            Some(level) => Err(LastingError::Level { level: level.to_string(), lost: lost.len(), replication }),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the problem of the fault that is never healed, in a plan that may have been edited.
+    pub(crate) fn lasting_problem(&self) -> Option<String> {
+        let index = self.lasting_index()?;
+        let PlannedFault { id, fault, .. } = &self.faults[index];
+        match self.can_outlive(fault) {
+            _ if index + 1 < self.faults.len() => Some(format!("{id} is never healed, so it must be the last fault")),
+            // The size of a fault can depend on the seed, and a run skips a fault that is too large.
+            Ok(()) | Err(LastingError::NoServer | LastingError::Level { .. }) => None,
+            Err(error) => Some(format!("{id} is never healed, but {error}")),
+        }
+    }
+
+    /// Samples a fault among the members that the other faults leave.
+    fn sample_lasting(&self, kind: &FaultKind, variant: Variant, rng: &mut impl Rng) -> Fault {
+        let members = members_at_end(self);
+        let positions = Cluster::new(count(&members), self.subject.as_ref(), &self.zones);
+        let mut fault = positions.sample(kind, variant, rng).limited_to(kind.packets.clone());
+        positions
+            .members
+            .into_iter()
+            .zip(members)
+            .rev()
+            .for_each(|(position, member)| fault.exchange(position, member));
+        fault
+    }
+
+    /// Returns whether a fault can take a node whose repair only the final reads would show. Such a node was cut off by
+    /// the last partition.
+    fn hides_repair(&self, fault: &Fault) -> bool {
+        let partition = self.faults.iter().rfind(|planned| separates_nodes(&planned.fault));
+        let Some(partition) = partition.filter(|_| self.expect.contains_key("eventual")) else { return false };
+        let members = members_at_end(self);
+        let endangered = &lost_nodes(fault, &members, |node| node) | &lost_nodes(fault, &members, Reverse);
+        !lost_nodes(&partition.fault, &members, |node| node).is_disjoint(&endangered)
+    }
+
+    /// Adds one of the campaign's `lasting` faults at the end of the fault phase.
+    pub(crate) fn add_lasting_fault(&mut self, campaign: &Campaign) {
+        let rng = &mut stream(self.seed, "lasting-fault", 0);
+        let kinds = campaign.faults.as_ref().map_or(&[][..], |schedule| &schedule.lasting);
+        let sample = |_| {
+            let kind = kinds.choose(rng)?;
+            Some((kind, self.sample_lasting(kind, *kind.variants.choose(rng)?, rng)))
+        };
+        let samples = Vec::from_iter((0..SAMPLES).map_while(sample));
+        let choice = samples.iter().find(|(_, fault)| !self.hides_repair(fault)).or(samples.first());
+        let Some((kind, fault)) = choice.cloned() else { return };
+
+        // The planner drops the faults that find no node, so the numbers can have gaps.
+        let numbers = self.faults.iter().filter_map(|planned| planned.id.strip_prefix('f')?.parse::<usize>().ok());
+        let id = format!("f{}", numbers.max().unwrap_or(0) + 1);
+        let at_leader = campaign.faults.as_ref().is_some_and(|schedule| schedule.at_leader);
+        if !self.at_leader && kind.target.as_ref().map_or(at_leader, |target| *target == Target::Leader) {
+            self.leader_faults.push(id.clone());
+        }
+        self.faults.push(PlannedFault::new(id.clone(), self.phases.faults_until_ms() - 1, 1, fault));
+        self.lasting_fault = Some(id);
+    }
+}
+
+impl Campaign {
+    /// Returns the problem of a fault that is never healed, if the campaign is valid otherwise.
+    pub(crate) fn lasting_problem(&self) -> Option<Diagnostic> {
+        let plan = unchecked_plan(self, 0);
+        let members = members_at_end(&plan);
+        let kinds = self.faults.iter().flat_map(|schedule| &schedule.lasting);
+        let variants = kinds.flat_map(|kind| kind.variants.iter().map(move |variant| (kind, *variant)));
+        let samples = variants.flat_map(|it| (0..SAMPLES).map(move |seed| (it, stream(seed, "lasting-fault", 0))));
+        let samples = samples.map(|((kind, variant), mut rng)| plan.sample_lasting(kind, variant, &mut rng));
+
+        samples.chain(plan.lasting_index().map(|index| plan.faults[index].fault.clone())).find_map(|fault| {
+            // The steps of a scenario can promote any node, and so can the operator of a pair.
+            let lost = lost_nodes(&fault, &members, |_| ()).len();
+            let lacks_majority = !plan.is_scenario() && lost > 1 && 2 * lost >= members.len();
+            let (reason, help) = match plan.can_outlive(&fault) {
+                Err(error) => (error.to_string(), error.help()),
+                Ok(()) if lacks_majority => ("no majority would remain".to_owned(), "let the fault affect a minority"),
+                Ok(()) => return None,
+            };
+            Some(Diagnostic::new(format!("the fault `{}` cannot last until the end: {reason}", fault.title()), help))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::campaign::internal::parse;
+    use crate::internal::make_plan;
+
+    const OWN: &str = "cluster: {nodes: 5, replication: 3}\nworkload: {register: {}}";
+
+    fn plan(system: &str, rest: &str) -> Result<Plan, String> {
+        let campaign = parse("c.yaml", &format!("campaign: c\n{system}\n{rest}")).map_err(|error| error.to_string())?;
+        Ok(make_plan(&campaign, 1))
+    }
+
+    fn lasting(system: &str, fault: &str) -> Result<Plan, String> {
+        plan(system, &format!("phases: {{warmup: 1s, faults: 1s}}\nfaults: {{between: 200ms, lasting: [{fault}]}}"))
+    }
+
+    #[test]
+    fn the_remaining_nodes_reach_each_other_and_the_clients() {
+        let lost = |step: &str, preferred: u16| {
+            let system = "subject: etcd\ncluster: {nodes: 5}\nworkload: {register: {}}";
+            let plan = plan(system, &format!("steps: [{step}, read: {{key: x, via: n5}}]")).unwrap();
+            let lost = lost_nodes(&plan.faults[0].fault, &plan.cluster.members, |node| node.0 == preferred);
+            Vec::from_iter(lost.into_iter().map(|node| node.0))
+        };
+        assert_eq!(lost("crash: {target: [n1, n2], for: forever}", 1), [1, 2]);
+        assert_eq!(lost("partition: {target: [n1, n2], for: forever}", 1), [1, 2]);
+        assert_eq!(lost("partition: {target: n1, shapes: one-way, for: forever}", 1), [1]);
+        assert_eq!(lost("partition: {target: n1, shapes: clients, for: forever}", 1), [1]);
+        assert_eq!(lost("partition: {target: n1, from: n2, for: forever}", 1), [2]);
+        assert_eq!(lost("partition: {target: n1, from: n2, for: forever}", 2), [1]);
+    }
+
+    #[test]
+    fn a_fault_that_the_system_cannot_outlive_is_refused() {
+        assert_eq!(lasting(OWN, "crash: {nodes: one}").unwrap().lasting_index(), Some(0));
+        let etcd = "subject: etcd\nworkload: {register: {}}";
+        for (result, message) in [
+            (lasting(OWN, "crash: {nodes: 2}"), "loss of 2 of 3 replicas"),
+            (lasting(OWN, "pause: {nodes: one}"), "only a `crash`"),
+            (lasting(OWN, "crash: {nodes: one, for: 1s}"), "`for` has no effect"),
+            (lasting(etcd, "crash: {nodes: 2}"), "no majority"),
+            (
+                plan(OWN, "steps: [crash: {target: [n1, n2], for: forever}]\nexpect: {convergence: holds}"),
+                "loss of 2 of 3 replicas",
+            ),
+            (plan(OWN, "steps: [crash: {target: n1, for: forever}, crash: n2]"), "must be the last fault"),
+            (plan(OWN, "steps: [pause: n2, crash: {target: n1, for: forever}]"), "another fault is active"),
+        ] {
+            assert!(result.as_ref().is_err_and(|error| error.contains(message)), "{message}: {:?}", result.err());
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! The faults that are never healed.
+
+use hearsay_engine::exit::Outcome::{AsExpected, NotConverged};
+use hearsay_simulated_subject::{Bug, Case, Design, Run};
+
+use crate::cases::{Expect, run, with_bug};
+
+const LOAD: &str = "workload: {register: {keys: 9, clients: 3, rate: 60, key_life: 1s}}";
+
+fn with_leader() -> Case {
+    Case { design: Design::with_leader(), ..Case::default() }
+}
+
+fn run_lasting(case: &Case, fault: &str) -> Run {
+    let faults = format!("between: 500ms, kinds: [partition: {{target: n1, for: 2s}}], lasting: [{fault}]");
+    run(case, &format!("{LOAD}\nphases: {{warmup: 2s, faults: 4s, healed: 2s}}\nfaults: {{{faults}}}"))
+}
+
+#[test]
+fn the_remaining_nodes_must_take_over_from_the_leader() {
+    for fault in ["crash: {nodes: one, target: leader}", "partition: {shapes: isolate-one, target: leader}"] {
+        run_lasting(&with_leader(), fault).expect(AsExpected).expect_text("never; the run continues without n3");
+        let broken = run_lasting(&with_bug(Bug::NeverFailsOver, with_leader()), fault);
+        broken.expect(NotConverged).expect_text("left the cluster without n3").expect_text("no-service");
+    }
+}
+
+#[test]
+fn the_end_of_a_broken_link_that_keeps_working_remains() {
+    for (link, lost) in [("target: n3, from: n1", "n1"), ("target: n2, from: n3", "n2")] {
+        let run = run_lasting(&with_leader(), &format!("partition: {{{link}}}"));
+        run.expect(AsExpected).expect_text(&format!("continues without {lost}"));
+    }
+}
+
+#[test]
+fn only_the_last_writes_may_vanish_with_their_node() {
+    let campaign = format!(
+        "{LOAD}\nphases: {{warmup: 2s, faults: 4s, healed: 2s}}\nexpect: {{convergence: holds}}\nfaults: {{between: \
+         500ms, kinds: [partition: {{target: n1, for: 3s}}], lasting: [partition: {{target: n2}}]}}"
+    );
+    for seed in 1..=5 {
+        let case = Case { seed, ..Case::default() };
+        run(&case, &campaign).expect(AsExpected);
+        run(&with_bug(Bug::NoAntiEntropy, case), &campaign).expect(NotConverged);
+    }
+}
+
+#[test]
+fn a_step_can_last_forever() {
+    let steps = "steps: [write: x, crash: {target: leader, for: forever}, wait: leader, read: {key: x, returns: 1}]";
+    run(&with_leader(), steps).expect(AsExpected).expect_text("continues without n3");
+}
+
+#[test]
+fn the_times_count_from_the_start_of_the_fault_and_ignore_the_lost_node() {
+    let rest = "phases: {warmup: 2s, faults: 1s, healed: 4s}\nlimits: {time_to_agreement: 1500ms}";
+    let campaign = |target| format!("{LOAD}\n{rest}\nfaults: {{between: 500ms, lasting: [partition: {{{target}}}]}}");
+    run(&Case::default(), &campaign("target: n2")).expect(AsExpected);
+    run(&Case::default(), &campaign("target: n1, from: n2")).expect(AsExpected);
+
+    // An election takes half a second.
+    let times = run(&with_leader(), &campaign("target: leader")).report.recoveries.remove(0);
+    assert!(times.service.is_some_and(|time| time.reached && time.ms >= 500), "{times}");
+}
