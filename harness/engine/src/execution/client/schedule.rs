@@ -17,7 +17,7 @@ use super::steps::StepRequest;
 use crate::record::Attempt;
 
 /// The operations that one client has yet to start.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Schedule {
     slot: u64,
     slots: u64,
@@ -65,7 +65,20 @@ impl Schedule {
     pub fn new((slot, slots): (u64, u64), overdue_skip_ms: u64, operations: VecDeque<PlannedOperation>) -> Schedule {
         assert!(slot < slots, "client slot {slot} of {slots}");
         assert!(operations.iter().is_sorted_by_key(|operation| operation.at_ms), "operations must be sorted by time");
-        Schedule { slot, slots, operations, overdue_skip_ms, ..Schedule::default() }
+        Schedule {
+            slot,
+            slots,
+            retired: 0,
+            operations,
+            overdue_skip_ms,
+            skipped: 0,
+            failover: None,
+            pace: None,
+            latest: None,
+            detour_ns: [0; 2],
+            is_open: false,
+            step: None,
+        }
     }
 
     /// Takes the operation that is due at `now`, in nanoseconds since the start of the run.
