@@ -132,8 +132,9 @@ impl Plan {
         let load = self.workload.load();
         let levels =
             [load.read_level, load.write_level].into_iter().chain(load.read_primaries).chain(load.write_primaries);
-        let is_endangered =
-            |needed: usize| needed + lost.len() > replication.into() || (2..=lost.len()).contains(&needed.max(2));
+        let is_unavailable = |needed: usize| needed + lost.len() > replication.into();
+        let can_lose_all_copies = |needed: usize| lost.len() > 1 && needed <= lost.len();
+        let is_endangered = |needed: usize| is_unavailable(needed) || can_lose_all_copies(needed);
         let mut levels = levels.filter(|_| has_levels);
         match levels.find(|level| level.replicas(replication).is_none_or(|needed| is_endangered(needed.into()))) {
             Some(level) => Err(LastingError::Level { level: level.to_string(), lost: lost.len(), replication }),
