@@ -492,8 +492,11 @@ def wait_campaign(seed: int, nodes_max: int) -> Section:
 def lasting_campaign(seed: int, nodes_max: int) -> Section:
     """Returns a campaign of another profile whose last fault is never healed, with levels that survive it."""
     rng = random.Random(f"lasting {seed}")
-    result = rng.choice([campaign, promise_campaign, promise_campaign, restore_campaign])(seed, min(nodes_max, 12))
-    settings, schedule, ((name, load),) = result["cluster"], result["faults"], result["workload"].items()
+    profile = rng.choice([campaign, promise_campaign, promise_campaign, restore_campaign])
+    result: dict[str, Any] = profile(seed, min(nodes_max, 12))
+    settings = result["cluster"]
+    schedule = result["faults"]
+    ((name, load),) = result["workload"].items()
     if name in ("broadcast", "options"):
         result["workload"], result["expect"] = {"membership": workload(rng, "membership")}, {"membership": "holds"}
     settings["replication"] = max(settings["replication"], 3)
