@@ -55,6 +55,8 @@ pub enum Bug {
     StopsFollowing,
     /// No other node takes over from a leader that is down or cut off.
     NeverFailsOver,
+    /// A node never contacts a peer that it has dropped from its view. Only a restart joins the two again.
+    StaysSplit,
 }
 
 impl Bug {
@@ -63,7 +65,10 @@ impl Bug {
         let has_registers = design.data_type == DataType::Register;
         let has_leader = design.coordination == Coordination::Leader;
         let is_wiped = design.survives == Some(DataLoss::Wipe);
+        let has_views = design.data_type == DataType::Membership;
         match self {
+            Bug::StaysSplit => has_views,
+            _ if has_views => self == Bug::HangsAtRestart,
             Bug::NoAntiEntropy | Bug::RepairsOnlyAtStartup | Bug::ReadRepairOnly => design.promises_convergence(),
             Bug::SyncSkipsTombstones | Bug::TombstonesPurged | Bug::HintFlaps => design.has_local_reads,
             Bug::CursorSurvivesWipe => design.promises_convergence() && is_wiped,

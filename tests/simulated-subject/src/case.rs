@@ -106,7 +106,11 @@ impl Case {
         let bug = choice.bug_of(seed);
         let mut random = stream(seed, "store-design", 0);
         let mut losses = stream(seed, "store-loss", 0);
+        let mut views = stream(seed, "store-views", 0);
         let mut designs = (0..DESIGNS_MAX).map(|_| Design::generate(&mut random)).map(|design| {
+            if views.random_ratio(1, 12) {
+                return Design { outlives_node: views.random(), ..Design::with_views(design.nodes) };
+            }
             // With five nodes, a lasting partition can take two of a key's three replicas.
             let can_outlive = design.write_copies > 1 && design.nodes == design.replicas;
             Design { outlives_node: losses.random_ratio(1, 2) && can_outlive, ..design }

@@ -41,6 +41,8 @@ pub enum DataType {
     Set,
     /// The sum of a set of increments.
     Counter,
+    /// No values, but each node's view of the members.
+    Membership,
 }
 
 /// The architecture of a store. The default is a leaderless register store like the one in `tests/eventual`.
@@ -102,6 +104,11 @@ impl Design {
         Design { coordination: Coordination::Leader, write_copies: 2, ..Design::default() }
     }
 
+    /// Returns a design that has only membership views.
+    pub fn with_views(nodes: u16) -> Design {
+        Design { nodes, data_type: DataType::Membership, has_local_reads: false, ..Design::default() }
+    }
+
     pub(crate) fn validate(&self) -> Result<(), DesignError> {
         if ![1, self.write_copies, self.replicas, self.nodes].is_sorted() {
             return Err(DesignError::Counts);
@@ -149,6 +156,7 @@ impl Design {
         match self.data_type {
             DataType::Register => self.has_local_reads,
             DataType::Set | DataType::Counter => self.coordination == Coordination::Leaderless,
+            DataType::Membership => false,
         }
     }
 
@@ -190,6 +198,7 @@ impl Design {
             (DataType::Register, Coordination::Leaderless) => {
                 format!("register: [monotonic-reads, read-your-writes{convergence}]")
             }
+            (DataType::Membership, _) => "membership: membership".to_owned(),
             (DataType::Set, Coordination::Leader) => "set: set-full".to_owned(),
             (DataType::Counter, Coordination::Leader) => "counter: counter".to_owned(),
             (DataType::Set, Coordination::Leaderless) => "set: eventual".to_owned(),
@@ -205,6 +214,7 @@ impl fmt::Display for Design {
             DataType::Register => "registers without local reads",
             DataType::Set => "sets",
             DataType::Counter => "counters",
+            DataType::Membership => "membership views",
         };
         let coordination = if self.coordination == Coordination::Leader { "with a leader" } else { "leaderless" };
         let storage = if self.storage == Storage::Disk { "on disk" } else { "in memory" };

@@ -1,9 +1,9 @@
 //! The model `recovery`, and the waits that collect its evidence.
 
 use hearsay_engine::exit::Outcome::{AsExpected, NotConverged, Unknown};
-use hearsay_simulated_subject::{Bug, Case, Run, Timing};
+use hearsay_simulated_subject::{Bug, Case, Design, Run, Timing};
 
-use crate::cases::{Expect, run, seconds, with_bug, with_timing};
+use crate::cases::{Expect, milliseconds, run, seconds, with_bug, with_timing};
 
 const LOAD: &str = "workload: {register: {keys: 9, clients: 3, rate: 60, mix: {read: 45, write: 45, delete: 10}}}";
 const ONE_CRASH: &str =
@@ -87,4 +87,26 @@ fn a_restart_of_all_nodes_hides_no_divergence() {
 #[test]
 fn a_replica_that_nobody_replaces_is_a_violation() {
     expect_violation(&run(&broken(Bug::LeavesRing), &format!("{LOAD}\n{ONE_CRASH}")), "lost-replica");
+}
+
+#[test]
+fn slow_polls_hide_no_lost_replica() {
+    let slow = with_bug(Bug::LeavesRing, with_timing(Timing { latency: milliseconds(400), ..Timing::default() }));
+    expect_violation(&run(&slow, &format!("{LOAD}\n{ONE_CRASH}")), "lost-replica");
+}
+
+#[test]
+fn a_restart_of_all_nodes_hides_no_split_view() {
+    let campaign = "workload: {membership: {}}\nphases: {warmup: 2s, faults: 14s, healed: 2s}\n\
+        faults: {between: 2s, kinds: [partition: {shapes: halves, for: 4s}, crash: {nodes: all, for: 4s}]}";
+    let correct = Case { design: Design::with_views(5), ..Case::default() };
+    let mut plan = correct.plan(campaign).unwrap();
+    plan.faults.truncate(2);
+    let [first, last] = &mut plan.faults[..] else { panic!("the plan has too few faults") };
+    if last.fault.processes().is_empty() {
+        std::mem::swap(&mut first.fault, &mut last.fault);
+    }
+
+    expect_violation(&with_bug(Bug::StaysSplit, correct).run(&plan).unwrap(), "missing-member");
+    correct.run(&plan).unwrap().expect(AsExpected).expect_text("equal views after");
 }

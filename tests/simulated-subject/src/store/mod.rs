@@ -8,6 +8,7 @@ mod network;
 mod node;
 mod repair;
 mod requests;
+mod views;
 
 use std::collections::{BTreeMap, HashMap};
 use std::panic::resume_unwind;
@@ -25,7 +26,7 @@ pub(crate) use self::node::{Disk, Key, Write};
 pub(crate) use self::requests::Reception;
 use crate::bug::Bug;
 use crate::case::Case;
-use crate::design::Storage;
+use crate::design::{DataType, Storage};
 
 /// The interval of the background work.
 pub(crate) const TICK: Duration = Duration::from_millis(25);
@@ -117,6 +118,9 @@ impl Store {
             if self.is_active(node) {
                 self.execute_late_writes(node);
                 self.repair(node);
+                if self.case.design.data_type == DataType::Membership {
+                    self.probe_members(node);
+                }
             }
         }
         self.damage_replicas();

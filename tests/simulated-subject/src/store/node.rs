@@ -113,6 +113,8 @@ pub(crate) struct Process {
     pub(super) cursors: BTreeMap<NodeId, usize>,
     /// The peers that have restarted since the process first read their log.
     pub(super) restarted_peers: Vec<NodeId>,
+    /// The number of consecutive probes that each known peer has missed.
+    pub(super) misses: BTreeMap<NodeId, u32>,
     /// The writes that arrived during a pause, and whose clients have given up.
     pub(super) late_writes: Vec<Request>,
 }
@@ -128,6 +130,7 @@ impl Process {
             unread_peers: peers,
             cursors: BTreeMap::new(),
             restarted_peers: Vec::new(),
+            misses: BTreeMap::new(),
             late_writes: Vec::new(),
         }
     }

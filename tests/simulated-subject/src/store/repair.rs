@@ -197,7 +197,7 @@ impl Store {
         }
     }
 
-    fn process(&mut self, node: NodeId) -> &mut Process {
+    pub(super) fn process(&mut self, node: NodeId) -> &mut Process {
         self.node_mut(node).process.as_mut().expect("the node is active")
     }
 }

@@ -81,6 +81,9 @@ impl Store {
             return Err(Failure::Damaged);
         }
         match request.f {
+            "read" if self.case.design.data_type == DataType::Membership => {
+                Ok(Response { result: self.view(node), version: None })
+            }
             "read-local" if !self.case.design.has_local_reads => Err(Failure::Unsupported),
             "read-local" if self.is_replica(node, key) => Ok(self.contents(node, key)),
             "read-local" => Ok(Response { result: "not-a-replica".into(), version: None }),
@@ -226,7 +229,7 @@ impl Store {
                 let version = disk.cells.get(&Cell { key, element: 0 }).cloned();
                 Response { result: version.as_ref().map_or(Value::Null, |it| it.value.clone()), version }
             }
-            DataType::Set => Response { result: values().cloned().collect(), version: None },
+            DataType::Set | DataType::Membership => Response { result: values().cloned().collect(), version: None },
             DataType::Counter => {
                 Response { result: values().filter_map(Value::as_i64).sum::<i64>().into(), version: None }
             }
