@@ -102,12 +102,21 @@ impl Plan {
             return Err(PlanError::Format { path: path.to_owned(), found: plan.format.into() });
         }
         let plan = plan.upgraded();
-        let problems = plan.validate();
+        let mut problems = plan.validate();
+        problems.extend(
+            plan.unknown_lasting_fault().map(|id| {
+                format!("`lasting_fault` is {id}, but no fault has that ID; correct the ID, or remove the key")
+            }),
+        );
         if problems.is_empty() { Ok(plan) } else { Err(PlanError::Invalid { path: path.to_owned(), problems }) }
     }
 
     /// Returns the plan as YAML that [`Plan::from_yaml`] can read.
     pub fn to_yaml(&self) -> String {
+        if self.unknown_lasting_fault().is_some() {
+            // The plan is a part of another plan.
+            return Plan { lasting_fault: None, ..self.clone() }.to_yaml();
+        }
         serde_yaml::to_string(self).expect("a plan always serializes")
     }
 

@@ -104,6 +104,11 @@ impl Plan {
         self.faults.iter().rposition(|planned| planned.id == *id)
     }
 
+    /// Returns the ID in `lasting_fault` if the plan does not have that fault.
+    pub(crate) fn unknown_lasting_fault(&self) -> Option<&str> {
+        self.lasting_fault.as_deref().filter(|_| self.lasting_index().is_none())
+    }
+
     /// Checks that the system can be tested after a fault that is never healed.
     ///
     /// # Errors
@@ -240,7 +245,7 @@ mod tests {
     }
 
     fn lasting(system: &str, fault: &str) -> Result<Plan, String> {
-        plan(system, &format!("phases: {{warmup: 1s, faults: 1s}}\nfaults: {{between: 200ms, lasting: [{fault}]}}"))
+        plan(system, &format!("phases: {{warmup: 1s, faults: 1s}}\nfaults: {{lasting: [{fault}]}}"))
     }
 
     #[test]
@@ -257,6 +262,17 @@ mod tests {
         assert_eq!(lost("partition: {target: n1, shapes: clients, for: forever}", 1), [1]);
         assert_eq!(lost("partition: {target: n1, from: n2, for: forever}", 1), [2]);
         assert_eq!(lost("partition: {target: n1, from: n2, for: forever}", 2), [1]);
+    }
+
+    #[test]
+    fn a_stored_plan_names_only_a_fault_that_it_has() {
+        let mut plan = lasting(OWN, "crash: {nodes: one}").unwrap();
+        let load = |text: &str| Plan::from_yaml("plan.yaml".as_ref(), text).map_err(|error| error.to_string());
+        let edited = plan.to_yaml().replace("lasting_fault: f1", "lasting_fault: f2");
+        assert!(load(&edited).unwrap_err().contains("no fault has that ID"));
+
+        plan.faults.clear();
+        assert_eq!(load(&plan.to_yaml()).unwrap().lasting_fault, None);
     }
 
     #[test]

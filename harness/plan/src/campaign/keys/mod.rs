@@ -142,7 +142,7 @@ pub(super) const FAULTS_KEYS: &[KeySpec] = &[
         "between",
         Shape::Range(&Shape::Duration(FAULT_MIN_MS, DURATION_MAX_MS)),
         required,
-        "The gap between healing one fault and injecting the next, such as `[1s, 2s]`."
+        "The gap between healing one fault and injecting the next, such as `[1s, 2s]`. Only `kinds` needs it."
     ),
     key!("max_concurrent", Shape::Integer(1, CONCURRENT_MAX), default "1",
         "The maximum number of faults that are active at the same time. They are of different kinds, and `links` \

@@ -12,7 +12,7 @@ use crate::campaign::types::FaultSchedule;
 use crate::targets::{Cluster, count, has_random_zone};
 use hearsay_faults::internal::FAULT_KINDS;
 use hearsay_faults::internal::{FaultKind, Variant};
-use hearsay_faults::reading::{DURATION_MAX_MS, Key, Mistake, Node, Place, Reader, Value, show_ms};
+use hearsay_faults::reading::{DURATION_MAX_MS, Key, Mistake, Node, Place, Reader, Span, Value, show_ms};
 use hearsay_faults::{PartitionShape, Target};
 
 pub(super) const LASTING: &str = "lasting";
@@ -31,7 +31,9 @@ pub(super) fn read_faults(
 ) -> Option<FaultSchedule> {
     let errors_before = reader.mistakes.len();
     let fields = reader.section(node, "faults", FAULTS_KEYS)?;
-    let between = fields.span("between", reader);
+    // A fault that is never healed has no gap after it.
+    let has_gaps = fields.get(LASTING).is_none() || fields.get("kinds").or(fields.get("between")).is_some();
+    let between = if has_gaps { fields.span("between", reader) } else { Some(Span { min_ms: 1_000, max_ms: 1_000 }) };
     let at_once = fields.number("max_concurrent", reader);
 
     let lasting = fields.get(LASTING).map(|node| read_lasting(node, cluster, reader));
