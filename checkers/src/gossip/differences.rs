@@ -84,6 +84,21 @@ fn known_keys(state: &State) -> SortedSet<&str> {
     state.members().flat_map(|(_, known)| known.contents.keys()).filter_map(Item::key).collect()
 }
 
+/// Returns the smallest number of replicas among the keys for which every initial member has answered.
+pub fn count_copies(state: &State) -> Option<usize> {
+    // A node that has not been asked for a key looks like a replica without a value.
+    let is_complete = |key: &&str| {
+        let first_seen = |known: &NodeState| Some(known.timelines.of(key).first()?.seen);
+        let earliest = state.members().filter_map(|(_, known)| first_seen(known)).min();
+        let has_answered =
+            |known: &NodeState| first_seen(known).is_some() || earliest <= Some(known.timelines.asked(key));
+        earliest.is_some() && state.members().all(|(_, known)| has_answered(known))
+    };
+    let initial = || state.polled.iter().filter(|(node, _)| !state.setup.outside.contains(node));
+    let keys = known_keys(state).into_iter().filter(is_complete);
+    keys.map(|key| replicas(initial().map(|(node, known)| (*node, known)), key).len()).min()
+}
+
 /// The differences in the latest answers.
 #[derive(Debug)]
 pub struct Differences {
@@ -137,16 +152,8 @@ impl Differences {
     }
 
     fn end_warmup(&mut self, state: &State) {
-        // A node that has not been asked for a key looks like a replica without a value.
-        let is_complete = |key: &&str| {
-            let first_seen = state.members().filter_map(|(_, known)| Some(known.timelines.of(key).first()?.seen)).min();
-            first_seen.is_some_and(|seen| seen <= polled_until(state, key))
-        };
-        let initial = || state.polled.iter().filter(|(node, _)| !state.setup.outside.contains(node));
-        let keys = known_keys(state).into_iter().filter(is_complete);
-        let copies = keys.map(|key| replicas(initial().map(|(node, known)| (*node, known)), key).len()).min();
         // Replicas could move to nodes that are not polled.
-        self.copies = copies.filter(|_| state.setup.polled == state.setup.all).unwrap_or(0);
+        self.copies = count_copies(state).filter(|_| state.setup.polled == state.setup.all).unwrap_or(0);
         self.is_warmed_up = true;
     }
 

@@ -21,7 +21,7 @@ mod update;
 
 pub use self::changes::Changes;
 #[doc(hidden)]
-pub use self::differences::{Difference, Differences};
+pub use self::differences::{Difference, Differences, count_copies};
 pub use self::state::{LostTime, Setup, State};
 pub use self::update::{Faults, Item, Node, Update};
 pub use crate::cluster::acknowledged_writes::check as check_acknowledged_writes;

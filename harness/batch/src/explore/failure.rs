@@ -10,8 +10,7 @@ use hearsay_core::NodeId;
 use hearsay_engine::Records;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::{Exit, Facts};
-use hearsay_engine::internal::first_match_time;
-use hearsay_engine::internal::{RunReport, stalled_writes};
+use hearsay_engine::internal::{LastingOutage, RunRecord, RunReport, first_match_time};
 use hearsay_engine::report::{FaultReport, ProblemKind};
 use hearsay_engine::store::{RunDirectory, load_case};
 use hearsay_faults::internal::Fault;
@@ -170,12 +169,14 @@ pub(super) fn failures(script: &Script, report: &RunReport, facts: &Facts, playe
     // A fault that did not take effect only leaves its site untried.
     let problem = report.problems.iter().find(|problem| problem.kind != ProblemKind::FaultDidNotBite);
     if problem.is_some_and(|problem| problem.kind == ProblemKind::OperationNeverSucceeded)
-        && let Ok(case) = load_case(Path::new(&report.directory))
-        && let Some(stall) = stalled_writes(&script.plan, &case)
+        && let directory = RunDirectory::open(Path::new(&report.directory))
+        && let record = RunRecord::load(&script.plan, &directory, "", Default::default())
+        && let Some(outage) = LastingOutage::find(&script.plan, &record)
     {
-        let (effect, time_ms) = ("writes stop succeeding".to_owned(), stall.last_success / NS_PER_MS);
-        let times_ms = [time_ms + WRITE_INTERVAL_MS, time_ms];
-        return vec![failure(Symptom::Undecided, Outcome::Unknown, effect, stall.message, &times_ms)];
+        let last_ms = outage.last_success.map(|time| time / NS_PER_MS);
+        let times_ms = Vec::from_iter(last_ms.into_iter().flat_map(|time_ms| [time_ms + WRITE_INTERVAL_MS, time_ms]));
+        let effect = "operations stop succeeding".to_owned();
+        return vec![failure(Symptom::Undecided, Outcome::Unknown, effect, outage.description, &times_ms)];
     }
 
     let mut verdicts = unexpected().map(|it| format!("{}: {}", it.verdict.checker, it.verdict.explanation.join("\n")));

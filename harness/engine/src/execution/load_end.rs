@@ -6,7 +6,8 @@ use hearsay_support::internal::NS_PER_MS;
 use hearsay_workloads::Expectation;
 use hearsay_workloads::internal::RECOVERY;
 
-use super::{AgreementWait, Execution, Observer, Pace, ServiceWait};
+use super::recovery::POLL_WAIT_MAX;
+use super::{AgreementWait, Deadline, Execution, Observer, Pace, ServiceWait};
 use crate::schedule::checks_agreement;
 
 /// The part of the healed phase that the recovery may use without extending the run.
@@ -36,7 +37,7 @@ impl Execution<'_> {
             self.await_healed_phase().await;
         }
         let expectation = self.plan.expect.get(RECOVERY);
-        if self.plan.is_paced() || self.plan.faults.is_empty() || expectation == Some(&Expectation::Any) {
+        if self.plan.faults.is_empty() || expectation == Some(&Expectation::Any) {
             return;
         }
         // Without a healed phase, the planned operations end before the recovery is verified.
@@ -45,7 +46,7 @@ impl Execution<'_> {
         let Stage::Recovered(recovered) = self.stage.get() else { return };
 
         let lacks_phase = self.plan.is_scenario() || self.plan.phases.healed_ms == 0;
-        if expectation.is_some() && lacks_phase && !reports_status {
+        if expectation.is_some() && lacks_phase && !reports_status && !self.plan.is_paced() {
             self.continue_while(|| self.now() < recovered + HEALED_MIN).await;
         }
         let planned_end = self.now();
@@ -54,6 +55,8 @@ impl Execution<'_> {
 
         // The comparison of the replicas finds the other differences.
         if let Some(observer) = observer.filter(|_| checks_agreement(self.plan)) {
+            let polls = Deadline::after(self.environment, POLL_WAIT_MAX);
+            self.continue_while(|| !observer.has_polled_since(recovered) && !polls.has_passed()).await;
             let wait = AgreementWait::begin(self.context(), observer, self.limit(), recovered);
             let is_lost_replica = |difference: &Difference| matches!(difference, Difference::Copies(_));
             self.continue_while(|| wait.continues(u64::MAX, is_lost_replica)).await;

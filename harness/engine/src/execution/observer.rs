@@ -12,7 +12,8 @@ use std::time::Duration;
 use futures::future::{Either, join_all, select, try_join, try_join_all};
 use hearsay_checkers::Case;
 use hearsay_checkers::gossip::{
-    CONVERGENCE, Changes, Difference, Differences, Facts, Item, Node, State, broadcast, membership, replicas,
+    CONVERGENCE, Changes, Difference, Differences, Facts, Item, Node, State, broadcast, count_copies, membership,
+    replicas,
 };
 use hearsay_core::metadata::MemberState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
@@ -127,6 +128,11 @@ impl<'a> Observer<'a> {
     /// Returns whether every member has answered a poll that began at or after `time`.
     pub(crate) fn has_polled_since(&self, time: u64) -> bool {
         self.state.borrow().all_members(|node| self.answered.borrow().get(&node) >= Some(&time))
+    }
+
+    /// Returns whether the polls have yet to show how many replicas a key has.
+    pub(crate) fn lacks_copies(&self) -> bool {
+        self.topic == Topic::Replicas && count_copies(&self.state.borrow()).is_none()
     }
 
     /// Returns whether a node has noticed the failure of a peer, or `None` if no peer has failed.

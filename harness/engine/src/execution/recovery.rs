@@ -6,7 +6,10 @@ use hearsay_checkers::gossip::Difference;
 use hearsay_support::internal::NS_PER_MS;
 
 use super::{Context, Deadline, Observer};
-use crate::record::CONFIRMATION;
+use crate::record::{CONFIRMATION, SECOND};
+
+/// The longest wait for a round of polls.
+pub(super) const POLL_WAIT_MAX: u64 = 10 * SECOND;
 
 /// A wait for the end of all outages. It gives each outage the limit of a recovery, and the time to confirm it.
 pub(super) struct ServiceWait<'a> {
@@ -29,7 +32,7 @@ impl<'a> ServiceWait<'a> {
     pub(super) fn continues(&self) -> bool {
         let Some(pace) = self.context.environment.pace() else { return false };
         let mut state = pace.state();
-        let since = state.service.outage_at(self.context.environment.now());
+        let since = state.service.oldest_outage();
         let Some(since) = since.filter(|_| !state.has_lasting_outage && state.held_since.is_none()) else {
             return false;
         };

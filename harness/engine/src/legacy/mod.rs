@@ -9,6 +9,7 @@ mod paths;
 pub(crate) mod plans;
 pub(crate) mod queries;
 pub(crate) mod report;
+mod stalls;
 pub mod unavailable;
 pub mod v2;
 mod without_records;
@@ -18,7 +19,7 @@ pub use judgment::withhold_violations;
 pub use modules::{end_state, final_reads, judge, load, non_members, pending, timeline};
 pub use paths::{blame, forbidden_logs, gossip, programs, semantics};
 pub use plans::{require_evidence, run, tombstones_collected};
-pub use queries::stalled_writes;
+pub use stalls::stalled_writes;
 
 /// The former name of `UnstartedOperations`.
 pub use crate::UnstartedOperations as Undone;

@@ -18,19 +18,10 @@ use crate::load::Load;
 use crate::non_members::NonMembers;
 use crate::overload::Overload;
 use crate::proof::Neighbourhood;
-use crate::record::problem::ProblemKind;
+use crate::report::RunReport;
 use crate::report::legacy::mention_overload;
-use crate::report::{Problem, RunReport};
 use crate::store::{RunDirectory, StoreError};
 use crate::{ClusterProbe, Records};
-
-/// If the cluster or one node stopped accepting writes for good, returns the time of its last
-/// successful write in nanoseconds, and the problem that reports it.
-#[inline]
-pub fn stalled_writes(plan: &Plan, case: &Case) -> Option<(u64, Problem)> {
-    let stall = crate::internal::stalled_writes(&plan.into(), case)?;
-    Some((stall.last_success, Problem { kind: ProblemKind::OperationNeverSucceeded, message: stall.message }))
-}
 
 /// Returns the sessions of a run and the knowledge about its order of writes.
 #[inline]

@@ -27,6 +27,8 @@ const DEBT_MAX: f64 = 42.0;
 const UNRELIABLE_DEBT_MAX: f64 = 5.0;
 /// The time after which a failure is forgotten if the clients no longer use its node or its key.
 const MEMORY: u64 = 10 * SECOND;
+/// The most that a pause between two results counts toward [`MEMORY`]. A stalled machine uses no node or key at all.
+const PAUSE_MAX: u64 = SECOND;
 
 /// The failures of one key since its latest success.
 #[derive(Debug)]
@@ -36,14 +38,20 @@ struct FailingKey {
     forgotten_at: u64,
 }
 
+#[derive(Debug)]
+struct Latest {
+    start: u64,
+    forgotten_at: u64,
+}
+
 /// The results of one kind of operation since the latest fault.
 #[derive(Debug, Default)]
 struct Progress {
     /// The nodes whose latest operation succeeded, and the others.
     serving: SortedSet<NodeId>,
     failing: SortedSet<NodeId>,
-    /// The start of the latest operation at each node, and the time at which its result is forgotten.
-    latest: SortedMap<NodeId, Range<u64>>,
+    /// The latest operation at each node.
+    latest: SortedMap<NodeId, Latest>,
     /// The failures of each key at all nodes together, and at single nodes.
     keys: SortedMap<(Option<NodeId>, String), FailingKey>,
     /// The number of successes that must follow before the failures so far count as over.
@@ -55,14 +63,15 @@ struct Progress {
 }
 
 impl Progress {
-    fn add(&mut self, attempt: &Attempt<'_>, baseline: &Baseline) {
+    /// Adds a result. `now` is the time of use at its end.
+    fn add(&mut self, attempt: &Attempt<'_>, baseline: &Baseline, now: u64) {
         let Attempt { node, key, ref time, .. } = *attempt;
         // A request that waited for its timeout says nothing about the time after a later request.
         if self.latest.get(&node).is_some_and(|latest| latest.start > time.start) && !self.failing.contains(&node) {
             return;
         }
-        let forgotten_at = time.end + MEMORY.max(2 * (time.end - time.start));
-        self.latest.insert(node, time.start..forgotten_at);
+        let forgotten_at = now + MEMORY.max(2 * (time.end - time.start));
+        self.latest.insert(node, Latest { start: time.start, forgotten_at });
 
         let has_failing_keys = !self.keys.is_empty();
         if baseline.is_served(attempt) {
@@ -97,7 +106,7 @@ impl Progress {
     }
 
     fn forget(&mut self, now: u64) {
-        self.failing.retain(|node| self.latest[node].end > now);
+        self.failing.retain(|node| self.latest[node].forgotten_at > now);
         self.keys.retain(|_, key| key.forgotten_at > now);
     }
 
@@ -120,6 +129,9 @@ pub(crate) struct Service {
     is_warmed_up: bool,
     /// The end of the latest fault, unless another is active.
     calm_since: Option<u64>,
+    /// The end of the latest operation, and the *time of use* at that moment, which omits most of each long pause.
+    latest_end: u64,
+    time_of_use: u64,
     baselines: SortedMap<String, Baseline>,
     progress: SortedMap<String, Progress>,
 }
@@ -139,6 +151,8 @@ impl Service {
 
     /// Adds a result. Returns the period of the outage that it ends, if it ends one.
     pub(crate) fn add(&mut self, attempt: &Attempt<'_>) -> Option<Range<u64>> {
+        self.time_of_use += attempt.time.end.saturating_sub(self.latest_end).min(PAUSE_MAX);
+        self.latest_end = self.latest_end.max(attempt.time.end);
         let kind = attempt.kind;
         if !self.baselines.contains_key(kind) {
             self.baselines.insert(kind.to_owned(), Baseline::new(self.vocabulary, kind));
@@ -155,8 +169,8 @@ impl Service {
         }
 
         let progress = self.progress.get_mut(kind)?;
-        progress.forget(attempt.time.start);
-        progress.add(attempt, baseline);
+        progress.forget(self.time_of_use.saturating_sub(attempt.time.end - attempt.time.start));
+        progress.add(attempt, baseline, self.time_of_use);
         if progress.is_suspect(baseline) {
             progress.outage.get_or_insert(attempt.time.start);
             return None;
@@ -174,10 +188,11 @@ impl Service {
     }
 
     /// Returns the start of the oldest outage for which there is recent evidence.
-    pub(crate) fn outage_at(&mut self, now: u64) -> Option<u64> {
+    pub(crate) fn oldest_outage(&mut self) -> Option<u64> {
+        let now = self.time_of_use;
         let outages = self.progress.iter_mut().filter_map(|(kind, progress)| {
             progress.forget(now);
-            let is_in_use = progress.latest.values().any(|latest| latest.end > now);
+            let is_in_use = progress.latest.values().any(|latest| latest.forgotten_at > now);
             progress.outage.filter(|_| is_in_use && progress.is_suspect(&self.baselines[kind]))
         });
         outages.min()

@@ -115,7 +115,7 @@ fn a_set_must_accept_writes_during_the_faults() {
         )
     };
     passes(&set(""));
-    assert!(render(&run(&set("mix: {read: 1, add: 1}, cold_keys: 0"))).contains("no write succeeded after"));
+    assert!(render(&run(&set("mix: {read: 1, add: 1}, cold_keys: 0"))).contains("would refuse these"));
 }
 
 #[test]

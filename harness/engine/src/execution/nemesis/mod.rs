@@ -90,7 +90,7 @@ impl ScheduleEnd {
             ScheduleEnd::Abandoned => ABANDONED.to_owned(),
             ScheduleEnd::Incomplete => INCOMPLETE.to_owned(),
             ScheduleEnd::NotRecovered(missing) => {
-                format!("all faults were healed, but the cluster had not recovered {missing}; {LIMIT_HELP}")
+                format!("after the last fault, the cluster had not recovered {missing}; {LIMIT_HELP}")
             }
         })
     }

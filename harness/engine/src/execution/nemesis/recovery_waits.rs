@@ -10,6 +10,7 @@ use hearsay_workloads::{Action, Expectation};
 
 use super::Nemesis;
 use super::waits::{DELIBERATE_GAP_MS, TICK, TOLERANCE_MAX};
+use crate::execution::recovery::POLL_WAIT_MAX;
 use crate::execution::{AgreementWait, ServiceWait};
 use crate::record::{CONFIRMATION, SECOND};
 use crate::schedule::polls::setup;
@@ -19,8 +20,6 @@ use crate::schedule::{Topic, checks_agreement, may_stop_nodes};
 const DIFFERENCE_AGE_MIN: u64 = SECOND;
 /// The time for which a healed cluster takes writes before a fault that would erase every difference.
 const WRITING_MIN: u64 = 2 * SECOND;
-/// The longest wait for a round of polls.
-const POLL_WAIT_MAX: u64 = 10 * SECOND;
 /// The percentage of a run that optional waits for an agreement may use.
 const AGREEMENT_PERCENT_MAX: u64 = 10;
 
@@ -55,6 +54,18 @@ impl Nemesis<'_> {
             self.wait_until(wait, self.limit(), is_served).await;
         }
         self.recovery_waits.warmup_extension = self.waits.extension;
+    }
+
+    /// Extends the warm-up until slow polls have shown how many replicas a key has.
+    pub(super) async fn await_first_polls(&mut self) {
+        let Some(observer) = self.observer.filter(|it| checks_agreement(self.plan) && it.lacks_copies()) else {
+            return;
+        };
+        let has_values = self.environment.primitives().acknowledged_writes() > 0;
+        if has_values && !self.triggers.exist && self.has_continuation() {
+            self.wait_until(self.begin_wait(0), POLL_WAIT_MAX, |_| !observer.lacks_copies()).await;
+            self.recovery_waits.warmup_extension = self.waits.extension;
+        }
     }
 
     /// Returns the time of the first write, if the plan gives it time to succeed during the warm-up.

@@ -44,6 +44,9 @@ impl Nemesis<'_> {
             if !self.pass_time_until(self.due(upcoming[0])).await {
                 return Ok(ScheduleEnd::Interrupted);
             }
+            if position == 0 {
+                self.await_first_polls().await;
+            }
             let gap_ms = steps[..position].last().map_or(0, |previous| at_ms - previous.at_ms);
             match step {
                 FaultStep::Inject if self.is_lasting(index) => self.prepare_lasting_fault().await?,

@@ -71,12 +71,9 @@ pub const RULES: &[Rule] = &[
         "One kind of operation never succeeded, or too few operations did."),
     rule("untested-upgrade", RefusesPass, Refuse(OperationNeverSucceeded, unexercised::untested_upgrades),
         "No write succeeded after an upgrade, or an operation that had always succeeded never did again."),
-    rule(unexercised::LASTING_OUTAGE, RefusesPass, Refuse(OperationNeverSucceeded, unexercised::lasting_outages),
+    rule("lasting-outage", RefusesPass, Refuse(OperationNeverSucceeded, unexercised::lasting_outages),
         "The campaign's `expect` omits `recovery`, and operations that succeeded in the warm-up kept failing after \
         a fault."),
-    rule("stalled-writes", RefusesPass, Refuse(OperationNeverSucceeded, unexercised::stalls),
-        "Writes succeeded only before the first fault, and still failed after the last. In an exploration, one \
-        such node is enough."),
     rule("unsynced-data", WithdrawsFailure, Blame(Cause::SyncNotHonored),
         "Hearsay could not execute a node's `sync` or `syncfs` call. A violation before the first fault that \
         stops a node remains."),

@@ -101,13 +101,6 @@ fn programs(driver: crate::facts::Ending, time: u64) -> Fixture {
     Fixture::of_programs(0, "command").with_facts(|facts| facts.programs = vec![exit("driver", driver, time, "")])
 }
 
-/// Returns failed writes after the last fault.
-fn failed_writes(count: u64) -> String {
-    String::from_iter(
-        (0..count).map(|at| format!("p3 w x={} [{}..{}] fail\n", 10 + at, 4_000 + 10 * at, 4_005 + 10 * at)),
-    )
-}
-
 const BOUNDARIES: &[Boundary] = &[
     boundary("broken-program", [Unknown, Violation], |applies| programs(Exited(1), either(applies, 9, 11))),
     boundary("untested-program", [Unknown, AsExpected], |applies| programs(Exited(0), either(applies, 19, 30))),
@@ -233,9 +226,6 @@ const BOUNDARIES: &[Boundary] = &[
         let warmup = String::from_iter((1..=9).map(|at| format!("p4 r x=2 [{at}00..{at}10]\n")));
         let history = warmup + CORRECT + &String::from_iter((3..19).map(read));
         own(either(applies, "linearizable: holds", "linearizable: holds, recovery: any"), &history)
-    }),
-    boundary("stalled-writes", [Unknown, AsExpected], |applies| {
-        own("linearizable: holds", &format!("{CORRECT}{}", failed_writes(either(applies, 10, 9))))
     }),
     boundary("unsynced-data", [Unknown, Violation], |applies| {
         stale_read(Fact::SyncNotHonored("no".to_owned()), applies)

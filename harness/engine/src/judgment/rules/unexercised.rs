@@ -6,21 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use hearsay_checkers::{Case, FaultWindow};
+use hearsay_checkers::FaultWindow;
 use hearsay_faults::internal::Fault;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::STEPS;
+use hearsay_workloads::Expectation;
 use hearsay_workloads::internal::{RECOVERY, Setting};
-use hearsay_workloads::{DataType, Expectation};
 
-use crate::judgment::models::recovery::lasting_outage;
+use crate::judgment::models::recovery::LastingOutage;
 use crate::judgment::{Findings, Run};
-use crate::record::{ProblemKind, Span, final_reads_from, is_write, seconds, spans};
+use crate::record::{ProblemKind, Span, final_reads_from, is_write, seconds};
 use crate::report::expectations::outcome_of;
 use crate::schedule::Topic;
 use crate::schedule::final_reads::PHASE;
-
-pub(super) const LASTING_OUTAGE: &str = "lasting-outage";
 
 /// This many successes are always enough.
 const SUFFICIENT_SUCCESSES: u64 = 10;
@@ -30,8 +28,6 @@ const SUCCESS_PERCENT_MIN: u64 = 5;
 const MULTI_STEP: &str = "multi-step txn";
 /// This many failures without a success show that an upgrade made a node refuse an operation.
 const REFUSALS_MIN: usize = 4;
-/// A node that refuses writes for this long is not merely rejoining its cluster.
-const STUCK_NS: u64 = 10_000_000_000;
 /// The operations that have no condition, so that a refusal tests nothing.
 const UNCONDITIONAL: [&str; 11] =
     ["read", "poll", MULTI_STEP, "write", "add", "append", "w", "transfer", "enqueue", "send", "generate"];
@@ -157,92 +153,14 @@ pub(super) fn unfinished_phases(run: &Run<'_>, Findings { verdicts, problems, ..
     Vec::from_iter(last.map(|last| format!("the run ended after {}, {rest}", seconds(last.to))))
 }
 
-/// The end of the successful writes, with its description.
-#[derive(Debug)]
-pub struct Stall {
-    /// The time of the last successful write, in nanoseconds.
-    pub last_success: u64,
-    /// The message of the problem.
-    pub message: String,
-}
-
-/// Returns the stall if the cluster or one node stopped accepting writes for good.
-pub fn stalled_writes(plan: &Plan, case: &Case) -> Option<Stall> {
-    let operations = spans(case);
-    let writes = Vec::from_iter(operations.iter().filter(|span| is_write(plan, span)));
-    stalled_cluster(plan, case, &writes).or_else(|| stuck_node(case, &writes))
-}
-
 /// Describes a lasting loss of service in a run that does not check `recovery`.
 pub(super) fn lasting_outages(run: &Run<'_>, findings: &Findings) -> Vec<String> {
-    let is_due = run.plan.is_some_and(|plan| !plan.expect.contains_key(RECOVERY) && !plan.is_paced());
+    let is_due = run.plan.is_some_and(|plan| !plan.expect.contains_key(RECOVERY));
     // A node that does not answer has its own problem.
     let is_unverified = findings.problems.iter().any(|problem| problem.kind == ProblemKind::HealNotProven);
-    let outage = (is_due && !is_unverified && !findings.has_violation()).then(|| lasting_outage(run)).flatten();
+    let outage = (is_due && !is_unverified && !findings.has_violation()).then(|| LastingOutage::of(run)).flatten();
     let help = "To make this a violation, expect `recovery: holds`. To allow it, expect `recovery: any`";
-    Vec::from_iter(outage.map(|outage| format!("the cluster did not recover. {help}. {outage}")))
-}
-
-/// Describes the stalls that are too short for `recovery`, or that concern operations with a condition. Only a paced
-/// plan gives a single node time to recover after each fault.
-pub(super) fn stalls(run: &Run<'_>, findings: &Findings) -> Vec<String> {
-    let is_reported = findings.rules.iter().any(|applied| applied.rule == LASTING_OUTAGE);
-    let is_due = |plan: &Plan| !is_reported && plan.expect.get(RECOVERY) != Some(&Expectation::Any);
-    let Some((plan, mut writes)) = workload(run, findings).filter(|(plan, _)| is_due(plan)) else { return Vec::new() };
-    writes.retain(|span| is_write(plan, span));
-    let stuck = plan.is_paced().then(|| stuck_node(run.case, &writes)).flatten();
-    stalled_cluster(plan, run.case, &writes).into_iter().chain(stuck).map(|stall| stall.message).collect()
-}
-
-/// Finds that writes succeeded only before the first fault, although many came after the last.
-/// A paced plan waits for writes after its last fault, so one of those must succeed.
-fn stalled_cluster(plan: &Plan, case: &Case, writes: &[&Span<'_>]) -> Option<Stall> {
-    let first = case.faults.iter().map(|fault| fault.from).min()?;
-    let last = case.faults.iter().map(|fault| fault.to).max()?;
-    let last_success = writes.iter().filter(|span| span.is_ok()).map(|span| span.time.end).max()?;
-    let failures = writes.iter().filter(|span| span.time.start > last).count() as u64;
-
-    // A lock whose release was lost refuses every acquire.
-    let is_awaited = plan.is_paced() && plan.workload.data_type() != Some(DataType::Lock);
-    let (limit, moment) = if is_awaited { (last, "the last fault ended") } else { (first, "the first fault") };
-    let time = seconds(last_success);
-    let message = format!("no write succeeded after {time}, which is before {moment}; the history has their errors");
-    (last_success < limit && failures >= SUFFICIENT_SUCCESSES).then_some(Stall { last_success, message })
-}
-
-/// Finds a node that stopped accepting writes for good, although every node accepted them before the
-/// first fault. Reads verify a recovery, so they do not reveal such a node.
-fn stuck_node(case: &Case, writes: &[&Span<'_>]) -> Option<Stall> {
-    let first = case.faults.iter().map(|fault| fault.from).min()?;
-    let healed = case.phases.iter().find(|phase| phase.name == "healed")?;
-    let plain =
-        Vec::from_iter(writes.iter().copied().filter(|span| span.f == "txn" || UNCONDITIONAL.contains(&span.f)));
-    let (node, last_success) = find_stuck_node(&plain, first..healed.from)?;
-    let time = seconds(last_success);
-    let message = format!(
-        "no write through {node} succeeded after {time}, although other nodes accepted writes; the history has the errors"
-    );
-    Some(Stall { last_success, message })
-}
-
-/// Returns a node that still refuses writes after the period of the `faults`, with the time of its last success.
-fn find_stuck_node<'a>(writes: &[&Span<'a>], faults: Range<u64>) -> Option<(&'a str, u64)> {
-    let mut nodes: BTreeMap<&str, Vec<&Span<'_>>> = BTreeMap::new();
-    for span in writes {
-        nodes.entry(span.node?).or_default().push(span);
-    }
-
-    // If only some nodes accept writes, another node may have taken over.
-    let accepted_early = |spans: &Vec<&Span<'_>>| spans.iter().any(|span| span.is_ok() && span.time.end < faults.start);
-    if !nodes.values().all(accepted_early) || !writes.iter().any(|span| span.is_ok() && span.time.start >= faults.end) {
-        return None;
-    }
-
-    nodes.into_iter().find_map(|(node, spans)| {
-        let last_success = spans.iter().filter(|span| span.is_ok()).map(|span| span.time.end).max()?;
-        let refusals = spans.iter().filter(|span| span.time.start >= faults.end.max(last_success + STUCK_NS));
-        (refusals.count() >= REFUSALS_MIN).then_some((node, last_success))
-    })
+    Vec::from_iter(outage.map(|outage| format!("the cluster did not recover. {help}. {}", outage.description)))
 }
 
 /// Describes the operations that always succeeded before `period` and always failed after it.
@@ -277,7 +195,10 @@ fn refused_operations(operations: &[&Span<'_>], period: Range<u64>) -> Vec<Strin
 
 #[cfg(test)]
 mod tests {
+    use hearsay_checkers::Case;
+
     use super::*;
+    use crate::record::spans;
     use crate::store::recording_of;
 
     fn write(time: u64, node: &str, is_ok: bool) -> Span<'_> {
@@ -313,24 +234,6 @@ mod tests {
         assert_eq!(refused(|is_old, node| is_old == (node == "n1")), "", "the leader changed");
         assert_eq!(refused(|is_old, _| is_old), "`write` operations");
         assert_eq!(refused(|is_old, node| is_old || node == "n1"), "`write` operations through n2");
-    }
-
-    #[test]
-    fn a_node_is_stuck_only_if_it_alone_refuses_writes_for_a_long_time() {
-        const STEP_NS: u64 = STUCK_NS / 100;
-        let stuck = |succeeds: fn(u64, &str) -> bool| {
-            let span = |step: u64| {
-                let node = ["n1", "n2"][step as usize % 2];
-                write(step * STEP_NS, node, succeeds(step, node))
-            };
-            find_stuck_node(&Vec::from_iter(&Vec::from_iter((0..300).map(span))), 10 * STEP_NS..280 * STEP_NS)
-                .map(|(node, _)| node)
-        };
-
-        assert_eq!(stuck(|step, node| step < 50 || node == "n1"), Some("n2"));
-        assert_eq!(stuck(|step, node| step < 250 || node == "n1"), None, "n2 may still be rejoining");
-        assert_eq!(stuck(|step, node| !(50..295).contains(&step) || node == "n1"), None, "n2 recovered");
-        assert_eq!(stuck(|step, node| (step < 50) == (node == "n1")), None, "the leader changed");
     }
 
     #[test]

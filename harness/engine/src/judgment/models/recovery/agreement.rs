@@ -44,7 +44,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
                 operation: None,
                 since: since.max(calm.time.start),
                 until: *time,
-                is_overdue: true,
+                doubt: None,
             });
         }
     }

@@ -3,6 +3,7 @@
 //! ```text
 //! outages.rs     finds the operations that kept failing
 //! shortfall.rs   decides whether failures are more than chance
+//! refusals.rs    finds that no write has succeeded since the faults
 //! agreement.rs   finds the differences between the nodes that lasted
 //! ```
 //!
@@ -12,6 +13,7 @@
 
 mod agreement;
 mod outages;
+mod refusals;
 mod shortfall;
 
 use std::ops::Range;
@@ -25,8 +27,8 @@ use hearsay_support::internal::{NS_PER_MS, OrderBy};
 use hearsay_workloads::internal::RECOVERY;
 
 use crate::judgment::Run;
-use crate::record::{final_reads_from, load_end, seconds};
-use crate::report::RecoveryTimes;
+use crate::record::{RunRecord, final_reads_from, load_end, seconds};
+use crate::report::{Elapsed, RecoveryTimes};
 use crate::schedule::{Topic, list, recovery_limit};
 
 /// The evidence with the time at which a violation was complete.
@@ -58,8 +60,20 @@ struct Damage<'a> {
     /// The period in which the damage was seen.
     since: u64,
     until: u64,
-    /// Whether the damage is proven to have outlasted the limit.
-    is_overdue: bool,
+    /// The reason why the damage is not proven to have outlasted the limit.
+    doubt: Option<Doubt>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Doubt {
+    /// The run did not observe the cluster for the entire limit.
+    Brief,
+    /// The delays of the machine can explain the failures.
+    Delays,
+    /// A command of the scenario may have changed the cluster on purpose.
+    Command,
+    /// The refused operations have conditions, or they all began in a short period.
+    Refusals,
 }
 
 impl Damage<'_> {
@@ -138,19 +152,27 @@ impl<'r, 'a> Examination<'r, 'a> {
             operation: None,
             since: fault.to,
             until,
-            is_overdue: true,
+            doubt: None,
         })
     }
 
-    fn is_proven(&self, damage: &Damage<'_>) -> bool {
-        damage.is_overdue && !self.follows_command(damage.until)
+    /// Orders the damages so that the earliest proven damage comes first.
+    fn rank(&self, damages: &mut [Damage<'_>]) {
+        for damage in damages.iter_mut() {
+            damage.doubt = damage.doubt.or_else(|| self.follows_command(damage.until).then_some(Doubt::Command));
+        }
+        damages.order_by_key(|damage| (damage.doubt, damage.until));
     }
 
     /// Explains why a damage is no violation.
-    fn doubt(&self, damage: &Damage<'_>) -> String {
-        match damage.is_overdue {
-            true => "A command of the scenario may have caused this.".to_owned(),
-            false => format!("The run did not observe the cluster for the entire limit of {}.", seconds(self.limit)),
+    fn explain(&self, doubt: Doubt) -> String {
+        match doubt {
+            Doubt::Brief => {
+                format!("The run did not observe the cluster for the entire limit of {}.", seconds(self.limit))
+            }
+            Doubt::Delays => "The delays of the machine may have caused the failures.".to_owned(),
+            Doubt::Command => "A command of the scenario may have caused this.".to_owned(),
+            Doubt::Refusals => "The run cannot tell whether a healthy cluster would refuse these writes.".to_owned(),
         }
     }
 }
@@ -166,7 +188,8 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
     let mut damages = service.damages;
     damages.extend(agreement::examine(&examination));
     damages.extend(examination.unmet_requirements());
-    damages.order_by_key(|damage| (!examination.is_proven(damage), damage.until));
+    damages.extend(refusals::examine(&examination));
+    examination.rank(&mut damages);
     verdict.count("heals", examination.calms.len() as u64);
     verdict.count("limit_ms", examination.limit / NS_PER_MS);
 
@@ -188,14 +211,12 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
         };
         return Some(verdict.because(Judgement::Holds, sentence));
     };
-    if !examination.is_proven(first) {
-        return Some(verdict.unknown(
-            Reason::NotObserved,
-            format!("{} {}", examination.doubt(first), first.describe(examination.plan)),
-        ));
+    if let Some(doubt) = first.doubt {
+        let sentences = format!("{} {}", examination.explain(doubt), first.describe(examination.plan));
+        return Some(verdict.unknown(Reason::NotObserved, sentences));
     }
 
-    for damage in damages.iter().filter(|damage| examination.is_proven(damage)) {
+    for damage in damages.iter().filter(|damage| damage.doubt.is_none()) {
         if verdict.kinds.iter().all(|found| found.kind != damage.kind) {
             verdict.explanation.push(damage.describe(examination.plan));
         }
@@ -220,6 +241,9 @@ pub(crate) fn times(run: &Run<'_>) -> Vec<RecoveryTimes> {
     let Some(examination) = Examination::of(run).filter(|it| !it.calms.is_empty()) else { return Vec::new() };
     let has_views = Topic::from_plan(examination.plan) == Some(Topic::Views);
     let times = outages::examine(&examination).times.into_iter().zip(agreement::times(&examination));
+    // A period that ends before a second poll says nothing about the agreement.
+    let is_informative = |time: &Elapsed| time.reached || time.ms >= OUTAGE_MIN_MS;
+    let times = times.map(|(service, agreement)| (service, agreement.filter(is_informative)));
     let observed = examination.calms.iter().zip(times).filter(|(_, times)| *times != (None, None));
     Vec::from_iter(observed.map(|(calm, (service, agreement))| RecoveryTimes {
         fault: calm.fault.id.clone(),
@@ -239,11 +263,36 @@ pub fn damaged_at(verdict: &Verdict) -> Option<u64> {
     verdict.evidence.get(DAMAGED_AT).map(|time_ms| *time_ms as u64 * NS_PER_MS)
 }
 
-/// Describes the first lasting loss of service, for a run that does not check the model.
-pub(crate) fn lasting_outage(run: &Run<'_>) -> Option<String> {
-    let examination = Examination::of(run).filter(|_| !run.case.faults.is_empty())?;
-    let damages = outages::examine(&examination).damages;
-    damages.iter().min_by_key(|damage| (!damage.is_overdue, damage.until)).map(|it| it.describe(examination.plan))
+/// A lasting loss of service.
+#[derive(Debug)]
+pub struct LastingOutage {
+    /// The sentences that name the fault and the failing operations.
+    pub description: String,
+    /// The time of the last success of such an operation through the same node, in nanoseconds.
+    pub last_success: Option<u64>,
+}
+
+impl LastingOutage {
+    /// Returns the first lasting loss of service in a run, whether or not the run checks the model.
+    pub fn find(plan: &Plan, record: &RunRecord<'_>) -> Option<LastingOutage> {
+        LastingOutage::of(&Run::new(Some(plan), record))
+    }
+
+    pub(crate) fn of(run: &Run<'_>) -> Option<LastingOutage> {
+        let examination = Examination::of(run).filter(|_| !run.case.faults.is_empty())?;
+        let mut damages = outages::examine(&examination).damages;
+        damages.extend(refusals::examine(&examination));
+        examination.rank(&mut damages);
+        let damage = damages.first()?;
+
+        let failure = run.spans().iter().find(|span| Some(span.index) == damage.operation);
+        let successes = run.spans().iter().filter(|span| span.is_ok() && span.time.end < damage.until);
+        let alike = successes.filter(|span| failure.is_some_and(|it| it.kind() == span.kind() && it.node == span.node));
+        Some(LastingOutage {
+            description: damage.describe(examination.plan),
+            last_success: alike.map(|span| span.time.end).max(),
+        })
+    }
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use hearsay_core::NodeId;
 use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::shortfall::{Proof, Shortfall};
-use super::{Calm, Damage, Examination};
+use super::{Calm, Damage, Doubt, Examination};
 use crate::record::{Attempt, Baseline, CONFIRMATION, SECOND, Service, Span};
 use crate::report::Elapsed;
 
@@ -75,13 +75,22 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Outages<'a> {
             let during = spans[first..].iter().take_while(|span| span.time.end <= time.end);
             let spans =
                 Vec::from_iter(during.filter(|span| span.kind() == kind && span.time.start >= time.start).copied());
-            let outage = Outage { examination, calm, baseline, time, spans };
-            found.damages.extend(outage.damage());
+            let outage = Outage { examination, calm, baseline, time, spans, excuses_delays: true };
             elapsed = elapsed.max(outage.length());
+            // An excused failure proves no violation, but it does not show a recovery either.
+            let doubtful = |damage| Damage { doubt: Some(Doubt::Delays), ..damage };
+            let damage = outage.damage().or_else(|| Outage { excuses_delays: false, ..outage }.damage().map(doubtful));
+            found.damages.extend(damage);
         }
         found.times.push(elapsed);
     }
     found
+}
+
+pub(super) fn most_frequent_error<'r, 'a: 'r>(failures: impl Iterator<Item = &'r Span<'a>>) -> Option<&'a str> {
+    let mut errors: SortedMap<&str, u64> = SortedMap::new();
+    failures.filter_map(|span| span.error).for_each(|error| *errors.entry(error).or_default() += 1);
+    errors.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error)
 }
 
 /// Returns the time until an operation had succeeded, and so had the operations that were waiting at that moment.
@@ -101,6 +110,8 @@ struct Outage<'e, 'r, 'a> {
     baseline: &'e Baseline,
     time: Range<u64>,
     spans: Vec<&'r Span<'a>>,
+    /// Whether the failures that a delay of the machine can explain are ignored.
+    excuses_delays: bool,
 }
 
 impl<'a> Outage<'_, '_, 'a> {
@@ -142,26 +153,23 @@ impl<'a> Outage<'_, '_, 'a> {
         }
 
         let failures = self.attempts(from..until).filter(|span| shortfall.includes(&attempt_of(span), self.baseline));
-        let mut errors: SortedMap<&str, u64> = SortedMap::new();
-        failures.clone().filter_map(|span| span.error).for_each(|error| *errors.entry(error).or_default() += 1);
         Some(Damage {
             fault: self.calm.fault,
             kind: shortfall.kind(),
             clause: shortfall.describe(self.spans.first()?.kind()),
-            error: errors.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error),
+            error: most_frequent_error(failures.clone()),
             operation: failures.clone().next().map(|span| span.index),
             since: start,
             until,
-            is_overdue,
+            doubt: (!is_overdue).then_some(Doubt::Brief),
         })
     }
 
-    /// Returns the operations that began in a period, without the failures that a delay of the machine can explain.
+    /// Returns the operations that began in a period, without the excused failures.
     fn attempts(&self, period: Range<u64>) -> impl Iterator<Item = &Span<'a>> + Clone {
         let delays = &self.examination.run.records.delays;
-        let counts =
-            move |span: &&Span<'_>| period.contains(&span.time.start) && (span.is_ok() || !delays.disturb(&span.time));
-        self.spans.iter().copied().filter(counts)
+        let is_excused = move |span: &Span<'_>| self.excuses_delays && !span.is_ok() && delays.disturb(&span.time);
+        self.spans.iter().copied().filter(move |span| period.contains(&span.time.start) && !is_excused(span))
     }
 
     fn shortfall(&self, period: Range<u64>, proof: Proof) -> Option<Shortfall<'a>> {

@@ -3,6 +3,7 @@
 use hearsay_checkers::{Judgement, Verdict};
 
 use crate::judgment::rules::fixture::{Fixture, stall};
+use crate::record::SECOND;
 
 /// One write. The only fault lasts from 3 s to 4 s.
 struct Write {
@@ -123,15 +124,15 @@ fn a_refusal_is_a_failure_only_if_no_condition_can_explain_it() {
     const OTHER: &str = ":fail, :error \"no\"";
     assert_eq!(
         result_of("cas: {}", "cas", |at, is_late| if is_late || at % 2 == 0 { MISMATCH } else { ":ok" }),
-        "holds"
+        "unknown"
     );
     assert_eq!(
         result_of("cas: {}", "cas", |at, is_late| if is_late { OTHER } else { [MISMATCH, ":ok"][at as usize % 2] }),
         "no-service"
     );
     let stops = |at, is_late| if is_late || at % 2 == 0 { OTHER } else { ":ok" };
-    assert_eq!(result_of("cas: {}", "cas", stops), "holds");
-    assert_eq!(result_of("lock: {}", "acquire", stops), "holds");
+    assert_eq!(result_of("cas: {}", "cas", stops), "unknown");
+    assert_eq!(result_of("lock: {}", "acquire", stops), "unknown");
     assert_eq!(result_of("lock: {lease: 2s}", "acquire", stops), "no-service");
 }
 
@@ -170,4 +171,23 @@ fn a_limit_bounds_the_time_to_service() {
     let time_of = |succeeds: fn(&Write) -> bool| fixture(20, succeeds).report().recoveries[0].to_string();
     assert_eq!(time_of(|write| !(8_000..10_000).contains(&write.time_ms)), "service after 6.0 s", "a relapse");
     assert_eq!(time_of(|write| write.time_ms != 8_000), "service after 0.0 s", "a single failure");
+}
+
+#[test]
+fn failures_that_the_machine_can_explain_show_no_recovery() {
+    let stalled = |succeeds: fn(&Write) -> bool| {
+        let stall_often = |it: &mut Fixture| {
+            let delays = &mut it.record.records.to_mut().delays;
+            (2..22).for_each(|at| delays.add(at * 2 * SECOND..(at * 2 + 1) * SECOND, SECOND));
+        };
+        fixture(44, succeeds).with(stall_often).verdict("recovery")
+    };
+    assert_eq!(summary(&stalled(|it| it.time_ms < 3_000 || it.draw >= 90)), "unknown");
+    assert_eq!(summary(&stalled(|it| it.time_ms < 3_000 || it.time_ms > 20_000)), "holds");
+}
+
+#[test]
+fn a_run_in_which_no_write_succeeds_again_does_not_pass() {
+    assert_eq!(summary(&fixture(5, |it| it.time_ms < 3_000).verdict("recovery")), "unknown");
+    assert_eq!(summary(&fixture(5, |it| it.time_ms < 3_000 || it.time_ms > 4_900).verdict("recovery")), "holds");
 }
