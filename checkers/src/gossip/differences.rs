@@ -11,6 +11,20 @@ use super::state::{NodeState, State};
 use super::update::{Item, Node, Update};
 use crate::util::text::counted;
 
+/// The shortest time for which a view must be wrong to count as a relapse, in nanoseconds.
+const RELAPSE_MIN: u64 = 1_000_000_000;
+/// The longest time for which a view can be right between two relapses that count as one difference.
+const RESPITE_MAX: u64 = 10_000_000_000;
+
+/// The periods in which a view became wrong without a fault, again and again.
+#[derive(Clone, Copy, Debug)]
+struct Relapses {
+    first: u64,
+    latest: u64,
+    /// The time until which another relapse continues these, if the view is right now.
+    watched_until: Option<u64>,
+}
+
 /// The thing about which the nodes are wrong.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Difference {
@@ -105,6 +119,9 @@ pub struct Differences {
     has_views: bool,
     /// The time of the first answer that showed each difference.
     open: SortedMap<Difference, u64>,
+    relapses: SortedMap<Difference, Relapses>,
+    /// The views that have been right since the latest fault, or `None` while a fault is active.
+    were_right: Option<SortedSet<Difference>>,
     is_warmed_up: bool,
     /// The smallest number of replicas of a key in the warm-up, or 0 if it is unknown.
     copies: usize,
@@ -115,7 +132,15 @@ pub struct Differences {
 impl Differences {
     /// Starts without differences. The polls are those of either views or registers.
     pub fn new(has_views: bool) -> Differences {
-        Differences { has_views, open: SortedMap::new(), is_warmed_up: false, copies: 0, members: SortedSet::new() }
+        Differences {
+            has_views,
+            open: SortedMap::new(),
+            relapses: SortedMap::new(),
+            were_right: None,
+            is_warmed_up: false,
+            copies: 0,
+            members: SortedSet::new(),
+        }
     }
 
     /// Follows an update that has been applied to `state`.
@@ -129,6 +154,8 @@ impl Differences {
                 if !self.is_warmed_up && (!faults.is_calm() || has_moved) {
                     self.end_warmup(state);
                 }
+                self.relapses.clear();
+                self.were_right = (self.is_warmed_up && faults.is_calm()).then(SortedSet::new);
                 if has_moved {
                     self.open.retain(|difference, _| !matches!(difference, Difference::View(node, _) if faults.outside.contains(node)));
                     // Only a former member may know the key of an open difference.
@@ -141,8 +168,9 @@ impl Differences {
                 let Some((node, view)) = state.members().find(|(member, _)| member == node) else { return };
                 let wrong: SortedSet<Node> = misjudged(state, node, view).collect();
                 for &peer in &state.setup.all {
-                    self.set(Difference::View(node, peer), wrong.contains(&peer), *time);
+                    self.set_view(Difference::View(node, peer), wrong.contains(&peer), *time);
                 }
+                self.relapses.retain(|_, relapses| relapses.watched_until.is_none_or(|until| *time <= until));
             }
             Update::Answer { time, added, removed, .. } => {
                 added.iter().chain(removed).filter_map(Item::key).for_each(|key| self.compare(state, key, *time));
@@ -162,6 +190,31 @@ impl Differences {
         let departed = self.members.iter().filter(|node| state.faults.outside.contains(node)).count();
         self.set(Difference::Values(key.to_owned()), differ(&replicas), time);
         self.set(Difference::Copies(key.to_owned()), replicas.len() + departed < self.copies, time);
+    }
+
+    /// A view that is wrong for a third of the time has one lasting difference.
+    fn set_view(&mut self, view: Difference, is_wrong: bool, time: u64) {
+        let Some(were_right) = &mut self.were_right else { return self.set(view, is_wrong, time) };
+        if !is_wrong {
+            if let Some(relapses) = self.relapses.get_mut(&view).filter(|it| it.watched_until.is_none()) {
+                let length = Some(time - relapses.latest).filter(|length| *length >= RELAPSE_MIN);
+                relapses.watched_until = Some(time + length.map_or(0, |length| RESPITE_MAX.min(2 * length)));
+            }
+            self.open.remove(&view);
+            were_right.insert(view);
+        } else if !self.open.contains_key(&view) {
+            let earlier = self.relapses.get(&view).filter(|it| it.watched_until >= Some(time));
+            let first = earlier.map_or(time, |relapses| relapses.first);
+            if were_right.contains(&view) {
+                self.relapses.insert(view.clone(), Relapses { first, latest: time, watched_until: None });
+            }
+            self.open.insert(view, first);
+        }
+    }
+
+    /// Returns whether a view has become wrong without a fault, so recently that it may not have recovered.
+    pub fn has_relapse(&self) -> bool {
+        !self.relapses.is_empty()
     }
 
     fn set(&mut self, difference: Difference, exists: bool, time: u64) {

@@ -57,7 +57,7 @@ fn wrong_views(state: &State) -> Findings {
         for peer in misjudged(state, node, view) {
             match lists(view, peer) {
                 true if state.faults.lost.contains(&peer) => findings.add("former-member", None, || {
-                    format!("The view of {node} still contains {peer}, which has failed for good.")
+                    format!("The view of {node} still contains {peer}, which has failed permanently.")
                 }),
                 true => findings.add("former-member", None, || {
                     format!("The view of {node} still contains {peer}, which is not a member of the cluster.")

@@ -318,7 +318,7 @@ fn check_text(calls: &[Called<AppendCall>], elements: &Elements, budget: &Budget
         Decided::Violated { failed, core } => {
             return ((ObjectResult::Violated { failed, core }, evidence, None), Method::Versions);
         }
-        Decided::Open => {}
+        Decided::Open | Decided::Contradictory => {}
     }
     // Calls that start after the last read were never observed, so they need no order.
     let reads = calls.iter().filter(|call| matches!(call.call, AppendCall::Get(_)));
@@ -429,6 +429,9 @@ fn conclude<C>(
     verdict.because(Judgement::Holds, sentence)
 }
 
+const CONTRADICTORY_VERSIONS: &str = "The values are linearizable, but most of their versions are repeated or \
+    contradict them. If the field does not order the writes of a key, pass `--assume versions=ignored`.";
+
 /// Checks a register by versions, then by timing, then by search.
 ///
 /// A register starts as nil. Many systems start at 0 instead, so 0 is tried next if it is one of
@@ -450,6 +453,20 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
                 return ((ObjectResult::Violated { failed, core }, evidence, None), Method::Versions);
             }
             Decided::Open => {}
+            Decided::Contradictory => {
+                let plain = Calls::Register {
+                    calls: calls.clone(),
+                    values: values.clone(),
+                    tied_calls: tied_calls.cloned(),
+                    versions: Vec::new(),
+                };
+                let ((result, evidence, assumed), method) = check_register(&plain, any_nil, budget);
+                let doubt = ObjectResult::Unknown(Inconclusive::new(Reason::Ambiguous, CONTRADICTORY_VERSIONS));
+                return (
+                    (if matches!(result, ObjectResult::Holds) { doubt } else { result }, evidence, assumed),
+                    method,
+                );
+            }
         }
     }
 

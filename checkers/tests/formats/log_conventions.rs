@@ -292,6 +292,18 @@ fn reads_in_another_notation_are_reported() {
 }
 
 #[test]
+fn a_scan_ends_at_the_limit_in_its_own_field() {
+    for (limit, expected) in [("1", Holds), ("\"1\"", Holds), ("2", Violated), ("0", Violated)] {
+        let log = format!(
+            r#"{{"client":1,"op":"write","key":"r1","value":1,"start":1,"end":2}}
+{{"client":1,"op":"write","key":"r2","value":2,"start":3,"end":4}}
+{{"client":1,"op":"scan","key":"r","limit":{limit},"value":[["r1",1]],"start":5,"end":6}}"#
+        );
+        assert_log(&log, "", "scans", expected);
+    }
+}
+
+#[test]
 fn a_key_may_vanish_only_after_its_time_to_live() {
     for (field, short, long) in [("ttl_ms", "1500", "2500"), ("ttl", "1.5s", "1m"), ("expires_at", "2500", "3500")] {
         assert_both(&format!("op,value,{field}; put,x,?; get,x,; get,,"), REGISTER, short, long);
@@ -299,6 +311,10 @@ fn a_key_may_vanish_only_after_its_time_to_live() {
     assert_both("op,value,ttl_s; put,x,1; put,y,?; get,y,; get,,", REGISTER, "1", "0");
     assert_both("op,value,ttl_s; put,x,1; get,x,; get,,; get,?,", REGISTER, "", "x");
     assert_both("op,expected,value,ttl_s; put,,x,?; cas,null,y,; get,,y,", REGISTER, "1", "9");
+    let late = "op,value,ttl_ms; put,x,?; get,x,; get,x,; get,x,; get,x,";
+    assert_table(&late.replace('?', "2500"), REGISTER, Holds);
+    assert_table(&late.replace('?', "500"), REGISTER, Unknown);
+    super::readings::assert_options(&late.replace('?', "500"), REGISTER, [Holds, Violated]);
     assert_table("op,value,ttl; put,x,60; get,x,; get,,", REGISTER, Unknown);
     assert_table("op,value,ttl_s; add,5,1; get,5,; get,0,", "counter", Unknown);
 }

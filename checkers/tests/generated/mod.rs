@@ -5,6 +5,7 @@
 
 mod cycles;
 mod edits;
+mod prefixes;
 mod simulation;
 mod snapshot;
 mod stores;

@@ -6,7 +6,7 @@ use hearsay_checkers::{CheckOptions, Judgement, StopFn, dsl, judge, linearizatio
 use super::edits::pick;
 use super::simulation::{Flaw, Simulation, System};
 use super::snapshot::Snapshot;
-use super::systems;
+use super::{prefixes, systems};
 
 /// The limit on the search for an order of transactions, which would otherwise take most of the time.
 const TRANSACTION_STEPS_MAX: u64 = 1_000;
@@ -73,6 +73,13 @@ impl<'a> Suite<'a> {
             let is_false_alarm = flaws.is_empty() && verdict.judgement == Judgement::Violated;
             assert!(!is_false_alarm, "a correct store is reported as broken: {input}{verdict:?}");
             snapshot.add(&verdict);
+        }
+
+        // A read that is part of an allowed anomaly is exempt from the other checks.
+        if !flaws.is_empty() && options.budget.stop.is_none() && options.transactions.allow.iter().next().is_none() {
+            // The events of Hearsay's own format are not sorted by time.
+            let events = Simulation::run(self.system, seed, &flaws).edn();
+            prefixes::check(&events, &Vec::from_iter(models.iter().map(|model| **model)), &options);
         }
 
         if seed.is_multiple_of(3) {

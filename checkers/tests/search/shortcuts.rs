@@ -290,7 +290,11 @@ fn versioned_register_verdicts_match_brute_force() {
             Judgement::Holds => prop_assert!(by_value, "no order, but {message}"),
             Judgement::Violated => prop_assert!(!with_versions, "there is an order, but {message}"),
             Judgement::Unknown => {
-                prop_assert!(by_value && NOTHING_SEEN.iter().any(|prefix| message.contains(prefix)), "{message}")
+                let is_contradictory = !with_versions && message.contains("versions=ignored");
+                prop_assert!(
+                    by_value && (is_contradictory || NOTHING_SEEN.iter().any(|prefix| message.contains(prefix))),
+                    "{message}"
+                )
             }
         }
         prop_assert!(mutation != 0 || verdict.judgement != Judgement::Violated, "{message}");

@@ -13,7 +13,7 @@ use hearsay_support::internal::OrderBy;
 
 use super::check::check_each_lock;
 use super::holders::{Rules, Violation, analyze};
-use super::operations::{self, LockOperation, LockOperations};
+use super::operations::{self, LockOperation, LockOperations, Numbers};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
@@ -37,7 +37,17 @@ pub(crate) const CHECKER: Checker = Checker {
 
 /// Whether the history has lock operations that return fencing tokens.
 fn applies(workload: &Workload<'_>) -> bool {
-    operations::applies(workload.recording) && operations::has_tokens(workload.recording)
+    operations::applies(workload.recording) && operations::numbers(workload.recording) == Numbers::Tokens
+}
+
+/// Returns an `unknown` verdict for a history whose default models omit this model, although its numbers may be tokens.
+/// Without it, more decreases would turn a violation into a pass.
+pub fn doubt_fencing_tokens(case: &Case) -> Option<Verdict> {
+    let recording = case.recording.as_ref().filter(|recording| operations::applies(recording))?;
+    let reason = "The numbers that the acquires return often decrease. If they are fencing tokens, add `--model fenced-lock`. \
+                  If they are IDs, name the model of the lock, as in `--model mutex`.";
+    (operations::numbers(recording) == Numbers::Ambiguous)
+        .then(|| Verdict::new(CHECKER.name).unknown(Reason::Ambiguous, reason))
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {

@@ -342,21 +342,36 @@ fn token(operation: &RecordedOperation<'_>, are_booleans: bool) -> Option<i64> {
     }
 }
 
-/// Whether the acquires return fencing tokens. Numbers that often decrease are lease IDs instead.
-pub(super) fn has_tokens(recording: &Recording) -> bool {
-    let Ok(operations) = recording.operations() else { return false };
-    let mut acquire_operations = operations.all.iter().filter(|operation| acquires(operation.f()) == Some(true));
-    if is_lock_workload(recording) && counts_tokens(recording) {
-        return acquire_operations.any(|operation| token(operation, false).is_some());
-    }
+/// The meaning of the numbers that acquires return.
+#[derive(PartialEq, Eq)]
+pub(super) enum Numbers {
+    None,
+    Tokens,
+    /// They often decrease, as both the IDs of leases and the tokens of a broken lock do.
+    Ambiguous,
+}
 
-    let are_booleans = are_booleans(&operations.all);
+pub(super) fn numbers(recording: &Recording) -> Numbers {
+    let Ok(operations) = recording.operations() else { return Numbers::None };
+    let acquire_operations = operations.all.iter().filter(|operation| acquires(operation.f()) == Some(true));
+    let are_known = is_lock_workload(recording) && counts_tokens(recording);
+    let are_booleans = !are_known && are_booleans(&operations.all);
     let tokens: Vec<i64> = acquire_operations.clone().filter_map(|operation| token(operation, are_booleans)).collect();
-    let decreases = tokens.windows(2).filter(|pair| pair[0] > pair[1]).count();
     let has_token_field = acquire_operations
+        .clone()
         .filter_map(RecordedOperation::result)
         .any(|result| find_field(result, &TOKEN_FIELDS).is_some());
-    !tokens.is_empty() && (has_token_field || tokens.len() < IDS_MIN || decreases * 4 < tokens.len())
+
+    // Each lock may have its own counter.
+    let mut latest = SortedMap::new();
+    let decreases = acquire_operations.filter(|operation| {
+        token(operation, are_booleans).is_some_and(|token| latest.insert(operation.key(), token) > Some(token))
+    });
+    match tokens.len() {
+        0 => Numbers::None,
+        count if are_known || has_token_field || count < IDS_MIN || decreases.count() * 4 < count => Numbers::Tokens,
+        _ => Numbers::Ambiguous,
+    }
 }
 
 /// The minimum number of results needed to distinguish tokens from IDs.

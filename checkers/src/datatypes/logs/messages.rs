@@ -439,7 +439,7 @@ fn parse_offset(offset: &Datum) -> Result<Option<i64>, String> {
     }
 }
 
-/// Whether every single send has a `[key value]` argument, and polls return messages by key.
+/// Whether every single send has a `[key value]` argument, and polls return messages by key or never return.
 fn sends_are_keyed(operations: &[RecordedOperation<'_>]) -> bool {
     let mut argument = operations.iter().filter(|operation| is_send_function(operation.f())).peekable();
     let is_pair = |operation: &RecordedOperation<'_>| {
@@ -449,7 +449,10 @@ fn sends_are_keyed(operations: &[RecordedOperation<'_>]) -> bool {
     let by_key = |operation: &RecordedOperation<'_>| {
         is_poll_function(operation.f()) && operation.result().is_some_and(|result| result.entries().is_some())
     };
-    argument.peek().is_some() && argument.all(is_pair) && operations.iter().any(by_key)
+    let has_result =
+        |operation: &RecordedOperation<'_>| is_poll_function(operation.f()) && operation.result().is_some();
+    let may_be_by_key = || operations.iter().any(by_key) || !operations.iter().any(has_result);
+    argument.peek().is_some() && argument.all(is_pair) && may_be_by_key()
 }
 
 /// Whether a process is a single client whose operations are ordered.

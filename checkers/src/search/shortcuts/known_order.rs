@@ -20,6 +20,8 @@ pub(crate) enum Decided {
     Violated { failed: usize, core: Core },
     /// The shortcut is inconclusive, so the search must decide.
     Open,
+    /// The versions contradict most values. They may count something else, so they prove no violation.
+    Contradictory,
 }
 
 impl Decided {

@@ -16,9 +16,9 @@
 //! just before an overwrite. The result is `Holds` only if the complete order passes validation.
 //! Otherwise another placement may work, and the search decides.
 //!
-//! Versions are ignored if a delete has no version, because some systems then restart at 1. They
-//! are also ignored if they seem unrelated to the values: mostly equal, or wrong more often than
-//! right.
+//! Versions are ignored if a delete has no version, because some systems then restart at 1. A
+//! constant is no version either. Versions that are mostly equal, or wrong more often than right, may
+//! be unrelated to the values, so they allow neither a violation nor a pass.
 
 use hearsay_support::internal::{OrderBy, SortedMap};
 
@@ -96,8 +96,8 @@ pub(crate) fn decide(register: Register<'_>) -> Decided {
     }
 }
 
-/// Checks that each version has at most one write and one value. The error is a violation, or
-/// `Open` if the versions seem unrelated to the values.
+/// Checks that each version has at most one write and one value. The error is a violation, unless
+/// the versions seem unrelated to the values.
 fn check_version_values(register: Register<'_>, sorted: &[Versioned]) -> Result<(), Decided> {
     let call = |at: &Versioned| register.calls[at.call].call;
     // Count the reads that agree and disagree with the value of their version. `twice` is the first
@@ -110,7 +110,8 @@ fn check_version_values(register: Register<'_>, sorted: &[Versioned]) -> Result<
     for group in sorted.chunk_by(|a, b| a.version == b.version) {
         let writes = group.iter().take_while(|at| !is_read(call(at))).count();
         written += usize::from(writes > 0);
-        if writes > 1 {
+        // A delete of an absent key may leave the version as it is.
+        if writes > 1 && group[..writes].iter().any(|at| stored_value(call(at)) != Some(NIL)) {
             twice.get_or_insert([group[0].call, group[1].call]);
         }
         let value = stored_value(call(&group[0])).or(found(call(&group[0])));
@@ -127,7 +128,8 @@ fn check_version_values(register: Register<'_>, sorted: &[Versioned]) -> Result<
     let writes = sorted.iter().filter(|at| !is_read(call(at))).count();
     // These numbers probably count something other than writes of this key.
     if (writes > 2 && written * 2 <= writes) || (wrong > right && wrong > 1) {
-        return Err(Decided::Open);
+        let is_constant = sorted.first().map(|at| at.version) == sorted.last().map(|at| at.version);
+        return Err(if is_constant { Decided::Open } else { Decided::Contradictory });
     }
 
     if let Some(calls) = twice {

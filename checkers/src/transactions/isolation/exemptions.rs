@@ -44,6 +44,26 @@ pub(crate) fn check_with_exemptions(
     level: Level,
     options: &CheckOptions,
 ) -> ExemptedVerdict {
+    let ExemptedVerdict { mut verdict, seen } = check_without_allowed_reads(level_checker, level, options);
+    // A failed search does not show which cycles the orders have.
+    let is_cycle = |anomaly: &Anomaly| anomaly.within(Scope::RealTime).scope() == Scope::RealTime;
+    let mut excuses = options.transactions.allow.iter().filter(|anomaly| is_cycle(anomaly) && level.forbids(*anomaly));
+    if verdict.broken_by.as_ref().is_some_and(|finding| matches!(finding.anomaly, Anomaly::NoOrder(_)))
+        && let Some(anomaly) = excuses.next()
+    {
+        let sentence = format!(
+            "No order of the transactions explains every read, but the allowed anomaly {anomaly} may be the reason."
+        );
+        verdict = verdict.inconclusive(Inconclusive::new(Reason::Ambiguous, sentence));
+    }
+    ExemptedVerdict { verdict, seen }
+}
+
+fn check_without_allowed_reads(
+    level_checker: &LevelChecker<'_>,
+    level: Level,
+    options: &CheckOptions,
+) -> ExemptedVerdict {
     let allowed = &options.transactions.allow;
     let non_cycles = level_checker.findings.values().filter(|finding| level.forbids(finding.anomaly));
     let non_cycles = non_cycles.filter(|finding| allowed.covers(finding.anomaly));

@@ -405,6 +405,7 @@ fn check_models(
     let (deciding, information): (Vec<_>, Vec<_>) =
         additional.into_iter().partition(|verdict| DefaultModels::decides(verdict, &verdicts));
     verdicts.extend(deciding);
+    verdicts.extend(hearsay_checkers::internal::doubt_fencing_tokens(case));
     Ok(Findings { verdicts, lattice: None, information, note })
 }
 

@@ -29,6 +29,8 @@ pub(crate) enum Mark {
     Offset,
     /// A [`Lifetime`].
     Lifetime,
+    /// The most rows that a scan returns.
+    Limit,
     /// The number under which the cells of the ignored fields are kept.
     Row,
 }

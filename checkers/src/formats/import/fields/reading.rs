@@ -49,6 +49,7 @@ pub struct Reading {
     pub(crate) conditions: Vec<Conditions>,
     pub(crate) versions: Vec<Versions>,
     pub(crate) totals: Vec<Totals>,
+    pub(crate) expiry: Vec<Expiry>,
     pub(crate) initial: Vec<Initial>,
 }
 
@@ -59,7 +60,7 @@ pub enum ReadingError {
     /// A reading has no entry with this name.
     #[error(
         "a reading has no entry `{0}`\nhelp: its entries are format, time_unit, keyed, fields.ROLE, functions.NAME, \
-         errors.TEXT, contents.FIELD, conditions, versions, totals, final_reads and initial"
+         errors.TEXT, contents.FIELD, conditions, versions, totals, expiry, final_reads and initial"
     )]
     Name(String),
     /// The entry cannot have this value.
@@ -145,6 +146,15 @@ words! {
 }
 
 words! {
+    /// The time at which a key vanishes.
+    Expiry {
+        /// At any time after its time to live.
+        Lazy = "lazy",
+        Prompt = "prompt",
+    }
+}
+
+words! {
     /// The contents of a field that has no role.
     Contents {
         Ignored = "ignored",
@@ -223,6 +233,7 @@ impl Reading {
             ("conditions", "") => self.conditions = each(meanings, Conditions::parse).map_err(invalid)?,
             ("versions", "") => self.versions = each(meanings, Versions::parse).map_err(invalid)?,
             ("totals", "") => self.totals = each(meanings, Totals::parse).map_err(invalid)?,
+            ("expiry", "") => self.expiry = each(meanings, Expiry::parse).map_err(invalid)?,
             ("initial", "") => self.initial = each(meanings, Initial::parse).map_err(invalid)?,
             ("final_reads", "") => self.final_reads = each(meanings, FinalReads::parse).map_err(invalid)?,
             (_, "") => return Err(ReadingError::Name(name.to_owned())),
@@ -257,6 +268,7 @@ impl Reading {
             ("conditions", self.conditions.len()),
             ("versions", self.versions.len()),
             ("totals", self.totals.len()),
+            ("expiry", self.expiry.len()),
             ("final_reads", self.final_reads.len()),
             ("initial", self.initial.len()),
         ];
@@ -316,6 +328,7 @@ impl Reading {
             ("conditions", list(&self.conditions)),
             ("versions", list(&self.versions)),
             ("totals", list(&self.totals)),
+            ("expiry", list(&self.expiry)),
             ("final_reads", list(&self.final_reads)),
             ("initial", list(&self.initial)),
         ];

@@ -43,6 +43,8 @@ pub(crate) enum Role {
     ExpectedVersion,
     /// A flag that makes a write require an absent key.
     IfAbsent,
+    /// The most rows that a scan returns.
+    Limit,
 }
 
 /// Each role with its name in `--map` and its usual field names, best first.
@@ -81,10 +83,11 @@ const ROLES: [(Role, &str, &[&str]); Role::COUNT] = [
     ]),
     (Role::ExpectedVersion, "expected-version", &["if-match"]),
     (Role::IfAbsent, "if-absent", &["if-absent", "if-none-match", "if-not-exists", "nx"]),
+    (Role::Limit, "limit", &["limit", "row-limit", "max-rows", "max-keys", "max-results", "page-size"]),
 ];
 
 impl Role {
-    pub(crate) const COUNT: usize = 21;
+    pub(crate) const COUNT: usize = 22;
 
     pub(crate) fn all() -> impl Iterator<Item = Role> {
         ROLES.iter().map(|(role, ..)| *role)
@@ -118,7 +121,7 @@ impl Role {
 
     /// Whether only the built-in models use the role.
     pub(crate) fn is_built_in(self) -> bool {
-        matches!(self, Role::Offset | Role::Ttl | Role::Applied | Role::ExpectedVersion | Role::IfAbsent)
+        matches!(self, Role::Offset | Role::Ttl | Role::Applied | Role::ExpectedVersion | Role::IfAbsent | Role::Limit)
     }
 
     /// Whether all fields with this role count. For other roles, only the best field of a record

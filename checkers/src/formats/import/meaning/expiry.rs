@@ -1,19 +1,26 @@
 //! Accounts for keys that expire.
 //!
 //! A key may vanish once its time to live has passed since the write began, unless the write was
-//! certainly overwritten. Systems expire keys lazily, so a key may also outlive that time.
+//! certainly overwritten. Some systems expire keys lazily, so a read long after that time has two readings.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::absence::{RunningMax, observed, register_name, stored};
 use super::edits::{Edits, by_key};
 use crate::checker::ignorable::is_ignorable;
 use crate::checker::read_results::collects_writes;
 use crate::formats::import::fields::marks::Lifetime;
+use crate::formats::import::fields::reading::Expiry;
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::conditions::{Condition, Refusal};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
+use crate::history::recording::{Process, Record};
+
+/// The nanoseconds by which a prompt expiry may be late. Some systems count in whole seconds.
+const GRACE: u64 = 2_000_000_000;
+/// The name of the process that deletes a key whose time to live has passed.
+const EXPIRY: &str = "the time to live";
 
 /// Rewrites the operations that may have found a key expired.
 pub(super) fn delete_expired<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
@@ -26,6 +33,7 @@ pub(super) fn delete_expired<'r>(operations: &[RecordedOperation<'r>], edits: &m
         });
         if is_modeled && operations.iter().all(|operation| register_name(operation).is_some()) {
             expire_register(&operations, edits);
+            delete_before_late_read(&operations, edits);
         } else {
             doubt_after_expiry(&operations, edits);
         }
@@ -55,6 +63,38 @@ pub(super) fn unit_caveat(line: u32) -> String {
          unit. Log that length, and put the units into the field names, as in `ttl_ms` and `start_ms`. If nothing \
          expired, add `--map ttl=`."
     )
+}
+
+/// If keys expire promptly, inserts a delete before the first read of a value that must have expired.
+fn delete_before_late_read<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    let mut deadlines: SortedMap<&Datum, u64> = SortedMap::new();
+    for write in operations.iter().filter(|write| write.outcome != Outcome::Fail) {
+        let Some(value) = stored(write) else { continue };
+        let latest = Lifetime::of(write).zip(write.ended_at().filter(|_| write.is_ok())).map(|(lifetime, ended)| {
+            lifetime
+                .longest
+                .saturating_add(if lifetime.is_absolute { 0 } else { ended })
+                .max(ended)
+                .saturating_add(GRACE)
+        });
+        let deadline = deadlines.entry(value).or_default();
+        *deadline = latest.unwrap_or(u64::MAX).max(*deadline);
+    }
+    let is_late = |read: &&RecordedOperation<'r>| {
+        let deadline = observed(read).filter(|value| !value.is_nil()).and_then(|value| deadlines.get(&value));
+        deadline.is_some_and(|deadline| read.invoked_at() > Some(*deadline))
+    };
+    let Some(read) = operations.iter().find(is_late) else { return };
+    let plausible = [Expiry::Lazy, Expiry::Prompt];
+    if edits.choices.settle("expiry", |all| &mut all.expiry, &plausible, read.invocation.line) == Expiry::Prompt {
+        let records = [EventType::Invoke, EventType::Ok].map(|kind| Record {
+            key: read.key().cloned(),
+            time: read.invoked_at().map(|time| time - GRACE),
+            ..Record::new(kind, Process::Named(EXPIRY.into()), "delete", Datum::Nil)
+        });
+        let position = edits.recording.records.partition_point(|record| record.time <= records[0].time);
+        edits.changes.inserted.entry(position).or_default().extend(records);
+    }
 }
 
 fn expire_register<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {

@@ -7,8 +7,8 @@ use super::contents;
 use super::edits::{Step, plan};
 use super::ignored::Ignored;
 use super::{
-    absence, batches, conditions, documents, errors, expiry, increments, initial, leases, names, offsets, siblings,
-    versions,
+    absence, batches, conditions, documents, errors, expiry, increments, initial, leases, limits, names, offsets,
+    siblings, versions,
 };
 use crate::checker::shape::is_composite;
 use crate::datatypes::locks;
@@ -116,10 +116,11 @@ fn steps(recording: &Recording, log: Option<&Decoder>, source: &Source) -> Vec<S
         Some(_) if has_marks && any(|record| locks::acquires(&record.f) == Some(true)) => leases::release_expired,
         _ => expiry::delete_expired,
     };
-    let steps: [(bool, Step); 14] = [
+    let steps: [(bool, Step); 15] = [
         (has_marks, absence::spelled_out),
         (has(Role::Offset), offsets::attach),
         (log.is_some() || !stated.functions.is_empty() || names::table(recording, source).is_some(), names::translate),
+        (has(Role::Limit), limits::attach),
         (has(Role::Version) || !stated.versions.is_empty(), versions::resolve),
         (log.is_some() && (has_marks || source.ignored.has_cells()), contents::resolve),
         (has_marks || has(Role::Version) || stated.has_meanings(), conditions::attach),

@@ -15,6 +15,7 @@ mod increments;
 mod initial;
 pub(crate) mod interpret;
 mod leases;
+mod limits;
 mod names;
 mod offsets;
 mod siblings;

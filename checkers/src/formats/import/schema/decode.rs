@@ -221,6 +221,11 @@ impl Decoder {
             Datum::Nil | Datum::Int(..0) => {}
             offset => slots.details.push(Mark::Offset.with(offset)),
         }
+        let (mut limit, _) = slots.take(Role::Limit);
+        numbers::unquote(&mut limit);
+        // Many systems take 0 or -1 for no limit.
+        let limit = numbers::as_integer(&limit).filter(|limit| *limit > 0);
+        slots.details.extend(limit.map(|limit| Mark::Limit.with(Datum::Int(limit))));
         if let Some(lifetime) = self.clock.lifetime(slots, fields) {
             slots.details.push(Mark::Lifetime.with(lifetime.to_datum()));
         }

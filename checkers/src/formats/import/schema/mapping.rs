@@ -204,6 +204,7 @@ impl Mapping {
             };
             match self.uses[number].role() {
                 Some(role) if role.is_built_in() && !is_enabled => self.uses[number] = Use::Leftover,
+                Some(Role::Limit) if !is_set_in(|f| f == "scan") => self.uses[number] = Use::Leftover,
                 Some(Role::Offset) if !self.sends_messages(sample) => self.uses[number] = Use::Leftover,
                 None if is_enabled
                     && matches!(field.word.as_str(), "amount" | "delta")
