@@ -28,6 +28,12 @@ impl Output {
         Ok(())
     }
 
+    /// Makes a command write its standard error to the log.
+    pub(crate) fn capture_errors(&self, command: &mut Command) -> io::Result<()> {
+        command.stderr(logs::writer(&self.log)?);
+        Ok(())
+    }
+
     /// Returns all output that the log has kept.
     pub(crate) fn full_text(&self) -> io::Result<String> {
         logs::read_end(&self.log, self.start..u64::MAX, u64::MAX)

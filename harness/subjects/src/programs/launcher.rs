@@ -120,6 +120,13 @@ impl Launcher {
         let log = self.operator.log.with_file_name(format!("{}.log", program.name));
         let output = Output::append_to(&log, &format!("start {}", program.starts))?;
         output.capture(&mut command)?;
+        let mut errors = None;
+        if collector.as_ref().is_some_and(Collector::reads_standard_output) {
+            let log = log.with_file_name(format!("{}-stderr.log", program.name));
+            errors
+                .insert(Output::append_to(&log, &format!("start {}", program.starts))?)
+                .capture_errors(&mut command)?;
+        }
 
         let is_check = program.is_check;
         let timeout = Duration::from_millis(self.spec.timeout_ms);
@@ -134,9 +141,19 @@ impl Launcher {
         let (ending, is_signalled) = supervise(self.operator.endpoints.spawn(command)?, order).await?;
 
         let time = began.elapsed().as_nanos() as u64;
-        let output = without_colors(&output.full_text()?);
+        let standard_output = &without_colors(&output.full_text()?);
+        let errors = errors.map(|errors| errors.full_text()).transpose()?.unwrap_or_default();
+        let output = format!("{standard_output}{}", without_colors(&errors));
         let violation_codes = &self.spec.violation_codes;
-        let ended = Ended { ending, is_signalled, is_check, output: &output, violation_codes, load_began: began };
+        let ended = Ended {
+            ending,
+            is_signalled,
+            is_check,
+            output: &output,
+            standard_output,
+            violation_codes,
+            load_began: began,
+        };
         let (ending, tests) = collector.map_or((ended.ending.clone(), None), |collector| collector.finish(&ended));
 
         let has_failed =

@@ -34,6 +34,8 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
     let mut groups = BTreeSet::new();
     let mut is_group = false;
     let mut result = None;
+    let mut failures = Vec::new();
+    let mut is_todo = false;
     let mut is_deno = false;
     let mut deno_cases = Vec::new();
     loop {
@@ -53,7 +55,7 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                     let kind = if element.local_name().as_ref() == b"error" { Kind::Error } else { Kind::Failed };
                     deno_cases.push(deno::Case { kind, file: suite.clone(), name: name.clone(), message });
                 } else if !is_hook_error {
-                    events.add(if is_error { Kind::Error } else { Kind::Failed }, &test, &message);
+                    failures.push((if is_error { Kind::Error } else { Kind::Failed }, test.clone(), message));
                 }
                 result = None;
             }
@@ -80,15 +82,25 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                         let is_disabled = ["notrun", "disabled", "skipped"].contains(&&*attribute(&element, "status")?);
                         result = Some(if is_disabled { Kind::Skipped } else { Kind::Passed });
                     }
-                    b"skipped" => result = Some(Kind::Skipped),
+                    b"skipped" => {
+                        result = Some(Kind::Skipped);
+                        is_todo = attribute(&element, "type")? == "todo";
+                    }
                     _ => {}
                 }
                 open.push(String::from_utf8_lossy(element.local_name().as_ref()).into_owned());
             }
             Event::End(_) => {
-                if open.pop().as_deref() == Some("testcase")
-                    && let Some(kind) = result.take()
-                {
+                let is_case = open.pop().as_deref() == Some("testcase");
+                // Node.js also reports the failure of a test that is marked `todo`.
+                if is_case && std::mem::take(&mut is_todo) {
+                    failures.clear();
+                    result = Some(Kind::Skipped);
+                }
+                if !open.iter().any(|element| element == "testcase") {
+                    failures.drain(..).for_each(|(kind, test, message)| events.add(kind, &test, &message));
+                }
+                if is_case && let Some(kind) = result.take() {
                     if is_deno {
                         deno_cases.push(deno::Case {
                             kind,
@@ -105,6 +117,7 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
             _ => {}
         }
     }
+    failures.iter().for_each(|(kind, test, message)| events.add(*kind, test, message));
     deno::read_cases(&deno_cases, events);
     open.pop().map_or(Ok(()), |name| Err(IllFormedError::MissingEndTag(name).into()))
 }

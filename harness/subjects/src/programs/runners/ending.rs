@@ -19,6 +19,8 @@ pub(in crate::programs) struct Ended<'a> {
     pub(in crate::programs) is_signalled: bool,
     pub(in crate::programs) is_check: bool,
     pub(in crate::programs) output: &'a str,
+    /// The output without the standard error, if the two were kept apart.
+    pub(in crate::programs) standard_output: &'a str,
     pub(in crate::programs) violation_codes: &'a [u8],
     pub(in crate::programs) load_began: Instant,
 }

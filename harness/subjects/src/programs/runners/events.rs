@@ -62,10 +62,8 @@ pub(super) struct Events {
 
 impl Events {
     pub(super) fn add(&mut self, kind: Kind, name: &str, message: &str) {
-        // Mocha and Bats report the error of a fixture as a failed test with a reserved name or stack frame.
-        let is_fixture = ["\"before all\" hook", "\"before each\" hook"].iter().any(|title| name.contains(title))
-            || ["setup_file failed", "setup_suite", "bats-gather-tests"].contains(&name)
-            || message.contains("from function `setup' in test file");
+        let has_frame = |function: &&str| message.contains(&format!("from function `{function}' in test file"));
+        let is_fixture = is_fixture(name) || ["setup", "teardown"].iter().any(has_frame);
         let kind = if is_fixture && kind == Kind::Failed { Kind::Error } else { kind };
         self.insert(Event { kind, name: name.to_owned(), message: message.to_owned(), time: None });
     }
@@ -112,6 +110,13 @@ impl Events {
     pub(super) fn has(&self, kind: Kind) -> bool {
         self.of(kind).next().is_some()
     }
+}
+
+/// Returns whether a failed test has a name under which Mocha or Bats reports the error of a fixture.
+pub(super) fn is_fixture(name: &str) -> bool {
+    const OF_BATS: [&str; 5] =
+        ["setup_file failed", "teardown_file failed", "setup_suite", "teardown_suite", "bats-gather-tests"];
+    ["\"before all\" hook", "\"before each\" hook"].iter().any(|title| name.contains(title)) || OF_BATS.contains(&name)
 }
 
 /// Removes the escape sequences of terminals.

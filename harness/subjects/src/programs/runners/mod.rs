@@ -5,7 +5,7 @@
 //! commands.rs   finds the runner in a command
 //! scripts.rs    finds the commands in a shell script or a makefile
 //! hooks/        the files that runtimes and runners load in order to report their results
-//! streams.rs, documents.rs, summaries.rs  convert the other reports to events
+//! streams.rs, tap.rs, documents.rs, summaries.rs  convert the other reports to events
 //! deno.rs, failures.rs  separate the failed tests in those reports from the errors of fixtures
 //! ending.rs     classifies a process by its events and its exit code
 //! ```
@@ -20,6 +20,7 @@ mod scripts;
 mod streams;
 mod summaries;
 mod table;
+mod tap;
 #[cfg(test)]
 mod tests;
 
@@ -188,6 +189,11 @@ impl<'a> Collector<'a> {
         self.runners.iter().any(|runner| runner.on_signal == OnSignal::LosesResults)
     }
 
+    /// Returns whether a report is on the standard output, so that the standard error must be kept apart.
+    pub(super) fn reads_standard_output(&self) -> bool {
+        self.runners.iter().any(|runner| matches!(runner.report, Report::Tap))
+    }
+
     /// Adds the options of the hooks and the runners to the variables that the process sets or has `inherited`.
     pub(super) fn configure(
         &mut self,
@@ -330,7 +336,7 @@ impl<'a> Collector<'a> {
     fn read_output(&self, runner: &Runner, ended: &Ended<'_>, events: &mut Events) {
         match runner.report {
             Report::Libtest => streams::read_libtest(ended.output, events),
-            Report::Tap => streams::read_tap(ended.output, !ended.is_signalled, events),
+            Report::Tap => tap::read_tap(ended.standard_output, !ended.is_signalled, events),
             Report::Go => streams::read_go_packages(ended.output, events),
             Report::Deno => deno::read_uncaught_errors(ended.output, events),
             Report::Summary(format) => {
@@ -359,7 +365,7 @@ impl<'a> Collector<'a> {
                 let status = fs::read_to_string(path.with_extension("status")).unwrap_or_default();
                 streams::read_go(package, &text()?, status.trim().parse().ok(), events);
             }
-            ["prove", _] => streams::read_prove(&text()?, ended.output, events),
+            ["prove", _] => tap::read_prove(&text()?, ended.output, events),
             ["events"] => {
                 for line in text()?.lines() {
                     events.insert(serde_json::from_str(line)?);

@@ -1,4 +1,4 @@
-//! Reads the line-based reports of Go's `testing`, Rust's libtest and TAP.
+//! Reads the line-based reports of Go's `testing` and Rust's libtest.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,10 +6,17 @@ use super::events::{Events, Kind};
 
 /// Go's `testing` starts its own lines with this character.
 const GO_MARKER: char = '\x16';
+/// Since Go 1.27, the first two characters enclose the message of `t.Error`. The third escapes a marker in a message.
+const GO_ERROR_START: char = '\x0f';
+const GO_ERROR_END: char = '\x0e';
+const GO_ESCAPE: char = '\x1b';
 const MESSAGE_LINES: usize = 10;
 
 /// Reads the verbose output of a Go test binary, which exited with `status` or was killed.
 pub(super) fn read_go(package: &str, output: &str, status: Option<i32>, events: &mut Events) {
+    let markers = [GO_MARKER, GO_ERROR_START, GO_ERROR_END];
+    let output =
+        markers.iter().fold(output.replace("\x1b\x1b", ""), |text, it| text.replace(&format!("{GO_ESCAPE}{it}"), ""));
     let has_markers = output.contains(GO_MARKER);
     let mut results = BTreeMap::new();
     let mut logs: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
@@ -46,13 +53,16 @@ pub(super) fn read_go(package: &str, output: &str, status: Option<i32>, events: 
     events.add(Kind::Suite, "", "");
     for (name, result) in &results {
         let log = logs.get(name).map_or(&[][..], Vec::as_slice);
-        let is_entry =
-            |line: &&str| line.starts_with("    ") && line.split(": ").next().is_some_and(|it| it.contains(".go:"));
+        let is_entry = |line: &&str| {
+            let line = line.trim_start_matches(GO_ERROR_START);
+            line.starts_with("    ") && line.split(": ").next().is_some_and(|it| it.contains(".go:"))
+        };
+        let error = log.iter().position(|line| line.starts_with(GO_ERROR_START) && is_entry(line));
         let panic = log.iter().position(|line| line.starts_with("panic: "));
         // The last entry is the most likely reason, and the earlier entries follow it.
-        let start = panic.or(log.iter().rposition(is_entry)).unwrap_or(log.len().saturating_sub(1));
+        let start = panic.or(error).or(log.iter().rposition(is_entry)).unwrap_or(log.len().saturating_sub(1));
         let lines = log[start..].iter().take(MESSAGE_LINES).chain(&log[start.saturating_sub(MESSAGE_LINES)..start]);
-        let message = Vec::from_iter(lines.map(|line| line.trim())).join("\n");
+        let message = Vec::from_iter(lines.map(|line| line.replace(markers, "").trim().to_owned())).join("\n");
 
         let test = format!("{package}.{name}");
         match result {
@@ -60,8 +70,9 @@ pub(super) fn read_go(package: &str, output: &str, status: Option<i32>, events: 
             Some(kind) => events.add(*kind, &test, &message),
             // `log.Fatal` ends the binary without a result.
             None if status == Some(1) && *name == current => events.add(Kind::Failed, &test, &message),
+            None if error.is_some() => events.add(Kind::Failed, &test, &message),
             None if panic.is_some() => events.add(Kind::Error, &test, &message),
-            None if log.iter().any(is_entry) => {
+            None if log.iter().any(|line| is_entry(line) || line.contains(GO_ERROR_START)) => {
                 let reason =
                     "it was stopped after a call of `t.Log` or `t.Error`, which look the same. Set `stop: wait`";
                 events.add(Kind::Error, &test, reason);
@@ -140,104 +151,4 @@ pub(super) fn read_libtest(output: &str, events: &mut Events) {
         let message = messages.get(name).map_or("the suite was stopped before it printed the reason", String::as_str);
         events.add(Kind::Failed, name, message);
     }
-}
-
-/// Reads the Test Anything Protocol. A stream that `has_ended` by itself must match its plans.
-pub(super) fn read_tap(output: &str, has_ended: bool, events: &mut Events) {
-    let lines = Vec::from_iter(output.lines());
-    let indentation = |line: &str| line.len() - line.trim_start().len();
-    let mut planned: Option<u64> = None;
-    let mut count = 0;
-    let mut previous_depth = 0;
-    // The depths of the failed subtests whose parents have not ended.
-    let mut failed_depths = BTreeSet::new();
-    let mut block_depth = None;
-    for (index, line) in lines.iter().enumerate() {
-        let depth = indentation(line);
-        if block_depth.is_some_and(|block| depth >= block || line.is_empty()) {
-            block_depth.take_if(|block| *block == depth && line.trim() == "...");
-            continue;
-        }
-        block_depth = Some(depth).filter(|_| depth > 0 && line.trim() == "---");
-
-        if let Some(plan) = line.strip_prefix("1..").and_then(|rest| rest.split(' ').next()?.parse().ok()) {
-            planned = Some(planned.unwrap_or(0).saturating_add(plan));
-            events.add(Kind::Suite, "", "");
-        } else if line.trim() == "}" && previous_depth > depth {
-            previous_depth = depth;
-            failed_depths.clear();
-        } else if line.trim_start().starts_with("Bail out!") {
-            events.add(Kind::Error, "", line.trim());
-        } else if let Some((kind, name)) = test_point(line) {
-            count += u64::from(depth == 0);
-            let is_parent = depth < std::mem::replace(&mut previous_depth, depth);
-            let has_failed_subtest = !failed_depths.split_off(&(depth + 1)).is_empty();
-            events.add(Kind::Suite, "", "");
-
-            // A parent can also precede its subtests, which are then in braces.
-            if line.ends_with(" {") {
-                if kind == Kind::Failed {
-                    events.add(Kind::Error, name, "the group failed outside its tests");
-                }
-            } else if kind != Kind::Failed && !is_parent {
-                events.add(kind, &index.to_string(), "");
-            } else if kind == Kind::Failed && !has_failed_subtest {
-                let is_detail = |line: &&&str| indentation(line) > depth || line.trim_start().starts_with('#');
-                let details = lines[index + 1..].iter().take(2 * MESSAGE_LINES).take_while(is_detail);
-                let details =
-                    details.map(|line| line.trim_start_matches([' ', '#'])).filter(|it| !["---", "..."].contains(it));
-                events.add(kind, name, &Vec::from_iter(details).join("\n"));
-            }
-            failed_depths.extend((kind == Kind::Failed).then_some(depth));
-        }
-    }
-
-    if has_ended && events.has(Kind::Suite) && planned != Some(count) {
-        let plan = planned.map_or("no plan".to_owned(), |planned| format!("a plan of {planned}"));
-        events.add(Kind::Error, "", &format!("its TAP output has {count} results and {plan}"));
-    }
-}
-
-/// Reads the file that `hooks/HearsayProve.pm` wrote for one script. Perl prints its diagnostics to the `output`.
-pub(super) fn read_prove(copy: &str, output: &str, events: &mut Events) {
-    let (script, tap) = copy.split_once('\n').unwrap_or_default();
-    let mut results = Events::default();
-    read_tap(tap, true, &mut results);
-    events.add(Kind::Suite, "", "");
-    events.unnamed_passes += results.of(Kind::Passed).count() as u64;
-    events.unnamed_skips += results.of(Kind::Skipped).count() as u64;
-    // The harness tolerates the failures inside a group that is marked TODO.
-    if tap.ends_with("\nPASS\n") {
-        return;
-    }
-
-    for test in results.of(Kind::Failed) {
-        let rest = output.split_once(&format!("Failed test '{}'\n", test.name)).unwrap_or_default().1;
-        let lines = rest.lines().map_while(|line| line.trim_start().strip_prefix('#')).take(MESSAGE_LINES);
-        let diagnostics = Vec::from_iter(lines.map(str::trim).take_while(|it| !it.starts_with("Looks like"))).join(" ");
-        let message = if diagnostics.is_empty() { &test.message } else { &diagnostics };
-        events.add(Kind::Failed, &format!("{script} > {}", test.name), message);
-    }
-    let reason = results.of(Kind::Error).next().map_or("the script failed outside its tests", |it| &it.message);
-    events.add(Kind::Error, script, reason);
-}
-
-/// Parses a line such as `not ok 3 - name # TODO reason`.
-fn test_point(line: &str) -> Option<(Kind, &str)> {
-    let line = line.trim();
-    let rest =
-        line.trim_start_matches("not ").strip_prefix("ok").filter(|rest| rest.is_empty() || rest.starts_with(' '))?;
-    let is_directive =
-        |comment: &str| ["skip", "todo"].iter().any(|word| comment.trim().to_lowercase().starts_with(word));
-    let description = rest.split(" # ").next().unwrap_or_default().trim();
-    let name = description.trim_start_matches(|letter: char| letter.is_ascii_digit()).trim_start_matches([' ', '-']);
-
-    let kind = if rest.split(" #").skip(1).any(is_directive) {
-        Kind::Skipped
-    } else if line.starts_with("ok") {
-        Kind::Passed
-    } else {
-        Kind::Failed
-    };
-    Some((kind, if name.is_empty() { line } else { name }))
 }

@@ -105,8 +105,22 @@ fn tap_counts_only_the_innermost_tests_of_a_complete_stream() {
         ("1..2\nok 1 - suite {\n    ok 1 # skip\n}\nok 2", "1, 1"),
         ("1..2\nok 1", "1, 0, Error : its TAP output has 1 results and a plan of 2"),
         ("1..1\nok\nBail out! down", "1, 0, Error : Bail out! down"),
+        ("1..2\nok\nBAIL OUT!\nnot ok", "1, 0, Error : BAIL OUT!"),
+        ("1..2\nok 2\nok 1", "2, 0"),
+        ("1..2\nok 1\nok 2\n1..1\nok 1", "3, 0"),
+        ("1..2\nok 1\nok 3", "2, 0, Error : its TAP output has a test 3 outside its plan"),
+        ("1..2\nok 1\nok 1", "2, 0, Error : its TAP output repeats test 1"),
+        ("    1..2\n    ok 1\nok 1 - a\n1..1", "1, 0, Error a: its TAP output has 1 results and a plan of 2"),
+        ("ok 1\n    not ok 1 - a\n    1..1\nnot ok 2 - group # TODO later\n1..2", "1, 1"),
+        ("not ok 1 - a\n    not ok 1 - b\nnot ok 2 - group # TODO\n1..2", "0, 1, Failed a: not ok 1 - b"),
+        ("1..1\nnot ok 1 - group # TODO {\n    not ok 1 - a\n}", "0, 1"),
+        ("1..1\nnot ok 1 - a \\# TODO", "0, 0, Failed a # TODO: "),
+        ("1..1\nnot ok 1 - a # b # TODO", "0, 0, Failed a: "),
+        ("1..2\nnot ok 1 a in 12ms\nok 2 b in 1ms", "1, 0, Failed a: "),
+        ("1..2\nnot ok 1 replies in 12ms\nok 2 b", "1, 0, Failed replies in 12ms: "),
+        ("1..2\nok 1\nnot ok 2 teardown_file failed", "1, 0, Error teardown_file failed: "),
     ] {
-        assert_eq!(summary(|events| streams::read_tap(text, true, events)), expected, "{text}");
+        assert_eq!(summary(|events| tap::read_tap(text, true, events)), expected, "{text}");
     }
 }
 
@@ -114,10 +128,10 @@ fn tap_counts_only_the_innermost_tests_of_a_complete_stream() {
 fn junit_is_read_by_its_cases_and_must_be_complete() {
     let text = "\u{feff}<?xml version='1.0'?><testsuites><testsuite failures='0'><testsuite>\
         <testcase name='a'><system-out><![CDATA[<failure/>]]></system-out><flakyFailure/></testcase>\
-        <testcase name='b'><skipped/></testcase><testcase name='c' status='notrun'/>\
+        <testcase name='t'><skipped type='todo'/><failure/></testcase><testcase name='b'><skipped/></testcase><testcase name='c' status='notrun'/>\
         <testcase classname='T' name='d &amp; e'><failure>1 &lt; 2</failure></testcase>\
         <testcase name='f'><error message='no fixture'/></testcase></testsuite></testsuite></testsuites>";
-    let expected = "1, 2, Failed T.d & e: 1 < 2, Error f: no fixture";
+    let expected = "1, 3, Failed T.d & e: 1 < 2, Error f: no fixture";
     assert_eq!(summary(|events| documents::read_junit(text, events).unwrap()), expected);
     for end in text.find("<testcase").unwrap()..text.len() {
         assert!(documents::read_junit(&text[..end], &mut Events::default()).is_err(), "{end}");
@@ -135,6 +149,8 @@ fn go_reports_the_innermost_test_and_ignores_printed_results() {
         ),
         ("^=== RUN A\n^--- FAIL: A (0s)\n^=== RUN A\n^--- PASS: A (0s)", "0, 0, Failed p.A: "),
         ("^=== RUN A\nprogress", "0, 0"),
+        ("^=== RUN A\n    a.go:1: step\n\x0f    a.go:2: lost\x0e\n    a.go:3: step", "0, 0, Failed p.A: a.go:2: lost"),
+        ("^=== RUN A\n    a.go:1: \x1b^--- FAIL: A (0s)\n^--- PASS: A (0s)", "1, 0"),
     ] {
         assert_eq!(
             summary(|events| streams::read_go("p", &text.replace('^', "\x16"), None, events)),

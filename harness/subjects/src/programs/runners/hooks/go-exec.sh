@@ -12,7 +12,10 @@ esac
 verbose=true
 if grep -q test2json "$binary"; then verbose=test2json; fi
 marker=$(printf '\026')
-case " $* " in *" -test.v=test2json "*) marker= ;; esac
+# Since Go 1.27, two more markers enclose the message of an error.
+start=$(printf '\017')
+end=$(printf '\016')
+case " $* " in *" -test.v=test2json "*) marker='' start='' end='' ;; esac
 for argument; do
   shift
   case $argument in -test.v=*) ;; *) set -- "$@" "$argument" ;; esac
@@ -26,7 +29,11 @@ file=$HEARSAY_RESULTS/$(basename "$binary" .test).$$
   echo $? >"$file.status"
 } | {
   trap '' TERM PIPE
-  tee "$file.go" | while IFS= read -r line; do printf '%s\n' "${line#"$marker"}"; done
+  tee "$file.go" | while IFS= read -r line; do
+    line=${line#"$marker"}
+    line=${line#"$start"}
+    printf '%s\n' "${line%"$end"}"
+  done
 } 2>/dev/null
 read -r status <"$file.status" || status=2
 exit "$status"
