@@ -8,16 +8,18 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, UdpSocket};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use hearsay_faults::internal::LookupFailure;
-use simple_dns::rdata::{PTR, RData};
-use simple_dns::{CLASS, Name, Packet, PacketFlag, QTYPE, Question, RCODE, ResourceRecord, TYPE};
+use rand::seq::SliceRandom;
+use simple_dns::rdata::{OPT, PTR, RData};
+use simple_dns::{CLASS, Name, OPCODE, Packet, PacketFlag, QTYPE, Question, RCODE, ResourceRecord, TYPE};
 
+use super::dns_transport::{Transport, listen};
 use crate::addresses::{self, AddressBook, HARNESS};
 
 pub(super) const LOCALHOST: &str = "localhost";
@@ -28,7 +30,12 @@ const PORT: u16 = 53;
 const TTL_SECONDS: u32 = 3_600;
 /// The lifetime of a record if faults may change it.
 const SHORT_TTL_SECONDS: u32 = 1;
-const QUERY_BYTES_MAX: usize = 1_500;
+/// The largest reply over UDP, without and with EDNS. A larger datagram could be fragmented.
+const PLAIN_BYTES_MAX: u16 = 512;
+const EDNS_BYTES_MAX: u16 = 1_232;
+const HEADER_BYTES: usize = 12;
+/// The type NULL and the class IN. No name has such a record.
+const UNUSED_TYPE: [u8; 4] = [0, 10, 0, 1];
 
 /// Controls the running server.
 #[derive(Debug)]
@@ -39,6 +46,8 @@ struct Zone {
     /// The names, each with one of its hosts. The first name of a host answers reverse lookups.
     names: Vec<(String, Endpoint)>,
     ttl_seconds: u32,
+    /// The number of replies so far, which seeds the order of the next.
+    replies: u64,
     /// The actual addresses.
     addresses: AddressBook,
     /// The addresses that the names of moved nodes have, which may be outdated.
@@ -53,8 +62,7 @@ impl NameServer {
         let ttl_seconds = if may_change { SHORT_TTL_SECONDS } else { TTL_SECONDS };
         let zone = Arc::new(Mutex::new(Zone { names, ttl_seconds, ..Zone::default() }));
         let server = NameServer(Arc::clone(&zone));
-        let socket = UdpSocket::bind((HARNESS, PORT))?;
-        std::thread::Builder::new().name("dns".to_owned()).spawn(move || server.serve(&socket))?;
+        listen((HARNESS, PORT), move |query: &[u8], sender, transport| server.zone().reply(query, sender, transport))?;
         Ok(NameServer(zone))
     }
 
@@ -81,58 +89,81 @@ impl NameServer {
     fn zone(&self) -> MutexGuard<'_, Zone> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-
-    fn serve(&self, socket: &UdpSocket) {
-        let mut query = [0; QUERY_BYTES_MAX];
-        loop {
-            match socket.recv_from(&mut query) {
-                Ok((length, SocketAddr::V4(sender))) => {
-                    let reply = self.zone().reply(&query[..length], *sender.ip());
-                    // The resolver retries if the reply is lost.
-                    drop(reply.map(|bytes| socket.send_to(&bytes, sender)));
-                }
-                Err(error) if error.kind() != io::ErrorKind::Interrupted => return,
-                _ => {}
-            }
-        }
-    }
 }
 
 impl Zone {
     /// Returns the reply to a query, or `None` if the packet is not a query or must time out.
-    fn reply(&mut self, query: &[u8], sender: Ipv4Addr) -> Option<Vec<u8>> {
-        let query = Packet::parse(query).ok().filter(|packet| !packet.has_flags(PacketFlag::RESPONSE))?;
-        let question = query.questions.first()?;
+    fn reply(&mut self, bytes: &[u8], sender: Ipv4Addr, transport: Transport) -> Option<Vec<u8>> {
+        let &[id_high, id_low, flags @ ..0x80, ..] = bytes.first_chunk::<HEADER_BYTES>()? else { return None };
+        let refusal =
+            |code: RCODE| Some([&[id_high, id_low, 0x80 | (flags & 0x79), 0x80 | code as u8][..], &[0; 8]].concat());
+        let Some(kind) = type_position(bytes) else { return refusal(RCODE::FormatError) };
+        // The parser refuses the types and classes that it does not know.
+        let substitute = [&bytes[..kind.start], &UNUSED_TYPE, &bytes[kind.end..]].concat();
+        let Ok(query) = Packet::parse(bytes).or_else(|_| Packet::parse(&substitute)) else {
+            return refusal(RCODE::FormatError);
+        };
+        let question = match (query.opcode(), &query.questions[..]) {
+            (OPCODE::StandardQuery, [question]) => question,
+            (OPCODE::StandardQuery, _) => return refusal(RCODE::FormatError),
+            _ => return refusal(RCODE::NotImplemented),
+        };
+
         let mut reply = Packet::new_reply(query.id());
         reply.set_flags(PacketFlag::AUTHORITATIVE_ANSWER | PacketFlag::RECURSION_AVAILABLE);
         if query.has_flags(PacketFlag::RECURSION_DESIRED) {
             reply.set_flags(PacketFlag::RECURSION_DESIRED);
         }
         reply.questions.push(question.clone());
+        *reply.opt_mut() =
+            query.opt().map(|_| OPT { opt_codes: Vec::new(), udp_packet_size: EDNS_BYTES_MAX, version: 0 });
+        *reply.rcode_mut() = self.answer(question, sender, &mut reply.answers)?;
 
+        let offered = query.opt().map_or(0, |options| options.udp_packet_size).clamp(PLAIN_BYTES_MAX, EDNS_BYTES_MAX);
+        let bytes_max = usize::from(if transport == Transport::Udp { offered } else { u16::MAX });
+        let mut built = reply.build_bytes_vec_compressed().ok()?;
+        // As in Docker, a truncated reply keeps the records that fit, for the resolvers that do not use TCP.
+        while built.len() > bytes_max && !reply.answers.is_empty() {
+            reply.set_flags(PacketFlag::TRUNCATION);
+            reply.answers.truncate(reply.answers.len() * bytes_max / built.len());
+            built = reply.build_bytes_vec_compressed().ok()?;
+        }
+        built.get_mut(kind.clone())?.copy_from_slice(&bytes[kind]);
+        Some(built)
+    }
+
+    /// Adds the records that answer a question. Returns the result code, or `None` if the lookup must time out.
+    fn answer<'a>(
+        &mut self,
+        question: &Question<'a>,
+        sender: Ipv4Addr,
+        answers: &mut Vec<ResourceRecord<'a>>,
+    ) -> Option<RCODE> {
         let requested = question.qname.to_string().to_ascii_lowercase();
         let asker = self.addresses.owner(sender);
-        let records = self.records(&requested, asker);
+        let mut records = self.records(&requested, asker);
         let is_local = matches!(&records[..], [(host, _)] if *host == asker);
         if let Some((failure, count)) = asker.filter(|_| !is_local).and_then(|asker| self.failing.get_mut(&asker)) {
             *count += u64::from(requested != PROBED_NAME);
-            *reply.rcode_mut() = match failure {
-                LookupFailure::Timeout => return None,
-                LookupFailure::Servfail => RCODE::ServerFailure,
-                LookupFailure::Nxdomain => RCODE::NameError,
+            return match failure {
+                LookupFailure::Timeout => None,
+                LookupFailure::Servfail => Some(RCODE::ServerFailure),
+                LookupFailure::Nxdomain => Some(RCODE::NameError),
             };
-            return reply.build_bytes_vec_compressed().ok();
+        }
+        if records.is_empty() && requested != PROBED_NAME {
+            return Some(RCODE::NameError);
         }
 
-        if records.is_empty() && requested != PROBED_NAME {
-            *reply.rcode_mut() = RCODE::NameError;
-        }
+        // Most clients use the first address, so a fixed order would leave the other nodes without load.
+        self.replies += 1;
+        records.shuffle(&mut hearsay_workloads::stream(0, "dns-order", self.replies));
         // A name may exist and have no record of the requested type, such as an IPv6 address.
         let is_wanted = |data: &RData<'_>| [QTYPE::TYPE(data.type_code()), QTYPE::ANY].contains(&question.qtype);
         for data in records.into_iter().map(|(_, data)| data).filter(is_wanted) {
-            reply.answers.push(ResourceRecord::new(question.qname.clone(), CLASS::IN, self.ttl_seconds, data));
+            answers.push(ResourceRecord::new(question.qname.clone(), CLASS::IN, self.ttl_seconds, data));
         }
-        reply.build_bytes_vec_compressed().ok()
+        Some(RCODE::NoError)
     }
 
     /// Returns the records of a name as `asker` sees them, each with the host that it describes.
@@ -154,6 +185,15 @@ impl Zone {
     }
 }
 
+/// Returns the position of the type and the class of a message's first question.
+fn type_position(message: &[u8]) -> Option<std::ops::Range<usize>> {
+    let mut position = HEADER_BYTES;
+    while let length @ 1.. = *message.get(position)? {
+        position += 1 + usize::from(length);
+    }
+    Some(position + 1..position + 1 + UNUSED_TYPE.len()).filter(|kind| kind.end <= message.len())
+}
+
 /// Looks up a name through `socket`, and returns the failure if there is one. A second query, which never fails,
 /// reveals without a wait that the server has ignored the first.
 pub(crate) fn probe(socket: &UdpSocket) -> io::Result<Option<LookupFailure>> {
@@ -161,7 +201,7 @@ pub(crate) fn probe(socket: &UdpSocket) -> io::Result<Option<LookupFailure>> {
         socket.send_to(&query(id, name, TYPE::A)?, (HARNESS, PORT))?;
     }
     socket.set_read_timeout(Some(PROBE_TIMEOUT))?;
-    let mut bytes = [0; QUERY_BYTES_MAX];
+    let mut bytes = [0; PLAIN_BYTES_MAX as usize];
     let length = socket.recv(&mut bytes)?;
     let reply = Packet::parse(&bytes[..length]).map_err(io::Error::other)?;
     Ok(match (reply.id(), reply.rcode()) {
@@ -191,8 +231,9 @@ mod tests {
     }
 
     fn ask(zone: &mut Zone, sender: Ipv4Addr, name: &str, kind: TYPE) -> (RCODE, Vec<RData<'static>>) {
-        let bytes = zone.reply(&query(7, name, kind).unwrap(), sender).expect("the request gets a reply");
-        assert_eq!(zone.reply(&bytes, sender), None, "a reply is not answered");
+        let bytes =
+            zone.reply(&query(7, name, kind).unwrap(), sender, Transport::Udp).expect("the request gets a reply");
+        assert_eq!(zone.reply(&bytes, sender, Transport::Udp), None, "a reply is not answered");
         let reply = Packet::parse(&bytes).expect("the reply is valid");
         assert_eq!(reply.id(), 7);
         (reply.rcode(), reply.answers.into_iter().map(|record| record.rdata.into_owned()).collect())
@@ -206,7 +247,54 @@ mod tests {
         assert_eq!(look_up("1.0.66.10.in-addr.arpa", TYPE::PTR), (RCODE::NoError, vec![pointer]));
         assert_eq!(look_up("n2", TYPE::A), (RCODE::NameError, vec![]));
         assert_eq!(look_up("n1.invalid", TYPE::SRV), (RCODE::NameError, vec![]));
-        assert_eq!(zone().reply(b"\x01\x02\x03", HARNESS), None);
+        assert_eq!(zone().reply(b"\x01\x02\x03", HARNESS, Transport::Udp), None);
+    }
+
+    fn role(nodes: u16) -> Zone {
+        Zone {
+            names: (1..=nodes).map(|node| ("app".to_owned(), Endpoint::Node(NodeId(node)))).collect(),
+            ..Zone::default()
+        }
+    }
+
+    #[test]
+    fn each_node_of_a_role_comes_first_in_some_replies() {
+        let mut zone = role(3);
+        let first = (0..30).map(|_| format!("{:?}", ask(&mut zone, HARNESS, "app", TYPE::A).1[0]));
+        assert_eq!(std::collections::BTreeSet::from_iter(first).len(), 3);
+    }
+
+    #[test]
+    fn a_large_reply_needs_edns_or_tcp() {
+        let plain = query(7, "app", TYPE::A).unwrap();
+        let mut extended = Packet::parse(&plain).unwrap();
+        *extended.opt_mut() = Some(OPT { opt_codes: Vec::new(), udp_packet_size: 4_096, version: 0 });
+        let extended = extended.build_bytes_vec().unwrap();
+        for (query, transport, is_truncated) in
+            [(&plain, Transport::Udp, true), (&plain, Transport::Tcp, false), (&extended, Transport::Udp, false)]
+        {
+            let bytes = role(40).reply(query, HARNESS, transport).unwrap();
+            let reply = Packet::parse(&bytes).unwrap();
+            assert_eq!(reply.has_flags(PacketFlag::TRUNCATION), is_truncated);
+            assert_eq!([bytes.len() <= 512, reply.answers.len() < 40], [is_truncated; 2]);
+        }
+    }
+
+    #[test]
+    fn every_query_gets_a_reply() {
+        let valid = query(7, "n1", TYPE::A).unwrap();
+        let reply_to = |query: &[u8]| zone().reply(query, HARNESS, Transport::Udp).unwrap();
+        for kind in [[1, 0, 0, 1], [0, 52, 0, 1], [0xff, 0xfe, 0, 1], [0, 1, 0, 77]] {
+            let query = [&valid[..valid.len() - 4], &kind].concat();
+            let reply = reply_to(&query);
+            assert_eq!(reply[3] & 0x0f, RCODE::NoError as u8);
+            assert_eq!(reply[4..], query[4..], "the reply repeats the question, and has no record");
+        }
+        for length in HEADER_BYTES..valid.len() {
+            assert_eq!(reply_to(&valid[..length])[3] & 0x0f, RCODE::FormatError as u8);
+        }
+        let update = [&[0, 7, 5 << 3], &valid[3..]].concat();
+        assert_eq!(reply_to(&update)[3] & 0x0f, RCODE::NotImplemented as u8);
     }
 
     #[test]

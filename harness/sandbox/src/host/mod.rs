@@ -18,6 +18,7 @@
 
 mod c_library;
 pub(crate) mod dns;
+mod dns_transport;
 pub(crate) mod names;
 mod seccomp;
 mod sync_calls;
