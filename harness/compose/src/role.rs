@@ -44,6 +44,7 @@ pub(crate) struct Role {
     pub(crate) shared_volumes: BTreeMap<String, String>,
     pub(crate) shared_mounts: BTreeSet<String>,
     pub(crate) tmpfs: BTreeSet<String>,
+    pub(crate) no_copy: BTreeSet<String>,
     pub(crate) read_only: BTreeSet<String>,
     pub(crate) stdin_open: bool,
     pub(crate) health_check: Option<Vec<String>>,

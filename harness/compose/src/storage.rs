@@ -8,18 +8,14 @@ use std::path::{Component, Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::keys::{add_remainder, entries, take, take_equal, text, texts};
+use crate::keys::{add_remainder, entries, items, take, take_equal, text, texts};
 use crate::role::Role;
 use crate::sources::{SharedVolume, Source, Uses, inherit_volumes};
 
 /// Returns the names and contents of the files to write for inline configs.
 pub(crate) fn convert(config: &mut Value, roles: &mut [Role], directory: &Path) -> BTreeMap<String, String> {
     let directory = resolve(directory);
-    for (_, volume) in entries(config, "volumes") {
-        take(volume, "/name", text);
-        take_equal(volume, "/driver", "local");
-    }
-
+    merge_volumes(config, roles);
     inherit_volumes(roles);
     let uses = Uses::of(roles);
     for role in roles.iter_mut() {
@@ -46,6 +42,21 @@ pub(crate) fn convert(config: &mut Value, roles: &mut [Role], directory: &Path) 
         }
     }
     files
+}
+
+/// Makes the services use one key for the volumes that have the same `name`.
+fn merge_volumes(config: &mut Value, roles: &mut [Role]) {
+    let mut first_keys = BTreeMap::new();
+    for (key, volume) in entries(config, "volumes") {
+        take_equal(volume, "/driver", "local");
+        let Some(name) = take(volume, "/name", text) else { continue };
+        let first = first_keys.entry(name).or_insert_with(|| key.clone());
+        for entry in roles.iter_mut().flat_map(|role| items(&mut role.keys, "volumes")) {
+            if entry["type"] == "volume" && entry["source"] == *key {
+                entry["source"] = first.clone().into();
+            }
+        }
+    }
 }
 
 /// Converts each entry of a list. The error of `convert` and the remaining keys are reported under
@@ -98,9 +109,16 @@ fn convert_volume(
     }
     match &source {
         Source::Memory => drop(role.tmpfs.insert(target)),
-        Source::Anonymous => drop(role.volumes.insert(target)),
-        Source::Volume(_) => add_volume(role, target, uses.shared_volume(&source)),
+        Source::Anonymous | Source::Volume(_) => {
+            role.no_copy.extend(take_equal(entry, "/volume/nocopy", true).then(|| target.clone()));
+            match source {
+                Source::Anonymous => drop(role.volumes.insert(target)),
+                _ => add_volume(role, target, uses.shared_volume(&source)),
+            }
+        }
         Source::FreshDirectory(_) if uses.is_written(&source) => {
+            // Unlike a volume, a bind mount hides the image's files.
+            role.no_copy.insert(target.clone());
             role.notes.push(format!("{target} became a volume, because its host directory is missing or empty"));
             add_volume(role, target, uses.shared_volume(&source));
         }

@@ -63,6 +63,7 @@ fn render_role(role: &Role, block: &mut Block<'_>) {
     // Even an empty list puts the volumes that the image declares on the node's disk.
     block.list("volumes", &role.volumes);
     block.map("shared_volumes", &role.shared_volumes);
+    block.set("no_copy", &role.no_copy);
     block.map("mounts", &role.mounts);
     block.set("shared_mounts", &role.shared_mounts);
     block.set("tmpfs", &role.tmpfs);

@@ -40,13 +40,13 @@ fn every_remaining_key_is_named_in_both_places_without_its_value() {
     let service = json!({
         "future": {"list": [{"nested": "hunter2"}], "flag": false}, "stop_signal": "SIGUSR1", "command": 7,
         "environment": {"UNSET": null}, "deploy": {"replicas": 2, "resources": {"limits": {"cpus": 1}}},
-        "volumes": [{"type": "volume", "target": "/d", "volume": {"nocopy": true}}],
+        "volumes": [{"type": "volume", "target": "/d", "volume": {"future": true}}],
     });
     let config = json!({"services": {"a": service}, "volumes": {"v": {"external": true}}, "x-common": {"a": 1}});
     let project = convert_in(config, Path::new("/project"));
 
     let keys = "future.list.nested future.flag stop_signal command environment.UNSET deploy.resources.limits.cpus \
-                volumes[/d].volume.nocopy volumes.v.external x-common";
+                volumes[/d].volume.future volumes.v.external x-common";
     for text in [subject::render(&project), subject::warnings(&project).concat()] {
         keys.split(' ').for_each(|key| assert!(text.contains(key), "{key}: {text}"));
         assert!(!text.contains("hunter2") && !text.contains("replicas"), "{text}");
@@ -195,6 +195,20 @@ fn entries_with_the_same_source_share_their_files() {
     ]);
     assert_eq!(Value::from_iter(project.roles.iter().map(|role| json!(role.shared_volumes))), expected);
     assert_contains(&project, &["shared_mounts: [/app]", "read_only: [/app, /cache]", "volumes: [/data]"]);
+}
+
+#[test]
+fn only_a_volume_gets_the_files_of_the_image_and_its_name_identifies_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let volume = |source: &str, target: &str| json!({"type": "volume", "source": source, "target": target});
+    let bind = json!({"type": "bind", "source": directory.path().join("new"), "target": "/bound"});
+    let bare = json!({"type": "volume", "target": "/bare", "volume": {"nocopy": true}});
+    let services =
+        json!({"a": {"volumes": [volume("first", "/v"), bind, bare]}, "b": {"volumes": [volume("second", "/w")]}});
+    let volumes = json!({"first": {"name": "same"}, "second": {"name": "same"}});
+
+    let project = convert_in(json!({"services": services, "volumes": volumes}), directory.path());
+    assert_contains(&project, &["no_copy: [/bare, /bound]", "/v: first", "/w: first"]);
 }
 
 #[test]

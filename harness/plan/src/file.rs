@@ -90,6 +90,10 @@ impl Plan {
     ///
     /// Returns an error if the plan has a different format version, or is malformed or invalid.
     pub fn from_yaml(path: &Path, text: &str) -> Result<Plan, PlanError> {
+        hearsay_yaml::internal::refuse_tags(text).map_err(|mistake| PlanError::Malformed {
+            path: path.to_owned(),
+            message: format!("line {}: {}\nhelp: put the entire value in quotes", mistake.place.line, mistake.what),
+        })?;
         let plan = hearsay_yaml::internal::deserialize::<Plan>(text, yaml_options()).map_err(|error| {
             // A plan in another format may fail to parse in any way, so report the format as the
             // cause.

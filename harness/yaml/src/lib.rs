@@ -14,6 +14,7 @@ mod mistakes;
 mod reader;
 mod settings;
 mod spec;
+mod tags;
 mod tree;
 
 pub use input::{cut_around, cut_lines, read_text};
@@ -27,4 +28,5 @@ pub use tree::{Key, Node, Value};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::erased::deserialize;
+    pub use crate::tags::refuse_tags;
 }

@@ -50,6 +50,7 @@ pub struct Key {
 impl Node {
     /// Parses a YAML document.
     pub fn parse(text: &str) -> Result<Node, Mistake> {
+        crate::tags::refuse_tags(text)?;
         // Treat `off` and `yes` as strings, not booleans.
         let options = serde_yaml::options! { strict_booleans: true };
         serde_yaml::from_str_with_options::<Node>(text, options).map_err(|error| {

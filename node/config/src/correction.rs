@@ -34,7 +34,7 @@ impl Correction {
     /// # Errors
     /// Returns the parser's message, with line and column, if the text is invalid.
     pub fn parse(text: &str) -> Result<Correction, String> {
-        serde_yaml::from_str(text).map_err(|error| error.to_string())
+        crate::parse_yaml(text)
     }
 
     /// Atomically replaces the file at `path` with this correction.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::address::Address;
 use crate::keys::NodeConfig;
-use crate::{Member, NodeConfigError, check_label, yaml_message};
+use crate::{Member, NodeConfigError, check_label, parse_yaml};
 
 /// One zone of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,7 +53,7 @@ impl NodeConfig {
     pub fn parse(text: &str, path: &Path) -> Result<NodeConfig, NodeConfigError> {
         let unfit = |reason| NodeConfigError::Unfit(path.to_owned(), reason);
         let mut config: NodeConfig =
-            serde_yaml::from_str(text).map_err(|error| NodeConfigError::Yaml(path.to_owned(), yaml_message(&error)))?;
+            parse_yaml(text).map_err(|message| NodeConfigError::Yaml(path.to_owned(), message))?;
         if let Some(count) = config.near_neighbors.take() {
             if config.settings.near_neighbors > 0 {
                 return Err(unfit(

@@ -109,10 +109,22 @@ pub struct CertificatePaths {
     pub key: PathBuf,
 }
 
-/// The parser's message without its `error: ` prefix, which the command line adds.
-fn yaml_message(error: &serde_yaml::Error) -> String {
-    let message = error.to_string();
-    message.strip_prefix("error: ").unwrap_or(&message).to_owned()
+/// Parses a file, and refuses the tags that the parser would drop. The error is a message without the prefix `error: `,
+/// which the command line adds.
+fn parse_yaml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, String> {
+    use serde_yaml::granit_parser::{Event, Parser};
+    for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
+        if let Event::Scalar(.., Some(tag)) | Event::SequenceStart(.., Some(tag)) | Event::MappingStart(.., Some(tag)) =
+            event
+            && !tag.is_yaml_core_schema()
+        {
+            let line = span.tag_start.unwrap_or(span.start).line();
+            return Err(format!(
+                "line {line}: YAML takes a leading `!` for a tag\nhelp: put the entire value in quotes"
+            ));
+        }
+    }
+    serde_yaml::from_str(text).map_err(|error| error.to_string().trim_start_matches("error: ").to_owned())
 }
 
 /// The current forms of released items, and the items that only Hearsay's own crates may use.

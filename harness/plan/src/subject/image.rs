@@ -128,6 +128,12 @@ impl Subject {
                 "name a path in `volumes`, `mounts`, `shared_volumes` or `tmpfs`",
             );
         }
+        for path in role.no_copy.iter().filter(|path| !matches!(first_key(path), Some("volumes" | "shared_volumes"))) {
+            add(
+                format!("has {path} in `no_copy`, but no volume there"),
+                "name a path in `volumes` or `shared_volumes`",
+            );
+        }
         for path in role.shared_mounts.iter().filter(|path| !role.mounts.contains_key(*path)) {
             add(format!("has {path} in `shared_mounts`, but not in `mounts`"), "add it to `mounts`, or remove it");
         }

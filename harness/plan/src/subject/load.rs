@@ -79,6 +79,7 @@ fn parse(file: &str, text: &str) -> Result<Subject, SubjectError> {
         file: file.to_owned(),
         message: without_source_lines(&message, text),
     };
+    hearsay_yaml::internal::refuse_tags(text).map_err(|mistake| malformed(describe(file, text, vec![mistake])))?;
     let mut subject: Subject = hearsay_yaml::internal::deserialize(text, Default::default()).map_err(|error| {
         malformed(key_errors(file, text).unwrap_or_else(|| {
             let message = error.to_string();
@@ -108,11 +109,13 @@ pub(super) fn has_key(text: &str, name: &str) -> bool {
 fn key_errors(file: &str, text: &str) -> Option<String> {
     let mut reader = Reader::default();
     check_keys(&Node::parse(text).ok()?, "the subject", SUBJECT_KEYS, &mut reader);
-    if reader.mistakes.is_empty() {
-        return None;
-    }
-    let errors = Mistakes::new(file, text, reader.mistakes).to_string();
-    errors.strip_prefix(&format!("{file}:")).map(str::to_owned)
+    (!reader.mistakes.is_empty()).then(|| describe(file, text, reader.mistakes))
+}
+
+/// Formats errors without the leading file name.
+fn describe(file: &str, text: &str, mistakes: Vec<hearsay_yaml::Mistake>) -> String {
+    let errors = Mistakes::new(file, text, mistakes).to_string();
+    errors.strip_prefix(&format!("{file}:")).unwrap_or(&errors).to_owned()
 }
 
 fn check_keys(node: &Node, name: &str, keys: &[KeySpec], reader: &mut Reader) {

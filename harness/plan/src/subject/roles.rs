@@ -113,6 +113,10 @@ pub struct Role {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tmpfs: Vec<String>,
+    /// The paths of the volumes that do not receive the image's files.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub no_copy: Vec<String>,
     /// The paths of the volumes and mounts that the nodes cannot change.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -80,6 +80,7 @@ impl<'a> Texts<'a> {
         self.add_settings("mounts", role.mounts.values_mut());
         self.add_settings("shared_volumes", role.shared_volumes.values_mut());
         self.add_settings("tmpfs", &mut role.tmpfs);
+        self.add_settings("no_copy", &mut role.no_copy);
         self.add_settings("read_only", &mut role.read_only);
         self.add_settings("working_dir", &mut role.working_dir);
         self.add_settings("user", &mut role.user);

@@ -49,6 +49,7 @@ impl Image {
         }
         self.shared = role.shared_volumes.keys().chain(&role.shared_mounts).map(PathBuf::from).collect();
         self.tmpfs = role.tmpfs.iter().map(PathBuf::from).collect();
+        self.no_copy = role.no_copy.iter().map(PathBuf::from).collect();
         self.read_only = role.read_only.iter().map(PathBuf::from).collect();
         self.stdin_open = role.stdin_open;
 

@@ -50,6 +50,8 @@ pub struct Image {
     shared: BTreeSet<PathBuf>,
     tmpfs: BTreeSet<PathBuf>,
     read_only: BTreeSet<PathBuf>,
+    /// The volumes that do not receive the image's files.
+    no_copy: BTreeSet<PathBuf>,
     pub(crate) stdin_open: bool,
     /// The name of the user, if it was found in the node's start script.
     pub(crate) adopted_user: Option<String>,
@@ -93,6 +95,7 @@ impl Image {
             shared: BTreeSet::new(),
             tmpfs: BTreeSet::new(),
             read_only: BTreeSet::new(),
+            no_copy: BTreeSet::new(),
             stdin_open: false,
             adopted_user: None,
             switching_programs: Vec::new(),

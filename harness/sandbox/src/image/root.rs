@@ -201,7 +201,7 @@ impl ImageRoot {
                     .map_err(context(format!("cannot create the volume {}", target.display())))?;
             }
             let original = resolve(&self.image.rootfs, target)?;
-            if original.is_dir() {
+            if original.is_dir() && !self.image.no_copy.contains(target) {
                 bind(&original, &contents)?;
             }
         }

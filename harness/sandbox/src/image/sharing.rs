@@ -59,7 +59,10 @@ impl ImageRoot {
     fn fill_volume(&self, directory: &Path, target: &str) -> io::Result<()> {
         fs::create_dir_all(directory)?;
         let original = resolve(&self.image.rootfs, Path::new(target))?;
-        if !original.is_dir() || fs::read_dir(directory)?.next().is_some() {
+        if !original.is_dir()
+            || self.image.no_copy.contains(Path::new(target))
+            || fs::read_dir(directory)?.next().is_some()
+        {
             return Ok(());
         }
 

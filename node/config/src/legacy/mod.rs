@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::address::Address;
 use crate::file::zone_replication;
 use crate::keys::default_log;
-use crate::{CertificatePaths, Member, NodeConfigError, ZoneConfig, internal as current, yaml_message};
+use crate::{CertificatePaths, Member, NodeConfigError, ZoneConfig, internal as current, parse_yaml};
 
 /// The configuration of one node. A file with zones needs [`NodeFile`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -155,8 +155,7 @@ impl NodeConfig {
     /// Returns an error if the configuration is invalid.
     #[inline]
     pub fn parse(text: &str, path: &Path) -> Result<NodeConfig, NodeConfigError> {
-        let config: NodeConfig =
-            serde_yaml::from_str(text).map_err(|error| NodeConfigError::Yaml(path.to_owned(), yaml_message(&error)))?;
+        let config: NodeConfig = parse_yaml(text).map_err(|message| NodeConfigError::Yaml(path.to_owned(), message))?;
         Ok(NodeFile::freeze(current::NodeConfig::from(config).checked(path)?, path)?.config)
     }
 }
