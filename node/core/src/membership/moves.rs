@@ -61,6 +61,8 @@ impl Membership {
         if moved != self.moves.known {
             self.moves.known = moved;
             self.moves.unaware.extend(self.detector.statuses().iter().map(|status| status.peer));
+            // A replaced node still has to reach its successor, in order to hand its data over.
+            self.moves.unaware.extend(self.change.non_members());
             cx.output.durable.puts.push(disk_format::ring_entry(self.topology.members()));
         }
     }

@@ -120,6 +120,10 @@ impl RingChange {
     }
 
     /// Returns whether `node` is linked but is not a member.
+    pub(super) fn non_members(&self) -> impl Iterator<Item = NodeId> {
+        self.non_members.iter().copied()
+    }
+
     pub(super) fn is_linked_non_member(&self, node: NodeId) -> bool {
         self.non_members.contains(&node)
     }
@@ -427,6 +431,7 @@ impl Membership {
             self.change.non_members.remove(&peer);
         } else if self.change.non_members.len() < NON_MEMBERS_MAX {
             self.change.non_members.insert(peer);
+            self.moves.on_linked(peer);
         }
     }
 
