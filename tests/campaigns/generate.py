@@ -9,6 +9,8 @@ The profile `restores` adds `restore` faults to those campaigns.
 The profile `zones` spreads those campaigns over zones, with local levels, faults on zones and failover.
 The profile `waits` combines zones, churn, slow links and short wipes, so that faults must wait for the cluster.
 The profile `timings` draws every timeout, limit, latency and fault length on a logarithmic scale.
+The profile `scenarios` writes steps that combine faults with zones, preloads, churn and addresses.
+The profile `subject-scenarios` writes such steps for the scorecard of the simulated subject.
 The profile `anomalies` is the exception: its campaigns expect more than the node guarantees, so that
 tests/tests/fast/simulation/oracle can count the violations that the checkers find.
 """
@@ -21,6 +23,7 @@ from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any
 
+import scenarios
 import timings
 
 Section = dict[str, object]
@@ -521,6 +524,8 @@ PROFILES: dict[str, Callable[[int, int], Section]] = {
     "waits": wait_campaign,
     "lasting": lasting_campaign,
     "timings": timings.campaign,
+    "scenarios": scenarios.own_node,
+    "subject-scenarios": scenarios.simulated_subject,
     "anomalies": anomaly_campaign,
 }
 

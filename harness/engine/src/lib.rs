@@ -57,7 +57,7 @@ pub mod internal {
     pub use crate::record::faults::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
     pub use crate::record::histories::store_history;
     pub use crate::record::observation::{Faults, Observation, Reply, load_observations};
-    pub use crate::record::reply_error::ReplyError;
+    pub use crate::record::reply_error::{CANNOT_CONNECT, ReplyError, is_unsupported};
     pub use crate::record::resources::{ResourceSample, UsagePoint, load_resources, usage};
     pub use crate::record::semantics::sessions::likely_sessions;
     pub use crate::record::{RunRecord, escape_controls, shell_word};

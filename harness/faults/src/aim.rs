@@ -55,6 +55,33 @@ impl Fault {
         BTreeSet::from_iter(servers).into_iter().collect()
     }
 
+    /// Returns the member that the fault replaces.
+    #[doc(hidden)]
+    pub fn replaced_node(&self) -> Option<NodeId> {
+        self.ring_change().filter(|change| change.joining_node().is_some())?.leaving_node()
+    }
+
+    /// Returns whether the fault does nothing but keep its nodes down or paused, so that it can end for some of them.
+    #[doc(hidden)]
+    pub fn holds_nodes(&self) -> bool {
+        matches!(self.kind(), "crash" | "power-cut" | "leave" | "pause") && self.empties().is_empty()
+    }
+
+    /// Returns whether the fault may begin on nodes that an earlier fault holds: it continues that fault for some of
+    /// its nodes, or it changes the disk of a node that is down, or it replaces such a node.
+    #[doc(hidden)]
+    pub fn takes_over(&self, earlier: &Fault) -> bool {
+        let held = earlier.processes();
+        let own = self.processes();
+        let is_part = own.len() < held.len() && own.iter().all(|node| held.contains(node));
+        earlier.holds_nodes()
+            && match self.kind() {
+                "wipe" | "restore" => earlier.restarts(),
+                "replace" | "replace-and-return" => earlier.restarts() && held.len() == 1,
+                _ => self.same_kind(earlier) && self.holds_nodes() && is_part,
+            }
+    }
+
     /// Swaps two nodes in the fault's targets.
     pub fn exchange(&mut self, one: NodeId, other: NodeId) {
         let exchanged = |node: NodeId| match node {

@@ -9,7 +9,7 @@ use std::panic::UnwindSafe;
 
 use hearsay_support::internal::SortedMap;
 
-use super::kind::FaultContext;
+use super::kind::{ALREADY_DOWN, FaultContext};
 use super::kinds::State;
 use super::{ActiveFaults, Evidence, HarnessError, HarnessResult, Primitives, Step};
 use crate::internal::{Fault, PacketFilter};
@@ -69,7 +69,11 @@ impl Injector {
         if self.in_force.borrow().contains_key(id) {
             return Err(HarnessError(format!("fault {id} is already active")));
         }
-        let context = self.context(primitives);
+        let mut context = self.context(primitives);
+        // Only a part of an earlier fault may find its nodes down. Any other such fault has no effect then.
+        if fault.holds_nodes() && !self.in_force.borrow().values().any(|(earlier, _)| fault.takes_over(earlier)) {
+            context.others.down.clear();
+        }
         self.in_force.borrow_mut().insert(id.to_owned(), (fault.clone(), None));
         let mut evidence = Evidence::new(id, Step::Inject);
         let state = fault.make(&context, &mut evidence).await.map_err(|error| with_fault_id(id, &error))?;
@@ -90,7 +94,9 @@ impl Injector {
         let Some((fault, Some(state))) = injected else {
             return Err(HarnessError(format!("fault {id} is not active")));
         };
-        let context = self.context(primitives);
+        let mut context = self.context(primitives);
+        // A node that was replaced while it was down does not come back.
+        context.others.down.extend(self.in_force.borrow().values().filter_map(|(other, _)| other.replaced_node()));
         // The fault stays active during the heal, so that recovery checks still exempt its targets.
         self.in_force.borrow_mut().insert(id.to_owned(), (fault.clone(), None));
         let mut evidence = Evidence::new(id, Step::Heal);
@@ -134,6 +140,9 @@ impl Fault {
     /// it has happened. If the effect is not proven, the result contains all recorded sentences.
     pub fn effect_summary(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         if healed.map_or(injected.bit, |healed| healed.bit) == Some(true) {
+            if injected.get(ALREADY_DOWN).is_some() && self.empties().is_empty() && !self.changes_ring() {
+                return "still down".to_owned();
+            }
             return self.bit_words(injected, healed);
         }
         let all = injected.sentences.iter().chain(healed.into_iter().flat_map(|healed| &healed.sentences));

@@ -234,6 +234,14 @@ pub struct Pairs<'a> {
     pub pairs: &'a [Pair],
 }
 
+/// The number in the evidence of a fault whose nodes were down before it.
+pub(crate) const ALREADY_DOWN: &str = "already_down";
+
+/// Returns the words for the way in which a fault has stopped its node.
+pub(super) fn stop_words(injected: &Evidence) -> &'static str {
+    if injected.get(ALREADY_DOWN).is_some() { "already down" } else { "killed" }
+}
+
 /// The context in which a fault is injected or healed.
 pub struct FaultContext<'a> {
     /// The environment's primitive operations.
@@ -262,6 +270,22 @@ impl FaultContext<'_> {
         }
         evidence.healed = Some(healed);
         Ok(())
+    }
+
+    /// Returns whether other faults already keep all of these nodes down, and records that in `evidence`.
+    pub(super) fn are_down(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> bool {
+        let are_down = nodes.iter().all(|node| self.others.down.contains(node));
+        if are_down {
+            evidence.number(ALREADY_DOWN, nodes.len() as u64);
+            evidence.say("An earlier fault has already stopped the nodes.");
+            evidence.bit = Some(true);
+        }
+        are_down
+    }
+
+    /// Kills a node, unless another fault keeps it down. Returns whether it has no process now.
+    pub(super) async fn ensure_down(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
+        Ok(self.are_down(evidence, &[node]) || self.primitives.kill(evidence, &[node], crate::KillTime::Now).await?)
     }
 
     /// Restarts nodes. If `join` is [`Disk::Empty`], first verifies that their disks are still

@@ -160,6 +160,12 @@ pub trait Primitives {
 
     // Node queries.
 
+    /// Returns the time that a node may need to receive its data.
+    #[doc(hidden)]
+    fn transfer_timeout(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// Returns whether the nodes report their status, ring and stored data, as Hearsay's own node
     /// does. Other nodes can only be probed with [`Primitives::reach`].
     fn nodes_tell(&self) -> bool {

@@ -92,8 +92,8 @@ pub mod internal {
         pub use crate::scenario::validate::conflict;
         pub use crate::script::verbs::{action, is_read};
         pub use crate::script::{
-            Command, Condition, EXTRA_CLIENT, IntendedOutcome, MAIN_CLIENT, NodeChoice, Operation, STEPS, STEPS_MAX,
-            Step, Task, ends_at_once,
+            Command, Condition, EXTRA_CLIENT, Inspection, IntendedOutcome, MAIN_CLIENT, NodeChoice, Operation,
+            PRELOAD_CLIENT, PRELOADED, STEPS, STEPS_MAX, Step, Task, ends_at_once,
         };
     }
     pub use crate::subject::standard::Omission;

@@ -56,6 +56,12 @@ impl Preload {
         digits.iter().try_fold(0, |index, digit| Some(10 * index + char::from(*digit).to_digit(10)?))
     }
 
+    /// Returns whether a preloaded key can begin with this text.
+    pub(crate) fn has_prefix(prefix: &str) -> bool {
+        let zeros = Preload::key(0);
+        zeros.get(prefix.len()..).is_some_and(|rest| Preload::index_of([prefix, rest].concat().as_bytes()).is_some())
+    }
+
     /// Returns whether a subject's preloaded keys are collections or transactional keys, as in its workload.
     /// They are registers otherwise.
     pub fn follows(workload: &WorkloadSpec) -> bool {

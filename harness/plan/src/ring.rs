@@ -426,7 +426,9 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
         let (id, at_ms) = (&planned.id, planned.at_ms);
         if planned.fault.changes_ring() {
             let leaving = planned.fault.ring_change().and_then(RingChange::leaving_node);
-            let active = plan.faults[..position].iter().filter(|other| other.until_ms() > at_ms);
+            // A step may replace a node that is down.
+            let is_taken_over = |other: &Fault| plan.is_scenario() && planned.fault.takes_over(other);
+            let active = plan.faults[..position].iter().filter(|it| it.until_ms() > at_ms && !is_taken_over(&it.fault));
             if let Some((node, other)) = leaving.and_then(|node| {
                 active.into_iter().find(|other| other.fault.processes().contains(&node)).map(|other| (node, other))
             }) {

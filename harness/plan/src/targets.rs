@@ -196,7 +196,7 @@ impl<'a> Cluster<'a> {
             let choices = self.choices_of_zones(kind);
             return self.sample(choices.choose(rng).expect("the campaign was checked"), variant, rng);
         }
-        let mut fault = variant.draw(count(&self.members), rng);
+        let mut fault = draw_among(variant, &self.members, rng);
         let mut candidates = self.candidates(kind, variant);
         let (is_named, is_leader) =
             (matches!(kind.target, Some(Target::Nodes(_))), kind.target == Some(Target::Leader));

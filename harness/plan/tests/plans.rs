@@ -420,7 +420,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
     assert_problem(set(&[fault("f1", 2_000, cut(&[9], 30))]), "f1 names n9");
     assert_problem(set(&[fault("f1", 2_000, cut(&[], 30))]), "f1 names no nodes");
     assert_problem(set(&[fault("f1", 2_000, cut(&[1], 1_001))]), "f1 has hold_ms 1001, but the maximum is 1000");
-    assert_problem(set(&[fault("f1", 2_000, slow(0))]), "f1 has sync_ms 0, but it must be from 1 to 1000");
+    assert_problem(set(&[fault("f1", 2_000, slow(0))]), "f1 has sync_ms 0, but it must be from 1 to 3600000");
     assert_problem(
         set(&[fault("f1", 2_000, slow(5)), fault("f2", 3_000, cut(&[2, 3], 30))]),
         "f1 (slow-disk n3) and f2 (power-cut n2 n3) overlap and both affect n3",

@@ -4,6 +4,7 @@
 //! This module and the clients take their time from Tokio. The tests pause that clock to run a simulated subject.
 
 use std::cell::{OnceCell, RefCell, RefMut};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
@@ -273,6 +274,10 @@ impl<T: Testbed> internal::Workload for LiveEnvironment<'_, T> {
 impl<T: Testbed> internal::Inspection for LiveEnvironment<'_, T> {
     async fn run_command(&self, command: &Command, node: NodeId) -> CommandEnd {
         self.testbed.run_command(command, node).await
+    }
+
+    fn configure(&self, node: NodeId, parameters: &BTreeMap<String, String>) -> Result<(), String> {
+        self.testbed.configure(node, parameters)
     }
 
     async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, String> {

@@ -204,7 +204,9 @@ async fn start_run_and_stop<S: System>(
 /// Returns the fault primitives of a started system, without link faults.
 pub(super) fn machine_for(plan: &Plan, system: &impl System, firewall: Box<dyn Firewall>) -> Machine {
     let stop_timeout = plan.subject.as_ref().map(hearsay_plan::Subject::stop_timeout);
-    system.machine(firewall).with_network(Arc::clone(system.network()), plan.subject.as_ref()).with_leave_within(
+    let mut machine = system.machine(firewall).with_network(Arc::clone(system.network()), plan.subject.as_ref());
+    machine.transfer_timeout = Duration::from_millis(plan.phases.converge_within_ms);
+    machine.with_leave_within(
         stop_timeout.unwrap_or(Duration::from_millis(plan.cluster.request_timeout_ms) + LEAVE_MARGIN),
     )
 }

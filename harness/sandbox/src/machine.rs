@@ -79,6 +79,7 @@ pub struct Machine {
     /// Whether a power cut counts only if a disk has files.
     needs_files: bool,
     leave_within: Duration,
+    pub(crate) transfer_timeout: Duration,
     recorder: Arc<OnceLock<Recorder>>,
     pub(crate) events: Arc<EventWatch>,
     /// Announces that the run ends early.
@@ -109,6 +110,7 @@ impl Machine {
             has_silent_power_cuts: false,
             needs_files: true,
             leave_within: SHUTDOWN_TIMEOUT,
+            transfer_timeout: Duration::ZERO,
             recorder: Arc::default(),
             events: Arc::default(),
             stop: None,
@@ -237,6 +239,10 @@ impl Primitives for Machine {
 
     fn acknowledged_writes(&self) -> u64 {
         self.recorder.get().map_or(0, Recorder::acknowledged_writes)
+    }
+
+    fn transfer_timeout(&self) -> Duration {
+        self.transfer_timeout
     }
 
     fn nodes_tell(&self) -> bool {

@@ -38,6 +38,9 @@ impl Client for NodeClient {
     }
 
     async fn call(&mut self, (node, request): Self::Call, timeout: Duration) -> Line {
+        if self.process.schedule().step().is_some_and(|step| step.renews_connection) {
+            self.connections.discard(node);
+        }
         let result = self.connections.call(node, &request, timeout).await;
         let event = self.process.complete(result);
         Line::with_version(event, self.process.version())

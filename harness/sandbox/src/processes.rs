@@ -1,7 +1,7 @@
 //! The testbed of real processes: a [`System`] on a [`Machine`].
 
 use std::cell::Cell;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
@@ -91,6 +91,10 @@ impl<S: System> Testbed for ProcessTestbed<'_, S> {
 
     async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {
         self.system.inspect(node, topic, keys, timeout).await
+    }
+
+    fn configure(&self, node: NodeId, parameters: &BTreeMap<String, String>) -> Result<(), String> {
+        self.system.configure(node, parameters)
     }
 
     async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, String> {

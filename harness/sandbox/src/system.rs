@@ -1,7 +1,7 @@
 //! The traits that abstract the system under test, with its nodes and clients. Hearsay's own
 //! cluster ([`crate::cluster`]) and third-party systems implement them.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -95,7 +95,13 @@ pub trait System {
     /// Runs the command of a step, with the placeholders of `node`.
     #[doc(hidden)]
     fn run_command(&self, _command: &Command, _node: NodeId) -> impl Future<Output = CommandEnd> {
-        std::future::ready(CommandEnd { code: None, description: "this system has no commands".to_owned() })
+        std::future::ready(CommandEnd::Error("this system has no commands".to_owned()))
+    }
+
+    /// Changes some parameters for one node. The error is a message for the user.
+    #[doc(hidden)]
+    fn configure(&self, _node: NodeId, _parameters: &BTreeMap<String, String>) -> Result<(), String> {
+        Err("this system has no parameters".to_owned())
     }
 
     /// Reads some keys at one node of a third-party system, without the other nodes if its client can do that.

@@ -1,6 +1,6 @@
 //! The part of a run that differs between real processes and the simulated subject of the tests.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
@@ -69,6 +69,9 @@ pub trait Testbed {
 
     /// Runs the command of a step, with the placeholders of `node`.
     async fn run_command(&self, command: &Command, node: NodeId) -> CommandEnd;
+
+    /// Changes some parameters of the subject for one node.
+    fn configure(&self, node: NodeId, parameters: &BTreeMap<String, String>) -> Result<(), String>;
 
     /// Returns the latest line of a node's log that matches the pattern of a step.
     fn latest_log_line(&self, node: NodeId, pattern: &str) -> Option<(Instant, String)>;

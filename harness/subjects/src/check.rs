@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use hearsay_engine::internal::NodeRoles;
-use hearsay_engine::internal::{Item, Topic};
+use hearsay_engine::internal::{Item, ReplyError, Topic};
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::internal::Plan;
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::process::log_tail;
-use hearsay_sandbox::{NodeDied, Sandbox, System};
+use hearsay_sandbox::{NodeDied, Operator, Sandbox, System};
 use hearsay_workloads::DataType;
 use hearsay_workloads::internal::WorkloadSpec;
 use serde_json::Value;
@@ -24,6 +24,7 @@ use crate::{Answer, Cluster};
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 const TEST_VALUE: u64 = 41;
+const KEY: &str = "hearsay-check";
 
 /// A failure found by the smoke test.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,13 +56,26 @@ pub async fn check(
     sandbox: &Sandbox,
     within: Duration,
 ) -> Result<Duration, Trouble> {
-    let result = start_and_probe(plan, directory, sandbox, within).await;
+    check_workloads((plan, &[]), directory, sandbox, within).await
+}
+
+/// Works like [`check`], and also sends the requests that the workloads of some other plans need.
+///
+/// # Errors
+/// Returns the first failure.
+pub async fn check_workloads(
+    (plan, others): (&Plan, &[Plan]),
+    directory: &RunDirectory,
+    sandbox: &Sandbox,
+    within: Duration,
+) -> Result<Duration, Trouble> {
+    let result = start_and_probe((plan, others), directory, sandbox, within).await;
     let result = result.map_err(|trouble| crate::redaction::redacted_check_error(plan, trouble));
     result.map_err(|trouble| Trouble { message: NodeRoles::of(plan).label(&trouble.message), ..trouble })
 }
 
 async fn start_and_probe(
-    plan: &Plan,
+    (plan, others): (&Plan, &[Plan]),
     directory: &RunDirectory,
     sandbox: &Sandbox,
     within: Duration,
@@ -85,7 +99,7 @@ async fn start_and_probe(
     let took = began.elapsed();
 
     if result.is_ok() {
-        result = write_and_read(&cluster).await;
+        result = test_promises(plan, others, &cluster).await;
     }
 
     // A failed sidecar may be the reason why the node did not become ready.
@@ -126,6 +140,10 @@ async fn wait_until_ready(cluster: &Cluster, died: &mut Receiver<NodeDied>, with
             let (key, reason) = match cluster.operator.is_ready(node).await {
                 Err(reason) => ("ready", reason),
                 Ok(()) => match cluster.operator.reads(node).await {
+                    Err(ref error) if let Some(reason) = ReplyError::Unsupported.decode(error) => {
+                        let message = format!("the client lacks the reads of the workload: {reason}");
+                        return Err(Trouble { key: "client", message, log: String::new() });
+                    }
                     Err(reason) => ("client", reason),
                     Ok(()) => break,
                 },
@@ -144,10 +162,40 @@ async fn wait_until_ready(cluster: &Cluster, died: &mut Receiver<NodeDied>, with
     Ok(())
 }
 
-async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
+/// Sends the requests that the workload of the plan needs, and those of the other promised workloads.
+async fn test_promises(first: &Plan, others: &[Plan], cluster: &Cluster) -> Result<(), Trouble> {
+    let subject = &cluster.operator.places.subject;
+    for plan in [first].into_iter().chain(others.iter().filter(|it| it.workload.name() != first.workload.name())) {
+        let workload = &plan.workload;
+        // A system may refuse to store another data type under the same key.
+        let key = if *workload == first.workload { KEY.to_owned() } else { format!("{KEY}-{}", workload.name()) };
+        let has_local_reads = plan.has_local_reads() && subject.client.program().is_some();
+        write_and_read(cluster, (workload, &key), has_local_reads).await.map_err(|trouble| Trouble {
+            message: format!("in the `{}` workload, {}", workload.name(), trouble.message),
+            ..trouble
+        })?;
+    }
+    if subject.leader.is_some() {
+        let began = Instant::now();
+        while cluster.operator.leader().await.is_none() {
+            if began.elapsed() > RESPONSE_TIMEOUT {
+                let message = format!("no node was named as the leader within {} s", RESPONSE_TIMEOUT.as_secs());
+                return Err(Trouble { key: "leader", message, log: String::new() });
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+    Ok(())
+}
+
+async fn write_and_read(
+    cluster: &Cluster,
+    (workload, key): (&WorkloadSpec, &str),
+    has_local_reads: bool,
+) -> Result<(), Trouble> {
     let mut session = cluster.operator.prober.session();
     let nodes: Vec<NodeId> = cluster.operator.places.servers().collect();
-    let request = |number| Request::probe(&cluster.operator.workload, "hearsay-check", number);
+    let request = |number| Request::probe(workload, key, number);
 
     let mut ask = async |node: NodeId, request: Request| {
         let client_error = |problem: String| {
@@ -163,7 +211,7 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
         }
     };
 
-    match *cluster.operator.workload {
+    match *workload {
         // Only the model program knows what a custom operation must return.
         WorkloadSpec::Custom(_) | WorkloadSpec::Command(_) => return Ok(()),
         // The readiness check has already sent the only operation of this workload.
@@ -205,6 +253,20 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
                 format!("{TEST_VALUE} was written through {writer}, but a read through {node} returned {read}");
             return Err(Trouble { key: "client", message, log: String::new() });
         }
+    }
+
+    // A system may bring its other replicas up to date much later, so one replica with the value is enough.
+    let mut replicas = Vec::new();
+    for &node in nodes.iter().filter(|_| has_local_reads) {
+        let result = ask(node, Request { f: "read-local", ..request(None) }).await?;
+        let invalid =
+            |message| Trouble { key: "client", message: format!("`read-local` failed: {message}"), log: String::new() };
+        crate::inspect::parse(Topic::Replicas, key, &result, &[]).map_err(invalid)?;
+        replicas.push(result);
+    }
+    if has_local_reads && !replicas.iter().any(contains_test_value) {
+        let message = format!("{TEST_VALUE} was written, but `read-local` returned {}", Value::from(replicas));
+        return Err(Trouble { key: "client", message, log: String::new() });
     }
     Ok(())
 }

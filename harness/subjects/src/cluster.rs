@@ -19,9 +19,9 @@ use hearsay_engine::facts::Facts;
 use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_engine::internal::{Reply, Topic};
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::StopSignal;
+use hearsay_plan::{PlannedOperation, Subject};
 use hearsay_sandbox::cluster::make_disks_with;
 use hearsay_sandbox::disk::{DiskKind, DiskOptions};
 use hearsay_sandbox::firewall::{Firewall, FirewallKind};
@@ -122,6 +122,8 @@ pub struct Cluster {
     network: Arc<Network>,
     nodes: Nodes,
     pub(crate) operator: Arc<SubjectOperator>,
+    /// The subject of the plan, whose parameters are not filled in.
+    stored: Subject,
     clients: ClientSide,
     programs: Option<Programs>,
     assertions: Arc<AssertionFiles>,
@@ -143,8 +145,8 @@ impl Cluster {
         sandbox: &Sandbox,
         disks: DiskKind,
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
-        let subject = plan.subject.as_ref().context("the plan does not specify a subject")?;
-        let subject = subject.filled_in()?;
+        let stored = plan.subject.clone().context("the plan does not specify a subject")?;
+        let subject = stored.filled_in()?;
 
         let members = &Vec::from_iter(all_nodes(plan).into_iter().chain(subject.job_nodes()));
         let network = Network::build(sandbox, members, &subject.host_names(), plan.affects_names());
@@ -200,11 +202,9 @@ impl Cluster {
         nodes.supervise(&places.subject, plan.workload.has_reads());
         crate::services::start_independent(&places, &nodes, &network)?;
 
-        let workload = Arc::new(plan.workload.clone());
         let prober = Arc::new(Prober::new(plan, Arc::clone(&places), clients));
         let operator = Arc::new(SubjectOperator {
             places,
-            workload,
             endpoints,
             prober: Arc::clone(&prober),
             log,
@@ -217,7 +217,8 @@ impl Cluster {
         let clients = ClientSide::new(plan, prober);
         let programs = Programs::new((plan, directory), &operator, &assertions)?;
         let volume_notes = crate::services::notes_on_shared_volumes(plan, &operator.places);
-        let cluster = Cluster { network, nodes, operator, clients, programs, assertions, plain_disks, volume_notes };
+        let cluster =
+            Cluster { network, nodes, operator, stored, clients, programs, assertions, plain_disks, volume_notes };
         Ok((cluster, died))
     }
 }
@@ -382,7 +383,12 @@ impl System for Cluster {
     }
 
     async fn run_command(&self, command: &steps::Command, node: NodeId) -> CommandEnd {
-        self.operator.run_step(command, node).await
+        self.operator.run_step(command, node, self.assertions.root()).await
+    }
+
+    fn configure(&self, node: NodeId, parameters: &BTreeMap<String, String>) -> Result<(), String> {
+        let configured = self.operator.places.configure(node, &self.stored, parameters);
+        configured.map_err(|error| self.operator.redact(&format!("{error:#}")))
     }
 
     async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, String> {

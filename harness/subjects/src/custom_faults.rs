@@ -2,6 +2,7 @@
 //!
 //! The output of the commands for a node goes to `logs/faults-NODE.log`.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::process::ExitStatus;
@@ -34,7 +35,7 @@ impl SubjectOperator {
         let cannot_run = |error: io::Error| self.redact(&format!("`{key}` could not be run: {error}."));
         let output =
             Output::append_to(&self.log.with_file_name(&log), &format!("{name}: {key}")).map_err(cannot_run)?;
-        let status = self.execute(node, fault, (arguments, None), &output).await.map_err(cannot_run)?;
+        let status = self.execute(node, fault, (arguments, None), &output, |_, _| {}).await.map_err(cannot_run)?;
         let text = self.redact(&output.text().unwrap_or_default());
         let failure = match status {
             Some(status) if status.success() => {
@@ -46,13 +47,15 @@ impl SubjectOperator {
         Err(format!("`{key}` {failure}{}; see logs/{log}.", quote(&text, FAILURE_CHARACTERS_MAX)))
     }
 
-    /// Runs a command and returns its status, or `None` if it was killed after the fault's timeout.
+    /// Runs a command and returns its status, or `None` if it was killed after the fault's timeout. `prepare` can
+    /// change the words and the variables of a command on the clients' network.
     pub(crate) async fn execute(
         &self,
         node: NodeId,
         fault: &CustomFault,
         (arguments, directory): (&[String], Option<&Path>),
         output: &Output,
+        prepare: impl FnOnce(&mut Vec<String>, &mut BTreeMap<String, String>),
     ) -> io::Result<Option<ExitStatus>> {
         let pid = if fault.run_on == RunOn::Node { self.nodes.pid_on_node(node) } else { self.nodes.pid(node) };
         let arguments = with_pid(arguments, pid)
@@ -67,7 +70,7 @@ impl SubjectOperator {
             output.capture(&mut command)?;
             self.nodes.spawn_on(node, command)?
         } else {
-            let mut command = self.clients_command(node, &arguments)?;
+            let mut command = self.prepared_command(node, &arguments, prepare)?;
             directory.filter(|_| arguments[0] != IN_IMAGE).map(|directory| command.current_dir(directory));
             output.capture(&mut command)?;
             self.endpoints.spawn(command)?

@@ -12,8 +12,8 @@ use tokio::time::Instant;
 
 use crate::Answer;
 use crate::clients::Session;
-use crate::prober::{PROBED_KEY, Prober};
-use crate::request::Request;
+use crate::prober::Prober;
+use crate::request::{PROBED_KEY, Request};
 
 /// A subject that answers a single client this quickly needs no further measurement.
 const FAST: Duration = Duration::from_millis(5);

@@ -48,7 +48,6 @@ mod services;
 mod settle;
 mod setup;
 mod shared_check;
-mod steps;
 mod upgrades;
 mod versions;
 
@@ -63,7 +62,7 @@ pub use request::Answer;
 /// The current forms of released items, and the items that only Hearsay's own crates may use.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::check::check;
+    pub use crate::check::{check, check_workloads};
     pub use crate::client::SubjectClient;
     pub use crate::client_side::{ClientSide, READY_TIMEOUT};
     pub use crate::clients::{CLIENTS, Session};

@@ -12,10 +12,11 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
+use hearsay_engine::internal::CANNOT_CONNECT;
 use hearsay_faults::Step;
 use hearsay_plan::subject::{IN_IMAGE, LeaderQuery, Ready};
 use hearsay_sandbox::{Nodes, Operator};
-use hearsay_workloads::internal::{Level, WorkloadSpec};
+use hearsay_workloads::internal::Level;
 use serde_json::Value;
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
@@ -45,7 +46,6 @@ const LEAVE_WITHIN: Duration = Duration::from_secs(60);
 /// Checks readiness, finds the leader and removes members for a third-party system.
 pub(crate) struct SubjectOperator {
     pub(crate) places: Arc<Places>,
-    pub(crate) workload: Arc<WorkloadSpec>,
     pub(crate) endpoints: Endpoints,
     pub(crate) prober: Arc<Prober>,
     /// The file that receives the standard error of commands run in the clients' namespace.
@@ -194,7 +194,7 @@ impl SubjectOperator {
 
         // Any other host, such as `localhost`, stands for the node that is being checked.
         let node = leader::named_member(&self.places.members.all, address).unwrap_or(node);
-        self.endpoints.connect(node, port).await.map_err(|error| format!("cannot connect to {address}: {error}"))
+        self.endpoints.connect(node, port).await.map_err(|error| format!("{CANNOT_CONNECT}{address}: {error}"))
     }
 
     /// Removes the client's password from a text.
@@ -205,12 +205,25 @@ impl SubjectOperator {
 
     /// Builds a command for the clients' network, with the placeholders of a node.
     pub(crate) fn clients_command(&self, node: NodeId, arguments: &[String]) -> std::io::Result<Command> {
+        self.prepared_command(node, arguments, |_, _| {})
+    }
+
+    /// Builds such a command, after `prepare` has changed its words and its variables.
+    pub(crate) fn prepared_command(
+        &self,
+        node: NodeId,
+        arguments: &[String],
+        prepare: impl FnOnce(&mut Vec<String>, &mut BTreeMap<String, String>),
+    ) -> std::io::Result<Command> {
         let (version, place) = (self.places.versions_of(node).current(), self.places.of(node));
         let (image, arguments) = match arguments {
             [first, rest @ ..] if first == IN_IMAGE => (version.mounted_clients_image()?, rest),
             _ => (None, arguments),
         };
-        Ok(helper_command(&version.subject, image, &place, &place.command(arguments)))
+        let mut subject = version.subject.clone();
+        let mut words = place.command(arguments);
+        prepare(&mut words, &mut subject.environment);
+        Ok(helper_command(&subject, image, &place, &words))
     }
 
     /// Runs a command for a node and waits until it exits or `within` has passed.

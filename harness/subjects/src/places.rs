@@ -21,6 +21,8 @@ pub(crate) struct Places {
     pub(crate) subject: Latest<Subject>,
     /// The subject before any address was filled in.
     template: Subject,
+    /// The templates of the nodes whose parameters a step has changed.
+    configured: Mutex<BTreeMap<NodeId, Subject>>,
     /// The directory of the embedded client programs.
     pub(crate) scripts: String,
     zones: Zones,
@@ -46,6 +48,7 @@ impl Places {
         let mut places = Places {
             subject: Latest::new(template.clone()),
             template,
+            configured: Mutex::default(),
             scripts: scripts.to_owned(),
             zones: zones.clone(),
             generated: Mutex::default(),
@@ -61,8 +64,11 @@ impl Places {
 
     /// Returns the subject with the addresses of these initial members.
     pub(crate) fn filled_with(&self, members: &[(NodeId, String)]) -> Subject {
+        self.fill(self.template.clone(), members)
+    }
+
+    fn fill(&self, mut subject: Subject, members: &[(NodeId, String)]) -> Subject {
         let (data, files) = &self.folders[&members[0].0];
-        let mut subject = self.template.clone();
         subject.fill_in_cluster(
             &Place { node: members[0].0, data, files, members, member: &self.template.member },
             &self.scripts,
@@ -71,7 +77,9 @@ impl Places {
     }
 
     fn new_versions(&self, node: NodeId, has_upgrade: bool) -> NodeVersions {
-        let subject = self.subject.in_zone(self.zones.name_of(node));
+        let configured =
+            self.configured().get(&node).map(|template| self.fill(template.clone(), self.members.initial()));
+        let subject = configured.as_ref().unwrap_or(&self.subject).in_zone(self.zones.name_of(node));
         NodeVersions::new(subject.for_node(node).into_owned(), subject.role_for_node(node), has_upgrade)
     }
 
@@ -79,20 +87,40 @@ impl Places {
     pub(crate) fn set_addresses(&self, address: impl Fn(NodeId) -> String) -> anyhow::Result<()> {
         self.members.set_addresses(address);
         self.subject.replace(self.filled_with(self.members.initial()));
-        for (&node, versions) in &self.versions {
-            versions.update(&self.new_versions(node, true))?;
-            let place = self.of(node);
-            for (name, text) in &self.subject_of(node).files {
-                let path = Path::new(place.files).join(name);
-                let current = place.fill(text);
-                let former = self.generated().insert(path.clone(), current.clone()).filter(|former| *former != current);
-                // A file that the node has removed stays absent.
-                if let (Some(former), Ok(actual)) = (former, std::fs::read_to_string(&path)) {
-                    write(&path, &update_lines(&actual, &former, &current))?;
-                }
+        self.versions.keys().try_for_each(|node| self.update(*node))
+    }
+
+    /// Changes some parameters for one node, and updates its files. `stored` is the subject of the plan.
+    pub(crate) fn configure(
+        &self,
+        node: NodeId,
+        stored: &Subject,
+        changes: &BTreeMap<String, String>,
+    ) -> anyhow::Result<()> {
+        let mut subject = stored.clone();
+        self.configured().get(&node).inspect(|earlier| subject.parameters.clone_from(&earlier.parameters));
+        subject.parameters.extend(changes.clone());
+        self.configured().insert(node, subject.filled_in()?);
+        self.update(node)
+    }
+
+    fn update(&self, node: NodeId) -> anyhow::Result<()> {
+        self.versions[&node].update(&self.new_versions(node, true))?;
+        let place = self.of(node);
+        for (name, text) in &self.subject_of(node).files {
+            let path = Path::new(place.files).join(name);
+            let current = place.fill(text);
+            let former = self.generated().insert(path.clone(), current.clone()).filter(|former| *former != current);
+            // A file that the node has removed stays absent.
+            if let (Some(former), Ok(actual)) = (former, std::fs::read_to_string(&path)) {
+                write(&path, &update_lines(&actual, &former, &current))?;
             }
         }
         Ok(())
+    }
+
+    fn configured(&self) -> MutexGuard<'_, BTreeMap<NodeId, Subject>> {
+        self.configured.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn generated(&self) -> MutexGuard<'_, BTreeMap<PathBuf, String>> {

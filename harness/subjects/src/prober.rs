@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
+use hearsay_engine::internal::{ReplyError, is_unsupported};
 use hearsay_plan::internal::Plan;
 use hearsay_workloads::internal::WorkloadSpec;
 use serde_json::Value;
@@ -13,14 +14,12 @@ use crate::client::Probes;
 use crate::clients::{Clients, Session};
 use crate::places::Places;
 use crate::replies::corruption;
-use crate::request::{Answer, Request};
+use crate::request::{Answer, PROBED_KEY, Request};
 
 /// The timeout of a readiness check.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// The extra time allowed if a program must start first, possibly with its own runtime.
 pub(crate) const START_WITHIN: Duration = Duration::from_secs(5);
-/// The key that readiness checks read. No workload writes it.
-pub(crate) const PROBED_KEY: &str = "hearsay-probe";
 
 /// The source of the sessions of a run.
 pub(crate) struct Prober {
@@ -59,6 +58,7 @@ impl Prober {
             Answer::Ok(_) => Ok(()),
             // The node serves reads, and the session has kept the reply as evidence.
             answer if corruption(&answer).is_some() => Ok(()),
+            Answer::Fail(reason) if is_unsupported(&reason) => Err(ReplyError::Unsupported.encode(reason)),
             Answer::Fail(reason) | Answer::Unknown(reason) => Err(format!("a test read did not succeed: {reason}")),
         }
     }

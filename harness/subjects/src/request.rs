@@ -12,6 +12,8 @@ use serde_json::Value;
 
 /// The result of `read-local` at a node that does not store the key.
 pub(crate) const NOT_A_REPLICA: &str = "not-a-replica";
+/// The key that readiness checks read. No workload writes it.
+pub(crate) const PROBED_KEY: &str = "hearsay-probe";
 /// The data type of a custom operation that may change the state.
 const CUSTOM: &str = "custom";
 /// The data type of a read-only custom operation. A client program sees it as [`CUSTOM`].

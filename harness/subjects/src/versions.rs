@@ -122,7 +122,7 @@ impl NodeVersions {
         Ok(())
     }
 
-    /// Takes the settings of `newer`, which differ only in their addresses.
+    /// Takes the settings of `newer`, which differ only in their addresses and parameters.
     pub(crate) fn update(&self, newer: &NodeVersions) -> anyhow::Result<()> {
         for (version, newer) in
             [false, true].into_iter().filter_map(|upgraded| self.get(upgraded).zip(newer.get(upgraded)))

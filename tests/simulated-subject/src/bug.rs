@@ -57,6 +57,8 @@ pub enum Bug {
     NeverFailsOver,
     /// A node never contacts a peer that it has dropped from its view. Only a restart joins the two again.
     StaysSplit,
+    /// After the first partition or restart, n1 drops its peers for three of every four seconds.
+    ViewFlaps,
 }
 
 impl Bug {
@@ -67,7 +69,7 @@ impl Bug {
         let is_wiped = design.survives == Some(DataLoss::Wipe);
         let has_views = design.data_type == DataType::Membership;
         match self {
-            Bug::StaysSplit => has_views,
+            Bug::StaysSplit | Bug::ViewFlaps => has_views,
             _ if has_views => self == Bug::HangsAtRestart,
             Bug::NoAntiEntropy | Bug::RepairsOnlyAtStartup | Bug::ReadRepairOnly => design.promises_convergence(),
             Bug::SyncSkipsTombstones | Bug::TombstonesPurged | Bug::HintFlaps => design.has_local_reads,

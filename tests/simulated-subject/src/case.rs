@@ -134,6 +134,16 @@ impl Case {
         Case { seed, design: design.expect("every bug applies to some design"), timing, keys, machine, bug }
     }
 
+    /// Returns the correct case of a seed, with one of the designs that the generated scenarios assume.
+    pub fn for_scenario(seed: u64) -> Case {
+        let design = if seed.is_multiple_of(2) {
+            Design::with_leader()
+        } else {
+            Design { write_copies: 2, ..Design::default() }
+        };
+        Case { design, ..Case::generate(seed, BugChoice::None) }
+    }
+
     /// Returns the text of the store's subject file.
     pub fn subject_file(&self) -> String {
         self.design.subject_file(self.timing.repair_interval)

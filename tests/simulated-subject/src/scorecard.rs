@@ -5,6 +5,7 @@ use std::fmt;
 
 use comfy_table::{CellAlignment, Table, presets};
 use hearsay_engine::exit::Outcome;
+use hearsay_plan::internal::Plan;
 
 use crate::bug::Bug;
 use crate::case::Case;
@@ -15,7 +16,7 @@ const UNKNOWN_PERCENT_MAX: usize = 1;
 /// The number of seeds that one line lists.
 const SEEDS_SHOWN_MAX: usize = 10;
 
-/// The result of one standard campaign.
+/// The result of one standard campaign or scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Score {
     /// The store and its machine.
@@ -32,7 +33,15 @@ impl Score {
     /// # Errors
     /// Returns an error if the run has no report.
     pub fn of(case: Case) -> Result<Score, RunError> {
-        let run = case.run(&case.standard_plan(&[])?)?;
+        Score::of_plan(case, &case.standard_plan(&[])?)
+    }
+
+    /// Runs a plan on a case.
+    ///
+    /// # Errors
+    /// Returns an error if the run has no report.
+    pub fn of_plan(case: Case, plan: &Plan) -> Result<Score, RunError> {
+        let run = case.run(plan)?;
         Ok(Score { case, outcome: run.report.outcome, had_effect: run.effect.is_some() })
     }
 

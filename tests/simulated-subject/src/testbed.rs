@@ -1,6 +1,6 @@
 //! Presents the model store to the environment of real runs.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
@@ -83,7 +83,11 @@ impl Testbed for Machine {
     }
 
     async fn run_command(&self, _command: &Command, _node: NodeId) -> CommandEnd {
-        CommandEnd { code: None, description: NO_PROGRAMS.to_owned() }
+        CommandEnd::Error(NO_PROGRAMS.to_owned())
+    }
+
+    fn configure(&self, _node: NodeId, _parameters: &BTreeMap<String, String>) -> Result<(), String> {
+        Err(NO_PROGRAMS.to_owned())
     }
 
     /// The nodes write no logs.

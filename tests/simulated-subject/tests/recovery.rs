@@ -110,3 +110,12 @@ fn a_restart_of_all_nodes_hides_no_split_view() {
     expect_violation(&with_bug(Bug::StaysSplit, correct).run(&plan).unwrap(), "missing-member");
     correct.run(&plan).unwrap().expect(AsExpected).expect_text("equal views after");
 }
+
+#[test]
+fn a_view_that_keeps_becoming_wrong_has_not_recovered() {
+    let campaign = "workload: {membership: {}}\nphases: {warmup: 2s, faults: 5s, healed: 6s}\n\
+        faults: {between: 500ms, kinds: [partition: {target: n3, for: 4s}]}";
+    let correct = Case { design: Design::with_views(3), ..Case::default() };
+    run(&correct, campaign).expect(AsExpected);
+    expect_violation(&run(&with_bug(Bug::ViewFlaps, correct), campaign), "missing-member");
+}

@@ -67,3 +67,11 @@ fn the_success_rate_of_a_scenario_counts_from_its_first_fault() {
     run(&Case::default(), &scenario("partition: {target: n1, for: 4s}")).expect(Outcome::AsExpected);
     run(&Case::default(), &scenario("crash: {target: [n1, n2, n3], for: 4s}")).expect(Outcome::Violation);
 }
+
+#[test]
+fn a_preloaded_key_that_a_step_only_reads_is_polled() {
+    let steps = "write: x ; wipe: {target: n2, for: 1s} ; read: {key: hearsay-0000003, via: n1, returns: preloaded}";
+    let scenario = format!("preload: {{keys: 10}}\n{}", scenario(steps, "convergence"));
+    run(&Case::default(), &scenario).expect(Outcome::AsExpected);
+    run(&with_bug(Bug::CursorSurvivesWipe, Case::default()), &scenario).expect_text("hearsay-0000003");
+}

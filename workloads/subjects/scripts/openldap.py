@@ -61,7 +61,7 @@ class Directory:
             self.succeeded()
         except (Indeterminate, LDAPException, OSError) as error:
             self.close()
-            raise Failed(f"cannot connect to {address}: {error}") from error
+            raise Failed(f"not-sent: cannot connect to {address}: {error}") from error
 
     def close(self) -> None:
         if self.connection.socket:

@@ -2,6 +2,7 @@
 //! responsibility.
 
 use std::cell::RefMut;
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -127,7 +128,12 @@ pub trait Workload {
 pub trait Inspection {
     /// Runs the command of a step, with the placeholders of `node`.
     async fn run_command(&self, _command: &Command, _node: NodeId) -> CommandEnd {
-        CommandEnd { code: None, description: "this environment cannot run commands".to_owned() }
+        CommandEnd::Error("this environment cannot run commands".to_owned())
+    }
+
+    /// Changes some parameters of the subject for one node. The error is a message for the user.
+    fn configure(&self, _node: NodeId, _parameters: &BTreeMap<String, String>) -> Result<(), String> {
+        Err("this environment has no parameters".to_owned())
     }
 
     /// Reads some keys at one node of a subject, without the other nodes if its client can do that.

@@ -60,6 +60,10 @@ impl Execution<'_> {
             let wait = AgreementWait::begin(self.context(), observer, self.limit(), recovered);
             let is_lost_replica = |difference: &Difference| matches!(difference, Difference::Copies(_));
             self.continue_while(|| wait.continues(u64::MAX, is_lost_replica)).await;
+            // Views need no operations.
+            while observer.has_relapse() && wait.continues(u64::MAX, is_lost_replica) {
+                self.environment.sleep_until(self.now() + TICK).await;
+            }
         }
         self.overtime.set(self.now() - planned_end);
     }

@@ -125,6 +125,11 @@ impl<'a> Observer<'a> {
         selected.into_iter().map(|(difference, since)| since..difference.confirmed_until(&state)).collect()
     }
 
+    /// Returns whether a view has recently become wrong without a fault.
+    pub(crate) fn has_relapse(&self) -> bool {
+        self.differences.borrow().has_relapse()
+    }
+
     /// Returns whether every member has answered a poll that began at or after `time`.
     pub(crate) fn has_polled_since(&self, time: u64) -> bool {
         self.state.borrow().all_members(|node| self.answered.borrow().get(&node) >= Some(&time))

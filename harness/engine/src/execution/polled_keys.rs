@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use hearsay_core::NodeId;
 use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::internal::{Plan, Preload};
 use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::Action;
 
@@ -38,7 +38,10 @@ impl PolledKeys {
     pub(crate) fn of(plan: &Plan) -> PolledKeys {
         let planned = |action: Action| PlannedOperation { at_ms: 0, client: 0, node: NodeId(1), action };
         let mut keys = PolledKeys::default();
-        keys.add(&Vec::from_iter(plan.steps.iter().filter_map(|step| Some(planned(step.operation()?.action.clone())))));
+        let of_steps = plan.steps.iter().filter_map(|step| Some(step.operation()?.action.clone()));
+        let preloaded =
+            plan.preloaded_step_keys().into_iter().map(|index| Action::Write { key: Preload::key(index), value: 0 });
+        keys.add(&Vec::from_iter(of_steps.chain(preloaded).map(planned)));
         keys.add(&plan.operations);
         keys
     }

@@ -58,11 +58,14 @@ impl<'o, 'a> AgreementWait<'o, 'a> {
     }
 
     /// Returns whether the wait for the selected differences continues. It ignores those that changed after `time`.
+    /// It always continues for a view that keeps becoming wrong.
     pub(super) fn continues(&self, time: u64, selects: impl Fn(&Difference) -> bool) -> bool {
-        let periods = self.observer.prefer_differences(|difference, since| since <= time && selects(difference));
+        let has_relapse = self.observer.has_relapse();
+        let periods =
+            self.observer.prefer_differences(|difference, since| has_relapse || (since <= time && selects(difference)));
         let is_overdue =
             |period: &Range<u64>| self.of_difference.count_from(period.start.max(self.healed)).end() < period.end;
-        !periods.is_empty() && !periods.iter().any(is_overdue) && !self.overall.has_passed()
+        (has_relapse || !periods.is_empty()) && !periods.iter().any(is_overdue) && !self.overall.has_passed()
     }
 
     /// Returns whether one of the differences is left.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::{Step, Task};
-use hearsay_support::internal::SortedSet;
+use hearsay_support::internal::{NS_PER_MS, SortedSet};
 
 use crate::record::{RunRecord, Span, StepReport, is_write, load_end, phases_until, spans};
 use crate::schedule::final_reads::PHASE;
@@ -41,13 +41,15 @@ pub(super) fn divide_scenario(plan: &Plan, record: &mut RunRecord<'_>) {
 /// has a limit.
 fn service_resumed(plan: &Plan, operations: &[Span<'_>], period: Range<u64>) -> u64 {
     let limit = period.start + recovery_limit(plan, Duration::ZERO).as_nanos() as u64;
+    // The other nodes may serve until they notice a loss that is never healed.
+    let unnoticed = plan.lasting_fault.as_ref().map_or(0, |_| plan.workload.client_timeout_ms() * NS_PER_MS);
     let mut has_served = SortedSet::new();
     let mut resumed = period.start;
     for span in operations.iter().filter(|span| (period.start..limit.min(period.end)).contains(&span.time.start)) {
         // A rare kind of operation would keep the phase open long after the recovery.
         let service = (span.node, is_write(plan, span));
         if span.is_ok() {
-            has_served.insert(service);
+            has_served.extend((span.time.start >= period.start + unnoticed).then_some(service));
         } else if !has_served.contains(&service) {
             resumed = span.time.start + 1;
         }

@@ -47,7 +47,9 @@ pub(crate) use outcome::{
 };
 pub(crate) use overload::{NOTE_PREFIX, Overload};
 pub(crate) use problem::{Problem, ProblemKind};
-pub(crate) use reply_error::{CORRUPT_AT_NODE, NO_RESPONSE, PROGRAM_ENDED, ReplyError};
+pub(crate) use reply_error::{
+    CANNOT_CONNECT, CORRUPT_AT_NODE, NO_RESPONSE, PROGRAM_ENDED, ReplyError, is_unsent, is_unsupported,
+};
 pub(crate) use resources::{ResourceSample, UsagePoint, usage};
 pub(crate) use semantics::derive_semantics;
 pub(crate) use semantics::replicas::facts_of;

@@ -16,6 +16,27 @@ pub enum ReplyError {
     NoResponse,
     /// The client program exited or was killed during the operation.
     ClientEnded,
+    /// A test read found the client's connection broken, so the operation of a step was not sent. The detail is the
+    /// error of that read.
+    BrokenConnection,
+    /// A client lacks an operation that Hearsay needs. The history never has this kind.
+    Unsupported,
+}
+
+/// The start of the error of a readiness check whose node does not listen.
+pub const CANNOT_CONNECT: &str = "cannot connect to ";
+
+/// The starts of the reasons with which a client reports that a request has reached no server.
+const NOT_SENT: [&str; 3] = ["not-sent", "not sent", "could not connect"];
+
+/// Returns whether the reason of a failure states that the request was never sent.
+pub(crate) fn is_unsent(reason: &str) -> bool {
+    NOT_SENT.iter().any(|start| reason.starts_with(start))
+}
+
+/// Returns whether the reason of a failure states that the client lacks the operation.
+pub fn is_unsupported(reason: &str) -> bool {
+    reason.get(.."unsupported".len()).is_some_and(|start| start.eq_ignore_ascii_case("unsupported"))
 }
 
 impl ReplyError {
@@ -35,6 +56,8 @@ impl ReplyError {
             ReplyError::MalformedResult => "[malformed-result] ",
             ReplyError::NoResponse => "[no-response] ",
             ReplyError::ClientEnded => "[client-ended] ",
+            ReplyError::BrokenConnection => "[broken-connection] ",
+            ReplyError::Unsupported => "[unsupported] ",
         }
     }
 }

@@ -30,6 +30,42 @@ const MEMORY: u64 = 10 * SECOND;
 /// The most that a pause between two results counts toward [`MEMORY`]. A stalled machine uses no node or key at all.
 const PAUSE_MAX: u64 = SECOND;
 
+/// The length and the number of failures from which a refusal of the service can be the relapse of an earlier one.
+const REFUSAL_MIN: u64 = SECOND;
+const REFUSAL_FAILURES_MIN: u64 = 4;
+
+/// The periods in which nodes refused the service. Periods that follow each other closely are one outage.
+#[derive(Debug, Default)]
+struct Refusals {
+    /// The start and the number of failures of the current period.
+    current: Option<(u64, u64)>,
+    /// The time from the start of the first of these periods to the end of the latest.
+    earlier: Option<Range<u64>>,
+    /// Whether the latest period was a relapse, and so recent that another may follow.
+    is_watched: bool,
+    watched_until: u64,
+}
+
+impl Refusals {
+    /// Adds a result, and the state after it. Returns the start of the outage if a relapse has just ended.
+    fn add(&mut self, time: &Range<u64>, is_failure: bool, is_refused: bool) -> Option<u64> {
+        self.is_watched &= time.end < self.watched_until;
+        if is_refused {
+            self.current.get_or_insert((time.start, 0)).1 += u64::from(is_failure);
+            return None;
+        }
+        let is_long =
+            |(start, failures): &(u64, u64)| start + REFUSAL_MIN <= time.start && *failures >= REFUSAL_FAILURES_MIN;
+        let (start, _) = self.current.take().filter(is_long)?;
+        let earlier = self.earlier.take().filter(|earlier| start <= earlier.end + MEMORY);
+        self.earlier = Some(earlier.as_ref().map_or(start, |earlier| earlier.start)..time.end);
+        let earlier = earlier?;
+        self.is_watched = true;
+        self.watched_until = time.end + MEMORY.min(2 * start.saturating_sub(earlier.end) + SECOND);
+        Some(earlier.start)
+    }
+}
+
 /// The failures of one key since its latest success.
 #[derive(Debug)]
 struct FailingKey {
@@ -58,6 +94,7 @@ struct Progress {
     debt: f64,
     /// The nodes that have had a success.
     servers: SortedSet<NodeId>,
+    refusals: Refusals,
     /// The start of the current outage.
     outage: Option<u64>,
 }
@@ -118,7 +155,10 @@ impl Progress {
     }
 
     fn is_suspect(&self, baseline: &Baseline) -> bool {
-        self.is_refused(baseline) || self.debt >= 1.0 || self.keys.values().any(|key| key.chance < KEY_CHANCE_MAX)
+        self.is_refused(baseline)
+            || self.refusals.is_watched
+            || self.debt >= 1.0
+            || self.keys.values().any(|key| key.chance < KEY_CHANCE_MAX)
     }
 }
 
@@ -171,6 +211,10 @@ impl Service {
         let progress = self.progress.get_mut(kind)?;
         progress.forget(self.time_of_use.saturating_sub(attempt.time.end - attempt.time.start));
         progress.add(attempt, baseline, self.time_of_use);
+        let is_refused = progress.is_refused(baseline);
+        if let Some(since) = progress.refusals.add(&attempt.time, !baseline.is_served(attempt), is_refused) {
+            progress.outage = Some(progress.outage.map_or(since, |start| start.min(since)));
+        }
         if progress.is_suspect(baseline) {
             progress.outage.get_or_insert(attempt.time.start);
             return None;

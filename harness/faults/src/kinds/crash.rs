@@ -58,6 +58,9 @@ impl Kind for Crash {
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
+        if context.are_down(evidence, &self.nodes) {
+            return Ok(true);
+        }
         let moment = if context.primitives.is_armed() { KillTime::Now } else { KillTime::Acknowledged };
         let took_effect = context.primitives.kill(evidence, &self.nodes, moment).await?;
         evidence.bit = Some(took_effect);

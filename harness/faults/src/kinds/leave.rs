@@ -169,6 +169,9 @@ impl Kind for Leave {
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
+        if !self.empties() && context.are_down(evidence, &self.nodes) {
+            return Ok(true);
+        }
         let mut took_effect = self.shut_down(context.primitives, evidence).await?;
         for &node in self.nodes_to_empty() {
             took_effect &= context.primitives.empty_disk(evidence, node).await?;

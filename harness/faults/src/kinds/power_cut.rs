@@ -18,11 +18,12 @@ use super::super::kind::{
 };
 use super::super::nodes::node_names;
 use super::super::{DiskMode, Evidence, HarnessResult, KillTime, Size};
-use super::slow_disk::DISK_WAIT_MAX_MS;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape};
 use crate::trigger::WHEN;
 use crate::{key, key_docs};
 
+/// The maximum time for which the fault delays a sync, in milliseconds.
+const DISK_WAIT_MAX_MS: u64 = 1_000;
 /// How long the disks block syncs before the cut. This is long enough for a few unsynced writes to
 /// be acknowledged, and too short to cause timeouts.
 const HOLD_MS: RangeInclusive<u64> = 60..=120;
@@ -104,6 +105,9 @@ impl Kind for PowerCut {
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
+        if context.are_down(evidence, &self.nodes) {
+            return Ok(true);
+        }
         let primitives = context.primitives;
         let has_disks = primitives.set_disks(&self.nodes, DiskMode::Holding).await?.is_some();
         if has_disks && !primitives.is_armed() {

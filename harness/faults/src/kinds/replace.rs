@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind};
 use super::super::nodes::node_name;
-use super::super::{Evidence, HarnessResult, KillTime, RingChange};
+use super::super::{Evidence, HarnessResult, RingChange};
 use super::join::{RING_PARAMETERS, record_planned_end, start_spare};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
@@ -67,7 +67,7 @@ impl Kind for Replace {
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         context.primitives.silence(evidence, &[self.node]).await?;
-        let killed = context.primitives.kill(evidence, &[self.node], KillTime::Now).await?;
+        let killed = context.ensure_down(evidence, self.node).await?;
         let emptied = context.primitives.empty_disk(evidence, self.node).await?;
         // A subject may store nothing, but it must be told that the member is gone.
         let is_gone = match context.primitives.nodes_tell() {

@@ -14,13 +14,13 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind};
 use super::super::nodes::node_name;
-use super::super::{Endpoint, Evidence, HarnessResult, KillTime, Primitives, RingChange};
+use super::super::{Endpoint, Evidence, HarnessResult, Primitives, RingChange};
 use super::join::{RING_PARAMETERS, start_spare};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
-/// The maximum wait for the replacement to take over.
-const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(20);
+/// The shortest limit of the wait for the replacement to take over.
+const TAKEOVER_TIMEOUT_MIN: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A member is killed, a spare node takes its place, and the member restarts with its old disk.
@@ -71,7 +71,7 @@ impl Kind for ReplaceAndReturn {
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         let primitives = context.primitives;
-        let killed = primitives.kill(evidence, &[self.node], KillTime::Now).await?;
+        let killed = context.ensure_down(evidence, self.node).await?;
         let has_begun = start_spare(context, evidence, self.by).await? && killed;
         evidence.bit = Some(has_begun);
 
@@ -99,7 +99,8 @@ impl Kind for ReplaceAndReturn {
 impl ReplaceAndReturn {
     /// Waits until the replacement reports that the member has left, and returns all other nodes.
     async fn await_takeover(&self, primitives: &dyn Primitives) -> Option<Vec<NodeId>> {
-        let deadline = primitives.now().saturating_add(TAKEOVER_TIMEOUT.as_nanos() as u64);
+        let timeout = primitives.transfer_timeout().max(TAKEOVER_TIMEOUT_MIN);
+        let deadline = primitives.now().saturating_add(timeout.as_nanos() as u64);
         while primitives.now() < deadline && !primitives.is_ending() {
             primitives.sleep(POLL_INTERVAL).await;
             if let Ok(ClientResponse::Ring(ring)) = primitives.ask(self.by, ClientRequest::Ring).await

@@ -14,11 +14,11 @@ use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 
 use crate::kind::{
-    AT_LEAST_ONE, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET_WHEN_EMPTIED, TARGET, WEIGHT, draw_nodes,
+    AT_LEAST_ONE, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET_WHEN_EMPTIED, TARGET, WEIGHT, draw_nodes, stop_words,
 };
 use crate::nodes::node_name;
 use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Reader, Shape, Span};
-use crate::{Evidence, HarnessError, HarnessResult, KillTime, Size, key, key_docs};
+use crate::{Evidence, HarnessError, HarnessResult, Size, key, key_docs};
 
 /// Kills a node and replaces its disk with a backup. Healing restarts it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ impl Kind for Restore {
         let missing = || HarnessError(format!("{node} has no backup"));
         let age_ns = primitives.now().saturating_sub(primitives.backup_time(&id, node).ok_or_else(missing)?);
         evidence.number("backup_age_ms", age_ns / 1_000_000);
-        let killed = primitives.kill(evidence, &[node], KillTime::Now).await?;
+        let killed = context.ensure_down(evidence, node).await?;
         let reverted = primitives.restore_disk(evidence, &id, node).await?;
         evidence.bit = Some(killed && reverted > 0);
         Ok((killed, reverted))
@@ -105,7 +105,7 @@ impl Kind for Restore {
 
     fn bit_words(&self, injected: &Evidence, _healed: Option<&Evidence>) -> String {
         let seconds = injected.get("backup_age_ms").unwrap_or(0) as f64 / 1e3;
-        format!("killed, disk set back by {seconds:.1} s")
+        format!("{}, disk set back by {seconds:.1} s", stop_words(injected))
     }
 
     fn healed_words(&self, _healed: &Evidence) -> String {

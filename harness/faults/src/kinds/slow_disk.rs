@@ -13,11 +13,8 @@ use super::super::kind::{
 };
 use super::super::nodes::node_names;
 use super::super::{DiskMode, Evidence, HarnessResult, Requirements, Size, Syncs};
-use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape, Span};
+use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Reader, Shape, Span};
 use crate::{key, key_docs};
-
-/// The maximum time for which a fault delays a sync, in milliseconds.
-pub(super) const DISK_WAIT_MAX_MS: u64 = 1_000;
 
 /// The evidence for a disk fault on plain directories.
 pub(super) const PLAIN: &str =
@@ -37,8 +34,8 @@ pub struct SlowDisk {
 /// The keys that a campaign file (a test specification) may set for this fault.
 const PARAMETERS: &[KeySpec] = &[
     NODES,
-    key!("sync", Shape::Range(&Shape::Duration(1, DISK_WAIT_MAX_MS)), default "[5ms, 50ms]",
-        "The delay that is added to each sync."),
+    key!("sync", Shape::Range(&Shape::Duration(1, DURATION_MAX_MS)), default "[5ms, 50ms]",
+        "The delay that is added to each sync. A long delay stalls the disk until the fault is healed."),
     TARGET,
     FOR,
     QUIET,
@@ -77,8 +74,8 @@ impl Kind for SlowDisk {
     /// Returns the validation errors of the planned fault.
     fn problems(&self, _duration_ms: u64) -> Vec<String> {
         let sync_ms = self.sync_ms;
-        let problem = || format!("has sync_ms {sync_ms}, but it must be from 1 to {DISK_WAIT_MAX_MS}");
-        (sync_ms == 0 || sync_ms > DISK_WAIT_MAX_MS).then(problem).into_iter().collect()
+        let problem = || format!("has sync_ms {sync_ms}, but it must be from 1 to {DURATION_MAX_MS}");
+        (sync_ms == 0 || sync_ms > DURATION_MAX_MS).then(problem).into_iter().collect()
     }
 
     /// Adds the conditions under which the cluster counts as recovered from this fault.

@@ -12,10 +12,10 @@ use rand::Rng;
 use serde::{Deserialize, Serialize};
 
 use super::super::kind::{
-    AT_LEAST_ONE, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET_WHEN_EMPTIED, TARGET, WEIGHT, draw_nodes,
+    AT_LEAST_ONE, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET_WHEN_EMPTIED, TARGET, WEIGHT, draw_nodes, stop_words,
 };
 use super::super::nodes::node_name;
-use super::super::{Disk, Evidence, HarnessResult, KillTime, Size};
+use super::super::{Disk, Evidence, HarnessResult, Size};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
@@ -72,7 +72,7 @@ impl Kind for Wipe {
     /// Injects the fault: kills the node and empties its disk. `evidence.bit` records whether the
     /// fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
-        let killed = context.primitives.kill(evidence, &[self.node], KillTime::Now).await?;
+        let killed = context.ensure_down(evidence, self.node).await?;
         let emptied = context.primitives.empty_disk(evidence, self.node).await?;
         evidence.bit = Some(killed && emptied);
         Ok(killed && emptied)
@@ -86,7 +86,7 @@ impl Kind for Wipe {
 
     /// Describes the evidence that the fault took effect, for the report.
     fn bit_words(&self, injected: &Evidence, _healed: Option<&Evidence>) -> String {
-        format!("killed, {} bytes removed", injected.shown("bytes_removed"))
+        format!("{}, {} bytes removed", stop_words(injected), injected.shown("bytes_removed"))
     }
 
     /// Describes how the fault was healed, for the report.

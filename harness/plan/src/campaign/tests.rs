@@ -141,7 +141,7 @@ const CASES: &[&[(&str, &str)]] = &[
     // Several errors are reported together.
     &[("about: the base of the golden messages\n", "abuot: 5\n"), ("rate: 100", "rate: fast"), ("halves", "thirds")],
     &[("  nodes: 5", "  nodes: 5\n  speculative_delay: 2h\n  speculative_percentile: 100\n  phi_threshold: 0")],
-    &[("    - wipe:", "    - slow-disk:\n        nodes: one\n        sync: 2s")],
+    &[("    - wipe:", "    - slow-disk:\n        nodes: one\n        sync: 2h")],
     &[("    - wipe:", "    - power-cut:")],
     &[("    - wipe:", "    - failing-disk:\n        nodes: 6")],
     // A list in place of a map, and empty sections.

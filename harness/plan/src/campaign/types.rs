@@ -97,6 +97,8 @@ pub struct Script {
 pub(crate) struct ScriptedFault {
     pub(crate) id: String,
     pub(crate) source: FaultSource,
+    /// The members at the step, if the seed chooses the nodes of the fault among them.
+    pub(crate) members: Option<Vec<hearsay_core::NodeId>>,
     pub(crate) when: Option<When>,
 }
 
@@ -106,6 +108,8 @@ pub(crate) enum FaultSource {
     /// An entry with one variant. The seed chooses within its ranges.
     Kind(FaultKind),
     Exact(Fault),
+    /// The earlier fault with this source, limited to these nodes.
+    Part(Box<ScriptedFault>, Vec<hearsay_core::NodeId>),
 }
 
 /// Returns whether a model must hold that requires the replicas to converge.

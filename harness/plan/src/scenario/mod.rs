@@ -12,9 +12,9 @@ use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::Action;
 
 use crate::Phases;
-use crate::internal::{Plan, PlannedFault};
+use crate::internal::{Plan, PlannedFault, Preload};
 use crate::make::{generate_operations, route_operations};
-use crate::script::{Condition, FAULT_STEP_MS, Task, ends_at_once, nominal_ms, starts_workload};
+use crate::script::{Condition, FAULT_STEP_MS, PRELOAD_CLIENT, Task, ends_at_once, nominal_ms, starts_workload};
 
 impl Plan {
     /// Returns whether steps order the plan, instead of its times.
@@ -35,7 +35,17 @@ impl Plan {
 
     /// Returns whether a subject's nodes are compared with `read-local`.
     pub fn has_local_reads(&self) -> bool {
-        self.workload.name() == "register" && self.uses_model("convergence")
+        let is_declared = self.subject.as_ref().is_some_and(crate::Subject::has_local_reads);
+        self.workload.name() == "register" && (is_declared || self.uses_model("convergence"))
+    }
+
+    /// Returns the indexes of the preloaded keys that the operations of the steps use. The history needs their first
+    /// values, so a client of the steps writes them, and the models of the workload check them.
+    pub fn preloaded_step_keys(&self) -> SortedSet<u32> {
+        let Some(preload) = self.preload else { return SortedSet::new() };
+        let operations = self.steps.iter().filter_map(|step| step.operation());
+        let keys = operations.flat_map(|operation| self.workload.keys(&operation.action));
+        keys.filter_map(|key| Preload::index_of(key.as_bytes())).filter(|index| *index < preload.keys).collect()
     }
 
     /// Returns the actions of the steps and of the workload.
@@ -48,7 +58,8 @@ impl Plan {
     pub fn step_clients(&self) -> Vec<&str> {
         let mut seen = SortedSet::new();
         let clients = self.steps.iter().filter_map(|step| Some(step.operation()?.client.as_str()));
-        clients.filter(|client| seen.insert(*client)).collect()
+        let preloader = (!self.preloaded_step_keys().is_empty()).then_some(PRELOAD_CLIENT);
+        clients.chain(preloader).filter(|client| seen.insert(*client)).collect()
     }
 
     /// Returns the patterns of the log lines for which steps wait.
@@ -95,12 +106,14 @@ impl Plan {
         self.leader_faults = targets;
         self.lasting_fault.take_if(|fault| !injected.contains(fault));
         self.faults.retain(|planned| injected.contains(&planned.id));
+
         self.steps.retain_mut(|step| match &mut step.task {
             Task::Heal { faults } => {
                 faults.retain(|fault| injected.contains(fault) && self.lasting_fault.as_ref() != Some(fault));
                 !faults.is_empty()
             }
             Task::Backup { fault } => injected.contains(fault),
+
             _ => true,
         });
     }

@@ -11,10 +11,10 @@ use hearsay_workloads::{Action, LEVELS_ALLOWED, WRITE_LEVELS_ALLOWED};
 
 use crate::campaign::internal::Campaign;
 use crate::diagnostic::Diagnostic;
-use crate::internal::{Plan, PlannedFault};
+use crate::internal::{Plan, PlannedFault, Preload};
 use crate::make::unchecked_plan;
 use crate::script::{
-    CLIENTS_MAX, Condition, IntendedOutcome, NodeChoice, Operation, STEPS_MAX, Step, Task, VALUE_MAX, verbs,
+    CLIENTS_MAX, Condition, Inspection, NodeChoice, Operation, PRELOADED, STEPS_MAX, Step, Task, VALUE_MAX, verbs,
 };
 use crate::subject::{Deletes, Direction, Subject};
 use crate::validate::describe_conflict;
@@ -53,6 +53,7 @@ impl Plan {
             members: self.cluster.members.iter().copied().collect(),
             written: SortedSet::new(),
             latest: SortedMap::new(),
+            labels: SortedSet::new(),
             is_workload_running: false,
         };
         let problems = self.steps.iter().enumerate().filter_map(|(index, step)| Some((index, state.take(step).err()?)));
@@ -76,6 +77,8 @@ struct State<'a> {
     written: SortedSet<(&'a str, u64)>,
     /// The latest operation of each client.
     latest: SortedMap<&'a str, &'a Operation>,
+    /// The background commands that have not been canceled.
+    labels: SortedSet<&'a str>,
     is_workload_running: bool,
 }
 
@@ -97,6 +100,25 @@ impl<'a> State<'a> {
                 self.plan.subject.as_ref().is_some_and(|subject| subject.faults.contains_key(&command.name)),
                 || format!("the subject has no command `{}`", command.name),
                 "generate the plan again from its scenario",
+            )
+            .and(require(
+                command.label.as_deref().is_none_or(|label| self.labels.insert(label)),
+                || "an earlier background command has the same name".to_owned(),
+                "cancel that command first, or choose another name",
+            )),
+            Task::Cancel { command } => require(
+                self.labels.remove(&command.as_str()),
+                || format!("no background command has the name `{command}` at this step"),
+                "name the command in its own step, as in `run: {command: ./load.sh, as: load}`",
+            ),
+            Task::Inspect(inspection) => self.check_inspection(inspection),
+            Task::Configure { parameters, .. } => require(
+                self.plan
+                    .subject
+                    .as_ref()
+                    .is_some_and(|it| parameters.keys().all(|name| it.parameters.contains_key(name))),
+                || "the subject lacks one of these parameters".to_owned(),
+                "declare it under `parameters` in the subject file",
             ),
             Task::Repair { node } => self.check_member(*node).and(require(
                 self.plan.subject.is_none(),
@@ -270,9 +292,75 @@ impl<'a> State<'a> {
             _ => {}
         }
         check_lock_order(previous, operation)?;
-        operation.returns.iter().try_for_each(|result| check_result(workload.name(), verb, result))?;
+        self.check_preloaded_keys(action)?;
+        operation.returns.iter().try_for_each(|result| self.check_result((verb, action.key()), result))?;
         operation.level.iter().try_for_each(|level| self.check_level(level, operation))?;
         self.check_values(action)
+    }
+
+    fn is_preloaded(&self, key: &str) -> bool {
+        self.plan.preload.zip(Preload::index_of(key.as_bytes())).is_some_and(|(preload, index)| index < preload.keys)
+    }
+
+    fn check_preloaded_keys(&self, action: &Action) -> Check {
+        let workload = &self.plan.workload;
+        if let Action::Scan { key, .. } = action {
+            return require(
+                self.plan.preload.is_none() || !Preload::has_prefix(key),
+                || "the scan would return preloaded keys, whose writes are not in the history".to_owned(),
+                "scan another prefix, or read the preloaded keys one by one",
+            );
+        }
+        let has_same_type = matches!(workload.name(), "register" | "scan" | "cas")
+            || (self.plan.subject.is_some() && Preload::follows(workload));
+        require(
+            has_same_type || !workload.keys(action).into_iter().any(|key| self.is_preloaded(key)),
+            || format!("the preloaded keys are registers, so the `{}` workload cannot use them", workload.name()),
+            "use another key, or the `register` workload",
+        )
+    }
+
+    fn check_inspection(&self, Inspection { via, key, returns }: &Inspection) -> Check {
+        let name = if key.is_some() { "read-local" } else { "view" };
+        if let NodeChoice::Node(node) = via {
+            let message = || format!("the role of {node} serves no clients");
+            require(self.plan.serves_clients(*node), message, "name another node in `via`")?;
+        }
+        match &self.plan.subject {
+            Some(subject) => require(
+                subject.client.program().is_some(),
+                || format!("`{name}` needs a client program"),
+                "ask the node with a `check` step",
+            )?,
+            None => require(
+                key.is_none() || matches!(self.plan.workload.name(), "register" | "scan"),
+                || "`read-local` reads a register".to_owned(),
+                "use the `register` workload, or `wait: converged`",
+            )?,
+        }
+        let result = returns.as_deref().zip(key.as_deref()).filter(|(result, _)| *result != r#""not-a-replica""#);
+        result.map_or(Ok(()), |(result, key)| self.check_result((name, key), result))
+    }
+
+    /// Checks that an operation can return the result in `returns`.
+    fn check_result(&self, (verb, key): (&str, &str), json: &str) -> Check {
+        let invalid =
+            |_| Diagnostic::new("`returns` is not JSON".to_owned(), "generate the plan again from its scenario");
+        let result: serde_json::Value = serde_json::from_str(json).map_err(invalid)?;
+        let is_list = result.as_array().is_some_and(|items| items.iter().all(serde_json::Value::is_u64));
+        let (is_possible, help) = match (self.plan.workload.name(), verb) {
+            (_, "read" | "read-local") if result == PRELOADED => {
+                (self.is_preloaded(key), "add `preload`, and name one of its keys, such as hearsay-0000001")
+            }
+            ("set" | "broadcast", "read") => (is_list, "write a list of numbers, such as [1, 2]"),
+            (_, "read" | "read-local" | "dequeue") => {
+                (result.is_i64() || is_list, "write a number, or `null` for no value")
+            }
+            (_, "scan") => (result.is_object(), "write a map from keys to values, such as {x: 1}"),
+            (_, "txn") => (result.is_array(), "write the transaction with its results, such as [[r, x, 1]]"),
+            _ => (true, ""),
+        };
+        require(is_possible || result.is_null(), || format!("`{verb}` cannot return {json}"), help)
     }
 
     fn check_values(&mut self, action: &'a Action) -> Check {
@@ -330,31 +418,16 @@ impl<'a> State<'a> {
     }
 }
 
-/// Checks that an operation can return the result in `returns`.
-fn check_result(workload: &str, verb: &str, json: &str) -> Check {
-    let invalid = |_| Diagnostic::new("`returns` is not JSON".to_owned(), "generate the plan again from its scenario");
-    let result: serde_json::Value = serde_json::from_str(json).map_err(invalid)?;
-    let is_list = result.as_array().is_some_and(|items| items.iter().all(serde_json::Value::is_u64));
-    let (is_possible, help) = match (workload, verb) {
-        ("set" | "broadcast", "read") => (is_list, "write a list of numbers, such as [1, 2]"),
-        (_, "read" | "dequeue") => (result.is_i64() || is_list, "write a number, or `null` for no value"),
-        (_, "scan") => (result.is_object(), "write a map from keys to values, such as {x: 1}"),
-        (_, "txn") => (result.is_array(), "write the transaction with its results, such as [[r, x, 1]]"),
-        _ => (true, ""),
-    };
-    require(is_possible || result.is_null(), || format!("`{verb}` cannot return {json}"), help)
-}
-
 fn returning_node(fault: &Fault) -> Option<NodeId> {
     if let Fault::ReplaceAndReturn { node, .. } = fault { Some(*node) } else { None }
 }
 
 /// A client that holds a lock always releases it with its next operation.
 fn check_lock_order(previous: Option<&Operation>, operation: &Operation) -> Check {
-    let held = previous.filter(|it| it.verb == "acquire" && it.outcome != IntendedOutcome::Error);
+    let held = previous.filter(|it| it.verb == "acquire" && !it.outcome.excludes_success());
     match (operation.verb.as_str(), held) {
         ("release", held) => require(
-            held.is_some_and(|it| it.outcome == IntendedOutcome::Ok && it.action.key() == operation.action.key()),
+            held.is_some_and(|it| it.outcome.needs_success() && it.action.key() == operation.action.key()),
             || format!("the client `{}` does not certainly hold this lock", operation.client),
             "let its previous operation acquire the lock",
         ),
@@ -378,6 +451,7 @@ pub fn conflict(earlier: &PlannedFault, later: &PlannedFault) -> Option<String> 
     let shares_node = one.processes().iter().any(|node| other.processes().contains(node));
     match [one.kind(), other.kind()] {
         ["partition", "partition"] => None,
+        _ if other.takes_over(one) => None,
         ["links", "links"] if has_random_links(one) || has_random_links(other) => {
             Some("two `links` faults overlap, and one of them chooses its links at random".to_owned())
         }

@@ -31,8 +31,14 @@ impl ScriptedFault {
         use PartitionShape::{Clients, Halves, IsolateOne, OneWay};
         let kind = match &self.source {
             FaultSource::Exact(fault) => return fault.clone(),
+            FaultSource::Part(whole, nodes) => {
+                let mut fault = whole.draw(cluster, seed);
+                fault.set_processes(nodes);
+                return fault;
+            }
             FaultSource::Kind(kind) => kind,
         };
+        let cluster = &Cluster { members: self.members.as_ref().unwrap_or(&cluster.members).clone(), ..*cluster };
 
         let fault = match (kind.variants[0], &kind.target) {
             (Variant::Partition(shape @ (Halves | OneWay | Clients)), Some(Target::Nodes(nodes))) => {

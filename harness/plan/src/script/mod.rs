@@ -6,6 +6,7 @@
 
 pub(crate) mod verbs;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 
@@ -32,6 +33,11 @@ pub(crate) const COMMAND_PREFIX: &str = "hearsay-step-";
 pub const MAIN_CLIENT: &str = "main";
 /// The start of the names of the clients that run such operations concurrently.
 pub const EXTRA_CLIENT: &str = "extra-";
+
+/// The client that writes the first values of the preloaded keys that steps use.
+pub const PRELOAD_CLIENT: &str = "the preload";
+/// The word in `returns` for the first value of a preloaded key.
+pub const PRELOADED: &str = "preloaded";
 
 /// The nominal duration of a step that injects or heals a fault. A node that joins takes requests by then.
 pub(crate) const FAULT_STEP_MS: u64 = 1_000;
@@ -72,6 +78,12 @@ pub enum Task {
     Backup { fault: String },
     /// Runs a command.
     Command(Command),
+    /// Ends the background command with this label.
+    Cancel { command: String },
+    /// Reads the local state of one node. The history omits the request.
+    Inspect(Inspection),
+    /// Changes some parameters of the subject for one node.
+    Configure { target: NodeChoice, parameters: BTreeMap<String, String> },
     /// Makes one of Hearsay's own nodes run anti-entropy with all of its peers.
     Repair {
         #[serde(with = "node_name")]
@@ -118,6 +130,43 @@ pub enum IntendedOutcome {
     Error,
     /// Either is acceptable.
     Any,
+    /// A refusal is a violation.
+    Accepted,
+    /// A success is a violation, and the operation must certainly fail.
+    Refused,
+    /// A success is a violation, and the operation may time out.
+    Unacknowledged,
+}
+
+impl IntendedOutcome {
+    /// Returns whether the later steps run only if the operation has succeeded.
+    pub fn needs_success(self) -> bool {
+        matches!(self, IntendedOutcome::Ok | IntendedOutcome::Accepted)
+    }
+
+    /// Returns whether the opposite outcome is a violation.
+    pub fn is_assertion(self) -> bool {
+        matches!(self, IntendedOutcome::Accepted | IntendedOutcome::Refused | IntendedOutcome::Unacknowledged)
+    }
+
+    /// Returns whether the operation is not meant to succeed.
+    pub fn excludes_success(self) -> bool {
+        !self.needs_success() && self != IntendedOutcome::Any
+    }
+}
+
+/// A read of the replica or of the membership view of one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Inspection {
+    /// The node.
+    pub via: NodeChoice,
+    /// The register to read. `None` stands for the view.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    /// The result that a correct system returns, as JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub returns: Option<String>,
 }
 
 /// A command of a step.
@@ -132,6 +181,31 @@ pub struct Command {
     pub is_check: bool,
     /// The working directory, unless the command runs in an image.
     pub directory: PathBuf,
+    /// The value of `$i`, if the command uses it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub round: Option<u64>,
+    /// The name of a command that runs in the background until it is canceled or the steps end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub label: Option<String>,
+}
+
+impl Command {
+    /// Replaces `$i` and `${i}` in the words of the command.
+    pub fn fill_in_round(&self, words: &[String]) -> Vec<String> {
+        let fill = |word: &String| self.round.map_or_else(|| word.clone(), |round| with_round(word, round));
+        words.iter().map(fill).collect()
+    }
+}
+
+/// Replaces `$i` and `${i}`, but not the start of a longer name such as `$id`.
+pub(crate) fn with_round(text: &str, round: u64) -> String {
+    let text = text.replace("${i}", &round.to_string());
+    let mut parts = text.split("$i");
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |filled, part| match part.starts_with(|next: char| next.is_ascii_alphanumeric() || next == '_') {
+        true => format!("{filled}$i{part}"),
+        false => format!("{filled}{round}{part}"),
+    })
 }
 
 /// A state for which a step waits.
@@ -229,7 +303,8 @@ impl Step {
     /// Returns whether the step can find a violation.
     pub fn is_check(&self) -> bool {
         match &self.task {
-            Task::Operation(operation) => operation.returns.is_some(),
+            Task::Operation(operation) => operation.returns.is_some() || operation.outcome.is_assertion(),
+            Task::Inspect(inspection) => inspection.returns.is_some(),
             Task::Command(command) => command.is_check,
             _ => false,
         }
@@ -239,7 +314,8 @@ impl Step {
     pub fn node_choice(&self) -> Option<&NodeChoice> {
         match &self.task {
             Task::Operation(operation) => Some(&operation.via),
-            Task::Command(command) => Some(&command.target),
+            Task::Command(Command { target, .. }) | Task::Configure { target, .. } => Some(target),
+            Task::Inspect(inspection) => Some(&inspection.via),
             Task::Inject { target, .. } => target.as_ref(),
             _ => None,
         }

@@ -1,5 +1,5 @@
 //! The keys that qualify a subject's promises: `session`, `write_order`, `deletes`, `survives`, `restart`,
-//! `repair_interval` and `storage`.
+//! `repair_interval`, `local_reads` and `storage`.
 //!
 //! A new field would break code that builds a [`Subject`], so [`Levels`](super::Levels) stores them
 //! with the other guarantees. In a file, they are top-level keys.
@@ -83,6 +83,8 @@ pub(super) struct Behavior {
     write_order: WriteOrder,
     #[serde(skip_serializing_if = "Option::is_none")]
     deletes: Option<Deletes>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    local_reads: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) survives: Vec<Survived>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -126,6 +128,12 @@ impl Subject {
     pub fn choose_silent_power_cuts(&mut self, choice: Option<bool>) {
         let stored = &mut self.levels.behavior.silent_power_cuts;
         *stored = choice.or(*stored).or(Some(true));
+    }
+
+    /// Returns whether the subject declares that its client program has `read-local`.
+    #[doc(hidden)]
+    pub fn has_local_reads(&self) -> bool {
+        self.levels.behavior.local_reads
     }
 
     /// Returns the declared `repair_interval` in milliseconds.
@@ -205,6 +213,7 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for OtherKeys<A> {
                 "session" => self.behavior.session = self.map.next_value()?,
                 "write_order" => self.behavior.write_order = self.map.next_value()?,
                 "deletes" => self.behavior.deletes = self.map.next_value()?,
+                "local_reads" => self.behavior.local_reads = self.map.next_value()?,
                 "survives" => self.behavior.survives = self.map.next_value()?,
                 "restart" => self.behavior.restart = self.map.next_value()?,
                 "repair_interval" => {

@@ -98,6 +98,9 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         unset "Hearsay probes the client program",
         "The effect of deleting a register. A `permanent` delete is ordered like any other write. With \
          `reveal-conflicts`, a delete may reveal a value that had lost a conflict, as in CouchDB."),
+    key!("local_reads", Shape::Boolean, default "false",
+        "Whether the client program has `read-local`, which `wait: converged` then uses. A promise of `convergence` \
+         implies it."),
     key!("survives", Shape::List(&Shape::Word(&["wipe", "restore", "join", "retire", "replace", "address-change",
         "lasting-crash", "lasting-partition"])),
         default "[]",
@@ -199,6 +202,8 @@ pub(super) const ROLE_KEYS: &[KeySpec] = &[
         "The paths in `mounts` whose changes are visible to all nodes that share the same files of the host."),
     key!("tmpfs", Shape::List(&DATA_MOUNT), default "[]",
         "With `image`, the directories that are in memory and empty at every start."),
+    key!("no_copy", Shape::List(&DATA_MOUNT), default "[]",
+        "The paths in `volumes` and `shared_volumes` that do not receive the image's files."),
     key!("read_only", Shape::List(&DATA_MOUNT), default "[]",
         "The paths in `volumes`, `mounts`, `shared_volumes` and `tmpfs` that these nodes cannot change."),
     key!("stdin_open", Shape::Boolean, default "false",

@@ -43,6 +43,13 @@ impl Subject {
         subject
     }
 
+    /// Returns the images of the subject and of its roles, with their parameters filled in.
+    pub(crate) fn images(&self) -> Vec<Option<String>> {
+        let filled = self.with_parameters_filled_in();
+        let of_roles = filled.roles.iter().map(|(_, role)| role.image.clone());
+        of_roles.chain([filled.image.clone()]).collect()
+    }
+
     /// Returns whether a command refers to the directory of Hearsay's own client programs.
     pub fn uses_scripts(&self) -> bool {
         self.placeholders().iter().any(|(key, name)| key != "files" && name == "scripts")

@@ -140,6 +140,11 @@ impl Clients {
             Session { client: slot, index: 0, process, connections: BTreeMap::new(), call: None, unanswered: None }
         });
         let now = recording.time(world.now());
+        if request.renews_connection
+            && let Some(connection) = session.connections.remove(&request.node)
+        {
+            world.close(connection, Side::Dialler, false);
+        }
         session.process.schedule().give(request);
         let Next::Start(call) = session.process.next(now) else { unreachable!("the operation of a step is due") };
         self.step_results.insert(slot, None);

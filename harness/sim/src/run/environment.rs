@@ -171,7 +171,7 @@ impl State {
 pub(crate) struct Simulation<'a> {
     failover: Option<Failover>,
     pace: Pace,
-    plan: &'a Plan,
+    pub(super) plan: &'a Plan,
     load: Load,
     pub(crate) state: RefCell<State>,
     pub(crate) facts: RefCell<Facts>,

@@ -357,9 +357,15 @@ impl Primitives for Simulation<'_> {
                 let now = world.now();
                 let target = &mut world.nodes[node_index(node)];
                 (target.disk_mode, target.disk_mode_since) = (mode, now);
-                total.and(std::mem::take(&mut target.syncs))
+                let syncs = std::mem::take(&mut target.syncs);
+                world.end_stalled_sync(node);
+                total.and(syncs)
             })
         })))
+    }
+
+    fn transfer_timeout(&self) -> Duration {
+        Duration::from_millis(self.plan.phases.converge_within_ms)
     }
 
     fn has_waiting_syncs(&self, nodes: &[NodeId]) -> bool {

@@ -151,6 +151,8 @@ pub(crate) struct Node {
     pub(crate) sync_completion_pending: bool,
     /// The fault mode of the disk.
     pub(crate) disk_mode: DiskMode,
+    /// The time at which the sync in progress completes.
+    pub(crate) sync_due: Option<u64>,
     /// The time at which `disk_mode` was last set.
     pub(crate) disk_mode_since: u64,
     /// The start time of the sync in progress.
@@ -183,6 +185,7 @@ impl Node {
             sync_completion_pending: false,
             disk_mode: DiskMode::Well,
             disk_mode_since: 0,
+            sync_due: None,
             sync_began: 0,
             syncs: Syncs::default(),
             clock,

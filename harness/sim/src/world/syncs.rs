@@ -13,6 +13,9 @@ use crate::world::node_index;
 use crate::world::{Event, World};
 use hearsay_faults::{DiskMode, Syncs};
 
+/// The nanoseconds after which a sync counts as stalled. A shorter sync always runs to its end.
+const STALL_MIN: u64 = 1_500_000_000;
+
 impl World {
     /// Starts a sync, if batches are pending and the disk is idle, and schedules its completion.
     pub(crate) fn begin_sync(&mut self, id: NodeId) {
@@ -32,14 +35,29 @@ impl World {
             duration += u64::try_from(by.as_nanos()).unwrap_or(u64::MAX);
         }
         node.sync_began = now;
-        let starts = node.starts;
-        self.queue.push(now + duration, Event::Synced { node: id, starts });
+        self.schedule_sync(id, now + duration);
+    }
+
+    fn schedule_sync(&mut self, id: NodeId, due: u64) {
+        let node = &mut self.nodes[node_index(id)];
+        node.sync_due = Some(due);
+        self.queue.push(due, Event::Synced { node: id, starts: node.starts });
+    }
+
+    /// Completes a sync that a long delay holds up, as a real disk does when its mode changes.
+    pub(crate) fn end_stalled_sync(&mut self, id: NodeId) {
+        let now = self.now();
+        let node = &self.nodes[node_index(id)];
+        if node.exists() && node.sync_due.is_some_and(|due| due > now && due - node.sync_began > STALL_MIN) {
+            self.schedule_sync(id, now);
+        }
     }
 
     /// Handles the completion of a sync that the process with start number `starts` began.
     pub(crate) fn synced(&mut self, id: NodeId, starts: u64) {
+        let now = self.now();
         let node = &mut self.nodes[node_index(id)];
-        if node.starts != starts || !node.exists() {
+        if node.starts != starts || !node.exists() || node.sync_due.take_if(|due| *due <= now).is_none() {
             return;
         }
         match node.disk_mode {

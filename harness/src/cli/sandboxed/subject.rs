@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::store::RunDirectory;
 use hearsay_node::cli::parse_time;
-use hearsay_plan::campaign::internal::load_with;
+use hearsay_plan::campaign::internal::{each_promised_workload, load_with};
 use hearsay_plan::campaign::overrides::Override;
 use hearsay_plan::internal::{Plan, make_plan};
 use hearsay_sandbox::Sandbox;
@@ -26,7 +26,7 @@ pub(crate) struct SubjectArgs {
 
 #[derive(Debug, Subcommand)]
 enum SubjectCommand {
-    /// Start the system, write and read a value through each node, and report any problem
+    /// Start the system, send each node the requests that its promises need, and report any problem
     Check {
         /// A built-in subject (see `hearsay list`) or a subject file
         #[arg(value_name = "SUBJECT")]
@@ -37,11 +37,14 @@ enum SubjectCommand {
         /// Override a parameter of the subject, or a key such as nodes or write_level. Can be repeated
         #[arg(long, value_name = "KEY=VALUE")]
         set: Vec<Override>,
+        /// The directory that keeps the logs of a failed check
+        #[arg(long, value_name = "DIR", default_value = "store")]
+        store: PathBuf,
     },
 }
 
 pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
-    let SubjectCommand::Check { subject: name, wait, set } = &args.command;
+    let SubjectCommand::Check { subject: name, wait, set, store } = &args.command;
     let loaded = load_with(&name.to_string_lossy(), set, false);
     let plan = match loaded.map(|campaign| make_plan(&campaign, 1)) {
         Ok(plan) if plan.subject.is_some() => plan,
@@ -67,7 +70,17 @@ pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
     }
 
     match inside {
-        Some(sandbox) => check(name, &plan, &sandbox, *wait),
+        Some(sandbox) => {
+            let promised = each_promised_workload(&format!("{}:all", name.display())).unwrap_or_default();
+            let others = promised.iter().filter_map(|name| load_with(name, set, false).ok());
+            check(
+                name,
+                (&plan, &Vec::from_iter(others.map(|campaign| make_plan(&campaign, 1)))),
+                &sandbox,
+                *wait,
+                store,
+            )
+        }
         None => match hearsay_sandbox::supervise() {
             Ok(code) => code,
             Err(error) => failed(&error),
@@ -76,7 +89,7 @@ pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
 }
 
 /// Starts the subject in the sandbox, and reports success or the key of its file that is at fault.
-fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCode {
+fn check(name: &Path, (plan, others): (&Plan, &[Plan]), sandbox: &Sandbox, wait: Duration, store: &Path) -> ExitCode {
     let subject = plan.subject.as_ref().expect("the caller checked that the plan has a subject");
     let directory = match RunDirectory::create(&sandbox.scratch().join("check"), &plan.campaign, "check", 1) {
         Ok(directory) => directory,
@@ -87,7 +100,7 @@ fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCod
         Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
     };
 
-    match runtime.block_on(hearsay_subjects::internal::check(plan, &directory, sandbox, wait)) {
+    match runtime.block_on(hearsay_subjects::internal::check_workloads((plan, others), &directory, sandbox, wait)) {
         Ok(startup_time) => {
             let version =
                 hearsay_subjects::version(subject).map_or_else(String::new, |version| format!(" ({version})"));
@@ -112,9 +125,27 @@ fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCod
         Err(problem) => {
             let line = line_of(name, problem.key).map_or_else(String::new, |line| format!(":{line}"));
             print_error(&format!("{}{line}: `{}`: {problem}", name.display(), problem.key));
+            let kept = store.join("subject-check").join(&subject.name).join("logs");
+            announce_wrapped(&match copy_logs(&directory.logs(), &kept) {
+                Ok(()) => format!("The logs are in {}.\n", kept.display()),
+                Err(error) => format!("The logs could not be copied to {}: {error}\n", kept.display()),
+            });
             ExitCode::from(Outcome::Violation.exit_code())
         }
     }
+}
+
+/// Replaces the directory `to` with the logs in `from`.
+fn copy_logs(from: &Path, to: &Path) -> std::io::Result<()> {
+    if to.exists() {
+        std::fs::remove_dir_all(to)?;
+    }
+    std::fs::create_dir_all(to)?;
+    for entry in std::fs::read_dir(from)? {
+        let entry = entry?;
+        std::fs::copy(entry.path(), to.join(entry.file_name()))?;
+    }
+    Ok(())
 }
 
 /// Returns the 1-based line number of a top-level key in a YAML file.

@@ -20,15 +20,12 @@ use hearsay_workloads::{Action, DataType};
 use super::deletes;
 use super::log::{FinalPoller, LogSession, Logs};
 use super::padding::padded;
-use super::planned::{ExtraTime, Limitations, PlannedClient};
+use super::planned::{ExtraTime, Limitations, PlannedClient, STARTUP_TIME};
 use super::results::ResultRules;
 use super::shapes::needs_single_appends;
 use crate::clients::Session;
 use crate::request::Request;
 
-/// The time that the process of a client gets to start. A timeout kills the process, so without this
-/// time, the clients on a busy machine could spend the entire run starting.
-const STARTUP_TIME: Duration = Duration::from_secs(5);
 /// The time after a timeout for which a process that may hold session tokens is not killed.
 const LATE_RESPONSE_TIME: Duration = Duration::from_secs(5);
 /// The time that a drain gets for each element that the queue may hold.

@@ -11,7 +11,7 @@ use hearsay_engine::client::{Due, Next, Schedule};
 use hearsay_engine::internal::ReplyError;
 use hearsay_plan::PlannedOperation;
 use hearsay_sandbox::recorder::Line;
-use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_workloads::internal::{Level, Setting, WorkloadSpec};
 use hearsay_workloads::{Action, single_append_steps};
 use serde_json::Value;
 use tokio::time::Instant;
@@ -20,7 +20,12 @@ use super::results::record_corruption;
 use crate::Answer;
 use crate::clients::Session;
 use crate::replies::corruption;
-use crate::request::{Request, datum};
+use crate::request::{PROBED_KEY, Request, datum};
+
+/// The time that a client program gets for its start.
+pub(super) const STARTUP_TIME: Duration = Duration::from_secs(5);
+/// The number of broken connections to one node that the pool of a client may have.
+const TEST_READS_MAX: usize = 8;
 
 /// The times that a client gets in addition to `client_timeout`.
 #[derive(Clone, Copy)]
@@ -127,6 +132,29 @@ impl PlannedClient {
         })
     }
 
+    /// Sends test reads until the client has discarded its broken connections. Returns the first error, which the
+    /// history needs because it may end the session.
+    async fn renew_connections(&mut self, node: NodeId, timeout: Duration) -> Option<String> {
+        let read = Request { level: Level::One, ..Request::probe(&self.workload, PROBED_KEY, None) };
+        let mut first_error = None;
+        for _ in 0..TEST_READS_MAX {
+            match tokio::time::timeout(timeout, self.session.ask(node, &read)).await {
+                Ok(Answer::Ok(_)) => break,
+                Ok(Answer::Unknown(reason)) if ReplyError::ClientEnded.decode(&reason).is_some() => {
+                    return Some(reason);
+                }
+                Ok(Answer::Fail(reason) | Answer::Unknown(reason)) => _ = first_error.get_or_insert(reason),
+                Err(_) => {
+                    self.session.forget(node);
+                    return Some(
+                        ReplyError::NoResponse.encode(format!("no response within {} ms", timeout.as_millis())),
+                    );
+                }
+            }
+        }
+        first_error
+    }
+
     /// Completes the open operation and returns its record.
     fn complete(&mut self, request: &Request, answer: Answer) -> Record {
         let mut record = self.open.take().expect("only an open operation completes");
@@ -215,6 +243,18 @@ impl hearsay_sandbox::Client for PlannedClient {
 
     async fn call(&mut self, (node, request): Self::Call, timeout: Duration) -> Line {
         let timeout = timeout + std::mem::take(&mut self.extra_time.startup);
+        // A lock belongs to the connection that has acquired it.
+        let renews = self.schedule.step().is_some_and(|step| step.renews_connection) && request.f != "release";
+        if renews
+            && self.workload.has_reads()
+            && let Some(error) = self.renew_connections(node, timeout).await
+        {
+            self.last_read = (request.f == "remove").then(|| (request.key.clone(), vec![request.value.clone()]));
+            if [ReplyError::NoResponse, ReplyError::ClientEnded].iter().any(|kind| kind.decode(&error).is_some()) {
+                self.extra_time.startup = STARTUP_TIME;
+            }
+            return self.complete(&request, Answer::Fail(ReplyError::BrokenConnection.encode(error))).into();
+        }
         let timeout = if request.f == "drain" { timeout + self.extra_time.drain } else { timeout };
         let (sent, limit) = (Instant::now(), timeout + self.extra_time.late_response);
         let answer = match tokio::time::timeout(limit, self.session.ask(node, &request)).await {

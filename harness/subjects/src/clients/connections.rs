@@ -111,7 +111,7 @@ pub(super) fn mismatch() -> Answer {
 
 /// The result of an operation that the client does not implement.
 pub(super) fn unsupported(request: &Request, system: &str) -> Answer {
-    Answer::Fail(format!("the {system} client does not support `{}` on a {}", request.f, request.data))
+    Answer::Fail(format!("unsupported: the {system} client does not support `{}` on a {}", request.f, request.data))
 }
 
 /// Parses a stored value. The clients store an integer or a string as JSON text, so any other bytes

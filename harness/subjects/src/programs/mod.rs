@@ -1,10 +1,11 @@
-//! Runs the drivers and checks of the `command` workload, and collects the assertions that they and
-//! the nodes report. The engine's judgment decides what the results mean.
+//! Runs the drivers and checks of the `command` workload and the commands of steps, and collects the assertions that
+//! the programs and the nodes report. The engine's judgment decides what the results mean.
 
 mod assertions;
 mod launcher;
 mod process;
 mod runners;
+mod steps;
 mod traffic;
 mod workload;
 

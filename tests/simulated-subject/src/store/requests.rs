@@ -29,7 +29,7 @@ pub(crate) struct Response {
 /// The reason why an operation did not succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failure {
-    #[error("the store does not support this operation")]
+    #[error("unsupported: the store does not support this operation")]
     Unsupported,
     #[error("the node is still copying its data")]
     Joining,

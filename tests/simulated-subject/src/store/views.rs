@@ -18,6 +18,10 @@ const MISSES_MAX: u32 = 3;
 impl Store {
     /// Returns the members that an active node considers alive.
     pub(super) fn view(&mut self, node: NodeId) -> Value {
+        if self.suffers(Bug::ViewFlaps) && node == NodeId(1) && !self.now.as_secs().is_multiple_of(4) {
+            self.note_effect(format!("{node} dropped its peers for no reason"));
+            return vec![node.to_string()].into();
+        }
         let peers = self.process(node).misses.iter().filter(|(_, misses)| **misses < MISSES_MAX);
         peers.map(|(peer, _)| peer).chain([&node]).map(ToString::to_string).collect()
     }

@@ -131,3 +131,85 @@ fn an_unreached_join_hides_no_divergence() {
     let steps = "write: x ; partition: n3 ; wait: 10s ; write: x ; wait: 10s ; heal ; wait: converged ; join";
     run(&TestDirectory::new(), steps, rest, "--sim").expect_code(3);
 }
+
+#[test]
+fn a_connection_from_before_a_restart_does_not_decide_a_step() {
+    let place = TestDirectory::new();
+    for fault in ["crash", "power-cut", "address-change"] {
+        let steps = format!("write: x ; {fault}: n1 ; heal ; write: x ; read: {{key: x, returns: ['2']}}");
+        run(&place, &steps, OWN, "--sim --seeds 5").expect_code(0);
+    }
+}
+
+#[test]
+fn an_outcome_can_be_an_assertion() {
+    let place = TestDirectory::new();
+    for (fault, write, code) in [
+        ("partition: n1", "outcome: unacknowledged", 0),
+        ("partition: n1", "outcome: refused", 0),
+        ("partition: n1", "outcome: refused, level: one", 1),
+        ("partition: n1", "outcome: unacknowledged, level: one", 1),
+        ("partition: n1", "outcome: accepted", 1),
+        ("partition: n2", "outcome: accepted", 0),
+        // These requests reach no server.
+        ("crash: n1", "outcome: refused", 2),
+        ("crash: n1", "outcome: accepted", 2),
+        ("crash: n1", "outcome: error", 2),
+        ("partition: {target: n1, shapes: clients}", "outcome: unacknowledged", 2),
+        ("pause: n1", "outcome: accepted", 2),
+    ] {
+        let steps = format!("write: x ; {fault} ; wait: 10s ; write: {{key: x, {write}}}");
+        run(&place, &steps, "cluster: {nodes: 3}\nexpect: {steps: holds}", "--sim").expect_code(code);
+    }
+}
+
+#[test]
+fn a_heal_ends_a_fault_only_for_its_nodes() {
+    let place = TestDirectory::new();
+    for fault in ["crash", "power-cut", "leave", "pause"] {
+        let steps = format!(
+            "write: x ; {fault}: [n1, n2] ; heal: n1 ; view: {{via: n1, returns: [n1, n3], within: 30s}} ; write: x ; \
+             wait: 5s ; view: {{via: n3, returns: [n1, n3]}} ; heal: n2 ; read: {{key: x, via: n2, returns: 2}}"
+        );
+        run(&place, &steps, OWN, "--sim").expect_code(0);
+    }
+}
+
+#[test]
+fn a_node_that_is_down_can_lose_its_disk_or_its_place() {
+    let place = TestDirectory::new();
+    for fault in ["wipe: {target: n2, for: 1s}", "replace: n2", "replace-and-return: n2"] {
+        let steps =
+            format!("write: x ; crash: n2 ; write: x ; {fault} ; heal ; read: {{key: x, level: all, returns: 2}}");
+        run(&place, &steps, OWN, "--sim").expect_code(0);
+    }
+}
+
+#[test]
+fn a_replaced_node_finds_a_successor_that_is_slow_or_has_moved() {
+    let place = TestDirectory::new();
+    let rest = "preload: {keys: 500, value_bytes: 1000}\nphases: {converge_within: 5m}\nexpect: {convergence: holds}";
+    let moved = "write: x ; replace-and-return: n4 ; address-change: n5 ; heal: replace-and-return ; heal";
+    run(&place, moved, &format!("cluster: {{nodes: 4}}\n{rest}"), "--sim").expect_code(0);
+    let slow = format!("cluster: {{nodes: 4, merkle_bytes_per_s: 20000}}\n{rest}");
+    run(&place, "write: x ; replace-and-return: n4 ; heal", &slow, "--sim").expect_code(0);
+}
+
+#[test]
+fn steps_read_preloaded_keys_and_single_replicas() {
+    let place = TestDirectory::new();
+    let rest = "cluster: {nodes: 3}\npreload: {keys: 50}\nexpect: {linearizable: holds, convergence: holds}";
+    let key = "key: hearsay-0000007";
+    let steps = format!("read: {{{key}, returns: preloaded}} ; partition: n1 ; write: {{{key}, via: n2}} ; wait: 1s");
+    let read = |last: &str| run(&place, &format!("{steps} ; {last}"), rest, "--sim");
+    read(&format!("read-local: {{{key}, via: n1, returns: preloaded}}")).expect_code(0);
+    read(&format!("read-local: {{{key}, via: n1, returns: 1}}")).expect_code(1);
+    read(&format!("read: {{{key}, via: n1, level: one}}")).expect_code(1).expect_output("linearizable");
+}
+
+#[test]
+fn a_stalled_disk_holds_a_write_until_the_heal() {
+    let steps = "slow-disk: {target: n1, sync: 10m} ; write: {key: x, level: all, outcome: unacknowledged} ; heal ; \
+                 write: {key: x, level: all, outcome: accepted} ; read: x";
+    run(&TestDirectory::new(), steps, OWN, "--sim").expect_code(0);
+}

@@ -8,4 +8,5 @@ mod python_store;
 mod recovery;
 mod scenarios;
 mod staleness;
+mod steps;
 mod subject_verdicts;

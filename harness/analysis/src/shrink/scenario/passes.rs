@@ -19,7 +19,13 @@ impl Search<'_> {
         let is_operation = |step: &Step| {
             step.operation().is_some_and(|it| !checks_results || (is_read(&it.verb, &it.action) && !step.is_check()))
         };
-        let is_fault = |step: &Step| matches!(step.task, Task::Inject { .. });
+        // Without its fault, a correct system would accept an operation that it must refuse, or have another view.
+        let depends_on_faults = |step: &Step| match &step.task {
+            Task::Operation(operation) => operation.outcome.is_assertion() && operation.outcome.excludes_success(),
+            task => matches!(task, Task::Inspect(_)) && step.is_check(),
+        };
+        let keeps_faults = checks_results && self.best().steps.iter().any(depends_on_faults);
+        let is_fault = |step: &Step| matches!(step.task, Task::Inject { .. }) && !keeps_faults;
 
         // A trial on real processes is expensive, so the most likely simplification comes first.
         self.accept_first(1, &|best, _| {

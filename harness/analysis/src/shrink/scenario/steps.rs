@@ -82,6 +82,11 @@ pub(super) fn with_only(mut plan: Plan, anomaly: &Anomaly) -> Plan {
         for step in &mut plan.steps {
             if let Task::Operation(operation) = &mut step.task {
                 operation.returns = None;
+                operation.outcome = match operation.outcome {
+                    IntendedOutcome::Accepted => IntendedOutcome::Ok,
+                    IntendedOutcome::Refused | IntendedOutcome::Unacknowledged => IntendedOutcome::Error,
+                    outcome => outcome,
+                };
             }
         }
     }

@@ -19,6 +19,8 @@ pub struct StepRequest {
     pub action: Action,
     /// The name of the consistency level, if it is not that of the workload.
     pub level: Option<String>,
+    /// Whether a fault may have broken a connection of the client without its knowledge.
+    pub renews_connection: bool,
 }
 
 /// The completion of such an attempt.
@@ -57,13 +59,15 @@ impl From<&Record> for StepResponse {
     }
 }
 
-/// The end of the command of a step.
+/// The end of the command of a step, with a clause that describes it and quotes the output.
 #[derive(Clone, Debug)]
-pub struct CommandEnd {
-    /// The exit code, unless the command could not be run or was killed.
-    pub code: Option<i32>,
-    /// A clause that says how the command ended, and quotes its output.
-    pub description: String,
+pub enum CommandEnd {
+    /// The command succeeded.
+    Succeeded(String),
+    /// The command reported a failed test, a failed assertion or the exit code 1.
+    Failed(String),
+    /// The command did not finish its work.
+    Error(String),
 }
 
 /// The text of the value of each key at one node. A key of which the node is not a replica has no entry.

@@ -8,7 +8,7 @@ use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, Step};
 use super::ring_changes::note_phases;
 use super::{LIMIT_HELP, Nemesis, PlannedStep, Verification};
 use crate::execution::{alongside, unless_ended};
-use crate::schedule::{FaultStep, NodeRoles, left_before};
+use crate::schedule::{FaultStep, NodeRoles, left_before, list};
 
 impl Nemesis<'_> {
     pub(super) async fn take_step(&mut self, step: FaultStep, index: usize) -> HarnessResult<()> {
@@ -157,6 +157,11 @@ impl Nemesis<'_> {
         report.bit = evidence.bit.unwrap_or(false);
         report.bit_evidence = fault.effect_summary(&injected, Some(&evidence));
         report.heal_evidence = fault.heal_summary(&evidence);
+        let active = self.probe.active();
+        let held = Vec::from_iter(fault.processes().into_iter().filter(|node| active.absent.contains(node)));
+        if self.plan.is_scenario() && evidence.healed == Some(true) && !held.is_empty() {
+            report.heal_evidence = format!("ended, but a later fault affects {}", list(held.iter()));
+        }
 
         self.update_failover();
         self.note_idle(index, &injected, &evidence, &mut report);

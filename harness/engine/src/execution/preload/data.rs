@@ -41,6 +41,8 @@ pub(super) struct Data {
     pub(super) changes: BTreeMap<u32, Change>,
     /// The keys with an unanswered first write, which could still undo a change.
     pub(super) retried: BTreeSet<u32>,
+    /// The keys that the steps of a scenario write and check instead.
+    pub(super) of_steps: BTreeSet<u32>,
     /// The changed keys whose change no single disk holds alone.
     pub(super) settled: BTreeSet<u32>,
     /// The number of calls of [`Data::allow_loss_of_changes`].

@@ -31,6 +31,11 @@ use survey::Survey;
 
 pub(crate) use writes::FillError;
 
+/// Returns the first value of a key, if it has the name of a preloaded key.
+pub(crate) fn preloaded_value(plan: &Plan, key: &str) -> Option<u64> {
+    Preload::index_of(key.as_bytes()).map(|index| Data::new(plan.seed, false).first_value(index))
+}
+
 /// The preload of a run in progress.
 pub(crate) struct Preloader<'a> {
     plan: &'a Plan,
@@ -50,7 +55,8 @@ impl<'a> Preloader<'a> {
         let value_bytes = settings.value_bytes as usize;
         let client_settings = ClientSettings { value_bytes, ..Load::from_plan(plan).settings() };
         let allows_siblings = plan.subject.as_ref().is_some_and(|it| it.write_order() != WriteOrder::RealTime);
-        let data = Data::new(plan.seed, allows_siblings);
+        let mut data = Data::new(plan.seed, allows_siblings);
+        data.of_steps.extend(plan.preloaded_step_keys());
         let wrong_reads = RefCell::new(Survey::new(&data, false));
 
         Some(Preloader { plan, settings, client_settings, environment, probe, wrong_reads, data: data.into() })

@@ -96,7 +96,8 @@ impl Preloader<'_> {
     }
 
     fn unchanged(&self, mut keys: Vec<u32>) -> Vec<u32> {
-        keys.retain(|index| !self.data.borrow().changes.contains_key(index));
+        let data = self.data.borrow();
+        keys.retain(|index| !data.changes.contains_key(index) && !data.of_steps.contains(index));
         keys
     }
 

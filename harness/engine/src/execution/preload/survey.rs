@@ -54,6 +54,9 @@ impl Survey {
 
     /// Examines one copy of a key. Returns whether it has the key's change, or `None` if it is wrong.
     pub(super) fn examine_alone(&mut self, data: &Data, index: u32, node: NodeId, values: &[u64]) -> Option<bool> {
+        if data.of_steps.contains(&index) {
+            return Some(false);
+        }
         let first = data.first_value(index);
         let change = data.changes.get(&index);
         let second = change.and_then(|change| data.changed_value(index, change.is_delete));

@@ -9,7 +9,7 @@ use hearsay_faults::HarnessError;
 use hearsay_plan::internal::{Fault, Plan, Preload};
 use hearsay_support::internal::NS_PER_MS;
 
-use super::{Change, Preloader};
+use super::{Change, Data, Preloader};
 use crate::execution::{Access, CallError, Deadline, PreloadClient};
 
 /// The pause after a write has failed at several nodes.
@@ -81,6 +81,9 @@ impl Preloader<'_> {
         let deadline = || Some(fill.first_success.get()? + self.settings.within_ms? * NS_PER_MS);
         while fill.next.get() < fill.end.get() && deadline().is_none_or(|deadline| self.now() < deadline) {
             let index = fill.next.replace(fill.next.get() + 1);
+            if self.data.borrow().of_steps.contains(&index) {
+                continue;
+            }
             let access = Access::Create(self.data.borrow().first_value(index));
             let retries = Deadline::after(self.environment, fill.retry_time);
             for attempt in 1.. {
@@ -126,7 +129,8 @@ impl Preloader<'_> {
                 self.environment.sleep_until((number as u64 + 1) * interval + extension).await;
                 let mut nodes = self.probe.present();
                 nodes.retain(|node| plan.serves_clients(*node));
-                if !nodes.is_empty() && !self.data.borrow().retried.contains(&index) {
+                let is_exempt = |data: &Data| data.retried.contains(&index) || data.of_steps.contains(&index);
+                if !nodes.is_empty() && !is_exempt(&self.data.borrow()) {
                     let is_delete = number % 2 == 1 && client.can_delete();
                     self.change_key(&mut *client, nodes[number / 2 % nodes.len()], index, is_delete).await;
                 }

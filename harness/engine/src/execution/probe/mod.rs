@@ -22,6 +22,7 @@ use hearsay_plan::internal::{Plan, Preload};
 use hearsay_workloads::DataKind;
 
 use super::{Clock, Deadline, entries_of_node, looks_at_node};
+use crate::record::ReplyError;
 use crate::schedule::{NonMembers, all_nodes};
 use convergence::Scans;
 use proof::{Neighbourhood, Statuses, missing, summary, unreached};
@@ -62,6 +63,8 @@ pub struct ClusterProbe<'a> {
     neighbourhood: Neighbourhood,
     nodes: BTreeSet<NodeId>,
     has_preload: bool,
+    /// The preloaded keys that the steps of a scenario use.
+    step_keys: Vec<u32>,
     poll_interval: Duration,
     /// The time of the latest poll that a verification has scheduled, in nanoseconds.
     latest_poll: Cell<u64>,
@@ -98,6 +101,7 @@ impl<'a> ClusterProbe<'a> {
             neighbourhood: Neighbourhood::from_plan(plan),
             nodes: all_nodes(plan),
             has_preload: plan.preload.is_some(),
+            step_keys: plan.preloaded_step_keys().into_iter().collect(),
             poll_interval,
             latest_poll: Cell::new(0),
             latest_requests: Mutex::default(),
@@ -236,12 +240,24 @@ impl<'a> ClusterProbe<'a> {
                 entries.last().map(|last| if is_preloaded(last) { Key(Preload::END.into()) } else { last.key.clone() });
             all.extend(entries.into_iter().filter(|entry| !is_preloaded(entry)));
             if !more {
+                for index in &self.step_keys {
+                    let key = Preload::key(*index);
+                    let position = all.partition_point(|entry| *entry.key.0 < *key.as_bytes());
+                    all.splice(position..position, self.local_entry(node, &key).await?);
+                }
                 return Ok(all);
             }
             if all.len() > SCAN_ENTRIES_MAX {
                 return Err(ScanError::TooLarge);
             }
         }
+    }
+
+    /// Reads one local entry of a node. The key must be ASCII.
+    pub(crate) async fn local_entry(&self, node: NodeId, key: &str) -> Result<Option<LocalEntry>, ScanError> {
+        let after = key.as_bytes().split_last().map(|(last, start)| Key([start, &[last - 1, u8::MAX]].concat()));
+        let (entries, _) = self.scan_page(node, after).await?;
+        Ok(entries.into_iter().next().filter(|entry| *entry.key.0 == *key.as_bytes()))
     }
 
     /// Reads the next page of a node's local entries, and checks that the keys ascend.
@@ -281,6 +297,13 @@ impl<'a> ClusterProbe<'a> {
             if missing.is_empty() {
                 return Ok(Duration::from_nanos(now.saturating_sub(began)));
             }
+
+            let requests = self.latest_requests.try_lock();
+            let errors = requests.iter().flat_map(|it| it.values()).filter_map(|(_, result)| result.as_ref().err());
+            if let Some(reason) = errors.into_iter().find_map(|error| ReplyError::Unsupported.decode(error)) {
+                return Err(format!("because the client lacks the reads of the workload: {reason}"));
+            }
+            drop(requests);
 
             if counts_faults || (was_calm && self.injector.in_force().is_empty()) {
                 counted += now.saturating_sub(previous);

@@ -42,13 +42,14 @@ pub(crate) fn clients(plan: &Plan, case: &Case) -> BTreeMap<OpIndex, ProcessId> 
 
 fn lost_state(client: &Client, step: &Span<'_>, is_old_run: bool) -> Ends {
     let error = step.error.unwrap_or_default();
-    let error = ReplyError::MalformedResult.decode(error).unwrap_or(error);
+    let of_test_read = ReplyError::BrokenConnection.decode(error);
+    let error = of_test_read.or(ReplyError::MalformedResult.decode(error)).unwrap_or(error);
     let has =
         |kind: ReplyError, old_words| kind.decode(error).is_some() || (is_old_run && error.starts_with(old_words));
     let has_ended = has(ReplyError::ClientEnded, PROGRAM_ENDED);
     let was_killed = has_ended || has(ReplyError::NoResponse, NO_RESPONSE);
     match client {
-        _ if step.outcome != Outcome::Info => Ends::Nothing,
+        _ if step.outcome != Outcome::Info && of_test_read.is_none() => Ends::Nothing,
         Client::Program { shared: true, .. } if has_ended => Ends::AllSessions,
         Client::Program { shared: false, .. } if was_killed => Ends::OwnSession,
         // Maelstrom defines a session as a process, and the ZooKeeper client opens a new session.

@@ -111,7 +111,8 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
             let spec = &mut workload.as_mut()?.spec;
             let subject = subject.as_mut().and_then(Option::as_mut);
             let nodes = count(&config?.members);
-            let context = steps::Context { nodes, subject, zones: &zones, workload: spec.name(), directory };
+            let context =
+                steps::Context { nodes, subject, zones: zones.clone(), workload: spec.name(), directory, text };
             let parsed = steps::read_steps(node, context, reader)?;
             steps::check_other_sections(&fields, &parsed.script.steps, spec, reader);
             Some((parsed, node))
@@ -165,7 +166,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
             .and_then(|node| read_expectations(node, workload_spec, (subject.is_some(), loaded_subject), reader)),
     };
 
-    if let (Some(expect), Some(checker)) = (&mut expect, main_checker) {
+    if let (Some(expect), Some(checker), None) = (&mut expect, main_checker, planned_steps) {
         expect.entry(checker.to_owned()).or_insert(Expectation::Holds);
     }
     let injects = |step: &Step| matches!(step.task, Task::Inject { .. });

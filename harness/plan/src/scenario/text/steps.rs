@@ -12,7 +12,8 @@ use super::{FlowMap, flow, list, one_or_more, serialized, string};
 use crate::internal::Plan;
 use crate::script::verbs::{self, Arguments};
 use crate::script::{
-    Command, Condition, EXTRA_CLIENT, IntendedOutcome, MAIN_CLIENT, NodeChoice, Operation, Step, Task, ends_at_once,
+    Command, Condition, EXTRA_CLIENT, Inspection, IntendedOutcome, MAIN_CLIENT, NodeChoice, Operation, Step, Task,
+    ends_at_once,
 };
 use crate::subject::RunOn;
 
@@ -70,13 +71,26 @@ impl<'a> Writer<'a> {
             Task::Heal { faults } => (self.heal(faults, &mut keys), "fault"),
             Task::Backup { fault } => return format!("backup: {}", one_or_more(&self.fault(fault).processes())),
             Task::Command(command) => (self.command(command, &mut keys), "command"),
+            Task::Cancel { command } => return format!("cancel: {}", string(command)),
+            Task::Inspect(Inspection { via, key, returns }) => {
+                keys.add_some("key", key.as_deref().map(string));
+                keys.add("via", via);
+                keys.add_some("returns", returns.as_ref());
+                (if key.is_some() { "read-local" } else { "view" }, "")
+            }
+            Task::Configure { target, parameters } => {
+                keys.add("target", target);
+                keys.add("parameters", flow(&serialized(parameters)));
+                ("configure", "")
+            }
             Task::Repair { node } => return format!("repair: {node}"),
             Task::Workload { runs } => return format!("workload: {}", if *runs { "start" } else { "stop" }),
             Task::Sleep { ms } => return format!("wait: {}", show_ms(*ms)),
             Task::Await { condition } => (wait(condition, &mut keys), "until"),
         };
         keys.add_some("within", step.within_ms.map(show_ms));
-        keys.add_some("wait", (!step.waits && !is_concurrent).then_some(false));
+        let is_background = matches!(&step.task, Task::Command(command) if command.label.is_some());
+        keys.add_some("wait", (!step.waits && !is_concurrent && !is_background).then_some(false));
         if keys.0.is_empty() { name.to_owned() } else { format!("{name}: {}", keys.shortened(short_key)) }
     }
 
@@ -228,7 +242,7 @@ impl<'a> Writer<'a> {
 
     fn command(&self, command: &Command, keys: &mut FlowMap) -> &'static str {
         if let Some(stored) = self.plan.subject.as_ref().and_then(|subject| subject.faults.get(&command.name)) {
-            let words = match &stored.inject[..] {
+            let words = match &command.fill_in_round(&stored.inject)[..] {
                 [shell, option, script] if shell == "sh" && option == "-c" => string(script),
                 words => list(words.iter().map(|word| string(word))),
             };
@@ -238,6 +252,7 @@ impl<'a> Writer<'a> {
             keys.add_some("timeout", (!self.is_brief).then(|| show_ms(timeout_ms)));
         }
         keys.add("target", &command.target);
+        keys.add_some("as", command.label.as_deref().map(string));
         keys.add_some("directory", (!self.is_brief).then(|| string(&command.directory.to_string_lossy())));
         if command.is_check { "check" } else { "run" }
     }

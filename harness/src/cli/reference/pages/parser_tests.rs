@@ -308,6 +308,7 @@ fn subject_fields(document: &Value) -> BTreeSet<String> {
         "survives",
         "restart",
         "repair_interval",
+        "local_reads",
         "storage",
         "silent_power_cuts",
     ];

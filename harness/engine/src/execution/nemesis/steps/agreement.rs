@@ -1,10 +1,13 @@
 //! Compares the data of the nodes for the step `wait: converged`.
 
+use std::collections::BTreeSet;
+
 use futures::future::join_all;
 use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
-use hearsay_plan::internal::steps::{IntendedOutcome, Operation, is_read};
-use hearsay_plan::internal::{Plan, topology_at};
+use hearsay_faults::{Endpoint, Pair};
+use hearsay_plan::internal::steps::{Operation, is_read};
+use hearsay_plan::internal::topology_at;
 use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
 
 use crate::execution::probe::convergence::{format_entry, undelivered_hints};
@@ -20,16 +23,50 @@ const VISIBLE_WITHIN: u64 = 5_000 * NS_PER_MS;
 pub(super) struct Agreement {
     /// The keys that a step has changed since the latest agreement.
     changed: SortedSet<String>,
+    /// For each of those keys, the pairs that have been blocked since before it got its new value.
+    changed_under: SortedMap<String, BTreeSet<Pair>>,
     /// The values of that agreement.
     values: Copies,
 }
 
 impl Agreement {
     /// Notes the keys that an operation changes.
-    pub(super) fn expect_change(&mut self, plan: &Plan, operation: &Operation) {
-        for key in plan.workload.keys(&operation.action).filter(|_| !is_read(&operation.verb, &operation.action)) {
-            self.changed.extend((operation.outcome == IntendedOutcome::Ok).then(|| key.to_owned()));
+    pub(super) fn expect_change(&mut self, Context { plan, probe, .. }: Context<'_>, operation: &Operation) {
+        let is_change = !is_read(&operation.verb, &operation.action) && operation.outcome.needs_success();
+        let blocked = probe.injector.active_with(|_| false).blocked;
+        for key in plan.workload.keys(&operation.action).filter(|_| is_change) {
+            self.changed.insert(key.to_owned());
+            self.changed_under.remove(&key.to_owned());
+            if !blocked.is_empty() && matches!(operation.verb.as_str(), "write" | "add") {
+                self.changed_under.insert(key.to_owned(), blocked.clone());
+            }
         }
+    }
+
+    /// Notes that a fault has ended, so that earlier changes may reach more nodes.
+    pub(super) fn note_heal(&mut self) {
+        self.changed_under.clear();
+    }
+
+    /// Fails if nodes agree on a change that cannot have reached all of them. Their reads are then not local.
+    fn check_reach(&self, nodes: &[NodeId], members: &[NodeId]) -> Result<(), String> {
+        for (key, blocked) in self.changed_under.iter() {
+            let is_cut = |from, to| blocked.contains(&(Endpoint::Node(from), Endpoint::Node(to)));
+            let mut reached = vec![nodes[0]];
+            let is_linked =
+                |node, reached: &[NodeId]| reached.iter().any(|it| !is_cut(node, *it) || !is_cut(*it, node));
+            while let Some(next) = members.iter().find(|node| !reached.contains(node) && is_linked(**node, &reached)) {
+                reached.push(*next);
+            }
+            if let Some(other) = nodes.iter().find(|node| !reached.contains(node)) {
+                return Err(format!(
+                    "reads of {key} through {} and {other} agreed although the nodes are separated, so such reads \
+                     do not show the replicas; give the client `read-local`, and set `local_reads: true`",
+                    nodes[0]
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Waits for at most `limit` nanoseconds until two polls in a row find the same data on all of `nodes`. Both
@@ -65,6 +102,9 @@ impl Agreement {
         self.changed = SortedSet::new();
 
         let is_indirect = is_unscanned && !plan.has_local_reads() && Topic::from_plan(plan).is_none();
+        if is_indirect {
+            self.check_reach(&nodes, &probe.members())?;
+        }
         Ok(format!("{}{} agreed", if is_indirect { "reads through " } else { "" }, list(nodes.iter())))
     }
 }

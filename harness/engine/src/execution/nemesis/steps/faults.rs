@@ -68,6 +68,11 @@ impl Nemesis<'_> {
             return Ok(Effect::Missed(without_effect(report)));
         }
         let description = format!("{id} on {}", report.nodes);
+        if let Some(node) = self.fault(index).replaced_node() {
+            // The fault that has kept the node down would prevent the recovery.
+            let earlier = self.ledger.injected.keys().copied().filter(|other| self.fault(*other).processes() == [node]);
+            self.heal_all(Vec::from_iter(earlier)).await?;
+        }
         if self.is_lasting(index) {
             self.take_step(FaultStep::Heal, index).await?;
         }

@@ -3,6 +3,8 @@
 //! ```text
 //! faults.rs      injects and heals faults, with the rest of the nemesis
 //! requests.rs    the operations and commands, which may continue while later steps run
+//! attempts.rs    makes one attempt at a request, and compares its result with the step
+//! preloaded.rs   writes the preloaded keys that the steps use
 //! conditions.rs  the waits
 //! agreement.rs   compares the nodes for `wait: converged`
 //! ```
@@ -13,8 +15,10 @@
 //! - Every wait has a limit.
 
 mod agreement;
+mod attempts;
 mod conditions;
 mod faults;
+mod preloaded;
 mod requests;
 
 use std::cell::RefCell;
@@ -32,6 +36,7 @@ use super::{Nemesis, ScheduleEnd};
 use crate::record::{StepReport, StepStatus};
 use crate::schedule::list;
 use agreement::Agreement;
+use conditions::find_node;
 use requests::Requests;
 
 pub(crate) use faults::add_fault_effects;
@@ -98,6 +103,9 @@ impl<'a> Nemesis<'a> {
         let steps = &self.plan.steps;
         let environment = self.environment;
         let mut position = Position::default();
+        if let Err(reason) = self.write_preloaded_keys(script).await? {
+            script.record(0, Effect::Missed(reason), self.now());
+        }
         while let Some(step) = steps.get(position.index).filter(|_| !script.requests.has_given_up().get()) {
             environment.progress(position.index as u64, steps.len() as u64);
             script.reports.borrow_mut()[position.index].from = Some(self.now());
@@ -118,6 +126,7 @@ impl<'a> Nemesis<'a> {
             environment.pace().inspect(|pace| pace.state().step_ms = Some(position.planned_ms));
         }
 
+        script.requests.cancel_all().await;
         // An open operation may depend on the end of a fault.
         self.disarm();
         self.heal_all(0..self.plan.faults.len()).await?;
@@ -134,10 +143,25 @@ impl<'a> Nemesis<'a> {
         let primitives = self.environment.primitives();
         let wait = self.begin_wait(0);
         Ok(match &step.task {
-            Task::Operation(_) | Task::Command(_) => self.request(script, step, position.index).await,
-            Task::Inject { fault, target } => self.inject_at(step, fault, target.as_ref()).await?,
+            Task::Operation(_) | Task::Command(_) | Task::Inspect(_) => {
+                self.request(script, step, position.index).await
+            }
+            Task::Cancel { command } => script.requests.cancel(command).await,
+            Task::Configure { target, parameters } => {
+                let choice = self.with_known_target(target);
+                let node = self.wait_for(wait, find_node(&choice, self.context(), self.limit_of(step))).await;
+                let configure = |node| self.environment.configure(node, parameters).map(|()| format!("on {node}"));
+                node.map_or(Effect::Open, |node| node.and_then(configure).map_or_else(Effect::Missed, Effect::Done))
+            }
+            Task::Inject { fault, target } => {
+                script.requests.note_fault(self.fault(self.index_of(fault)));
+                self.inject_at(step, fault, target.as_ref()).await?
+            }
             Task::Heal { faults } => {
-                self.heal_faults(step, &Vec::from_iter(faults.iter().map(|id| self.index_of(id)))).await?
+                let indexes = Vec::from_iter(faults.iter().map(|id| self.index_of(id)));
+                indexes.iter().for_each(|index| script.requests.note_fault(self.fault(*index)));
+                script.agreement.borrow_mut().note_heal();
+                self.heal_faults(step, &indexes).await?
             }
             Task::Backup { fault } => self.back_up(self.index_of(fault)).await.map(|()| Effect::Done(String::new()))?,
             Task::Repair { node } => self.repair_step(step, *node).await,

@@ -51,6 +51,17 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
     None
 }
 
+/// Returns whether the last polls show a difference.
+pub(super) fn differs_at_end(Examination { run, plan, .. }: &Examination<'_, '_>) -> bool {
+    let mut state = State::new(setup(plan));
+    let mut differences = Differences::new(Topic::from_plan(plan) == Some(Topic::Views));
+    for update in run.records.observations.iter().filter(|_| checks_agreement(plan)).map(Observation::for_checkers) {
+        state.apply(&update);
+        differences.follow(&state, &update);
+    }
+    differences.ages(&state).next().is_some()
+}
+
 /// Returns for each calm period the time until the polls showed an agreement, unless they showed nothing.
 pub(super) fn times(examination: &Examination<'_, '_>) -> Vec<Option<Elapsed>> {
     let Examination { run, plan, ref calms, .. } = *examination;

@@ -3,6 +3,7 @@
 //! ```text
 //! outages.rs     finds the operations that kept failing
 //! shortfall.rs   decides whether failures are more than chance
+//! unread_keys.rs finds the keys that no final read could read
 //! refusals.rs    finds that no write has succeeded since the faults
 //! agreement.rs   finds the differences between the nodes that lasted
 //! ```
@@ -15,6 +16,7 @@ mod agreement;
 mod outages;
 mod refusals;
 mod shortfall;
+mod unread_keys;
 
 use std::ops::Range;
 use std::time::Duration;
@@ -206,6 +208,9 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
         let longest = longest.map(|(fault, time)| format!(" The longest outage lasted {time}, after {}.", fault.id));
         let faults = counted(run.case.faults.len() as u64, "fault");
         let sentence = match has_operations {
+            _ if agreement::differs_at_end(&examination) => {
+                format!("The nodes answered after {faults}, but they still differed at the end of the run.")
+            }
             true => format!("The cluster recovered from {faults}.{}", longest.unwrap_or_default()),
             false => format!("The nodes answered after {faults}. No recorded workload tested their service."),
         };

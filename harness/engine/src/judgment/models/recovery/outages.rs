@@ -6,7 +6,7 @@ use hearsay_core::NodeId;
 use hearsay_support::internal::{OrderBy, SortedMap};
 
 use super::shortfall::{Proof, Shortfall};
-use super::{Calm, Damage, Doubt, Examination};
+use super::{Calm, Damage, Doubt, Examination, unread_keys};
 use crate::record::{Attempt, Baseline, CONFIRMATION, SECOND, Service, Span};
 use crate::report::Elapsed;
 
@@ -23,7 +23,7 @@ pub(super) struct Outages<'a> {
     pub(super) times: Vec<Option<Elapsed>>,
 }
 
-fn attempt_of<'a>(span: &Span<'a>) -> Attempt<'a> {
+pub(super) fn attempt_of<'a>(span: &Span<'a>) -> Attempt<'a> {
     // The name of a node may be followed by its incarnation.
     let digits = span.node.and_then(|name| name.strip_prefix('n')?.split(|it: char| !it.is_ascii_digit()).next());
     let node = NodeId(digits.and_then(|digits| digits.parse().ok()).unwrap_or(0));
@@ -84,6 +84,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Outages<'a> {
         }
         found.times.push(elapsed);
     }
+    found.damages.extend(unread_keys::examine(examination, &service));
     found
 }
 

@@ -7,7 +7,7 @@ use crate::record::{Attempt, Baseline, Tally};
 use crate::schedule::list;
 
 /// The number of failures without a success from which a node or a key counts as unavailable.
-const FAILURES_MIN: u64 = 4;
+pub(super) const FAILURES_MIN: u64 = 4;
 /// The share of failures that is too much for an operation that never failed in the warm-up, and their least number.
 const FAILED_SHARE_MIN: f64 = 0.2;
 const FAILURES_OF_SHARE_MIN: u64 = 10;

@@ -56,6 +56,29 @@ fn a_reliable_operation_must_succeed_on_every_node_and_key() {
 }
 
 #[test]
+fn an_outage_that_keeps_returning_has_not_ended() {
+    assert_eq!(result(|_| true, |it| it.time_ms % 5_000 < 1_500), "low-success");
+    assert_eq!(result(|_| true, |it| it.time_ms % 5_000 < 1_500 || it.time_ms > 20_000), "holds");
+}
+
+#[test]
+fn a_key_that_no_final_read_can_read_is_unavailable() {
+    let result = |failing_s: u64, end_s: u64| {
+        let read = |key: u64, time_ms: u64, outcome: &str| {
+            format!("p0 r k{key}=null [{time_ms}..{}] {outcome} @n{}\n", time_ms + 1, time_ms % 3 + 1)
+        };
+        let load = (0..400).map(|number| read(number % 5, number * 20, "ok"));
+        let last =
+            (16..end_s * 2).map(|half| read(9, half * 500 + 1, if half < failing_s * 2 { "fail" } else { "ok" }));
+        let phases = "phase warmup [0..3000]\nphase faults [3000..4000]\nphase healed [4000..8000]\n";
+        let rest = format!("{phases}phase final-reads [8000..{end_s}000]\nfault f1 [3000..4000]");
+        let campaign = "subject: etcd\nworkload: {register: {}}\nphases: {warmup: 1s}\nexpect: {recovery: holds}";
+        summary(&Fixture::new(campaign, &(String::from_iter(load.chain(last)) + &rest)).verdict("recovery")).to_owned()
+    };
+    assert_eq!([result(38, 38), result(30, 38), result(12, 12)], ["unavailable-key", "holds", "unknown"]);
+}
+
+#[test]
 fn a_leader_may_move_but_not_vanish() {
     assert_eq!(result(|it| it.node == 1, |it| it.node == 3), "holds");
     assert_eq!(result(|it| it.node == 1, |_| false), "no-service");

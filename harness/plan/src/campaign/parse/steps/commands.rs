@@ -5,22 +5,36 @@ use std::path::Path;
 use std::time::Duration;
 
 use hearsay_faults::key;
-use hearsay_faults::reading::{Key, KeySpec, Node, Shape, Value};
+use hearsay_faults::reading::{DURATION_MAX_MS, Key, KeySpec, Node, Shape, Value};
 
 use super::{Parser, WAIT, WITHIN, expanded};
 use crate::diagnostic::Diagnostic;
-use crate::script::{COMMAND_PREFIX, Command, Step, Task};
+use crate::script::{COMMAND_PREFIX, Command, Step, Task, with_round};
 use crate::subject::CustomFault;
 
+const TIMEOUT_MS: u64 = 60_000;
 const COMMAND_KEYS: &[KeySpec] = &[
     key!("command", Shape::Any("command"), required, "A shell command, or a list of a program and its arguments."),
     key!("target", Shape::Text("node"), unset "the first node", "The node to which the placeholders refer."),
     key!("run_on", Shape::Word(&["clients", "node"]), default "clients", "The machine on which the command runs."),
     key!("directory", Shape::Text("path"), unset "the directory of the scenario", "The working directory."),
-    key!("timeout", Shape::duration_from(100), default "60s", "The time after which the command is killed."),
+    key!("timeout", Shape::duration_from(100), unset "`60s`, or `1h` with `as`", "The time after which the command is killed."),
+    key!("as", Shape::Scalar, unset "no name", "A name for `cancel`. The command then runs in the background."),
     WITHIN,
     WAIT,
 ];
+
+/// Returns whether a command uses `$i` without assigning a variable of that name itself.
+fn uses_round(words: &[String]) -> bool {
+    let assigns = |word: &String| {
+        let tokens = Vec::from_iter(
+            word.split(|it: char| it.is_whitespace() || "(;&|{'\"".contains(it)).filter(|it| !it.is_empty()),
+        );
+        tokens.iter().any(|token| token.starts_with("i="))
+            || tokens.windows(2).any(|pair| matches!(pair, ["for" | "read" | "-r", "i"] | ["i", "="]))
+    };
+    words.iter().any(|word| with_round(word, 0) != *word) && !words.iter().any(assigns)
+}
 
 impl Parser<'_> {
     pub(super) fn read_command(&mut self, key: &Key, parameters: &Node) -> Option<()> {
@@ -33,9 +47,16 @@ impl Parser<'_> {
         let inject = fields.need("command", self.reader).and_then(|node| self.read_words(node));
         let target = self.read_choice(fields.get("target"), "target");
         let run_on = fields.word("run_on", self.reader);
-        let timeout = fields.number("timeout", self.reader).map(Duration::from_millis);
+        let label = fields.get("as").and_then(|node| self.read_name(node, "as"));
+        let default_ms = if label.is_some() { DURATION_MAX_MS } else { TIMEOUT_MS };
+        let timeout =
+            fields.optional_number("timeout", self.reader).map(|ms| Duration::from_millis(ms.unwrap_or(default_ms)));
         let within_ms = fields.optional_number("within", self.reader);
-        let waits = self.read_waits(&fields);
+        let waits = self.read_waits(&fields).map(|waits| waits && label.is_none());
+        if let Some(node) = fields.get("wait").filter(|node| label.is_some() && node.value == Value::Bool(true)) {
+            return self.refuse(node.place, "a command with `as` runs in the background", "remove `wait` or `as`");
+        }
+        let round = self.round.filter(|_| inject.as_deref().is_some_and(uses_round));
 
         let relative =
             fields.get("directory").map_or(Some("."), |node| self.reader.text(node, "directory", "a path"))?;
@@ -44,7 +65,7 @@ impl Parser<'_> {
 
         let name =
             self.add_command(key, CustomFault { inject: inject?, heal: None, run_on: run_on?, timeout: timeout? })?;
-        let command = Command { name, target: target?, is_check: key.name == "check", directory };
+        let command = Command { name, target: target?, is_check: key.name == "check", directory, round, label };
         self.push(key, Step { waits: waits?, within_ms: within_ms?, ..Step::new(Task::Command(command)) })
     }
 

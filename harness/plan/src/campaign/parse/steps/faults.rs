@@ -1,4 +1,4 @@
-//! Parses the steps that inject and heal faults, and `backup`.
+//! Parses the steps that inject faults, and `backup`.
 //!
 //! The parsers of campaigns read the parameters. Unlike in a campaign, the nodes in `target` are not candidates:
 //! the fault affects all of them.
@@ -10,11 +10,11 @@ use hearsay_faults::{Event, RingChange, Target, When, key};
 use hearsay_workloads::stream;
 
 use super::super::faults::{forever, read_kind};
-use super::{Parser, WAIT, entries, entry, expanded, json_of, map, walk};
+use super::{Parser, WAIT, entries, entry, expanded, json_of, walk};
 use crate::campaign::keys::SPARES_MAX;
 use crate::campaign::types::{FaultSource, ScriptedFault};
 use crate::script::{NodeChoice, Step, Task, ends_at_once};
-use crate::targets::has_random_zone;
+use crate::targets::{Cluster, has_random_zone};
 
 const TARGET: KeySpec = key!("target", Shape::Any("nodes"), unset "see the fault", "The nodes that the fault affects.");
 const FOR: KeySpec = key!("for", Shape::duration_from(1), unset "until a `heal` step", "How long the fault lasts.");
@@ -23,8 +23,6 @@ const EXACT_KEYS: &[KeySpec] = &[
     key!("plan", Shape::Any("fault"), required, "A fault in the form that it has in `plan.yaml`."),
     key!("when", Shape::Any("trigger"), unset "not set", "The event for which the fault waits."),
 ];
-const HEAL_KEYS: &[KeySpec] =
-    &[key!("fault", Shape::Any("names"), unset "all faults", "The names, kinds or nodes of the faults."), WAIT];
 
 /// The keys of a campaign's faults that have no meaning in a step, each with the alternative.
 const CAMPAIGN_ONLY: [(&str, &str); 5] = [
@@ -102,14 +100,16 @@ impl Parser<'_> {
         }
 
         let target = entry(&parameters, "target").and_then(|node| self.moving_node(node));
+        // Degraded links also affect the nodes that join later.
+        let members = (entry(&parameters, "target").is_none() && key.name != "links").then(|| self.members.clone());
         let (source, when) = match key.name.as_str() {
             "fault" => self.read_exact(key, &fields)?,
             name if RING_KINDS.iter().any(|(kind, _)| *kind == name) => {
                 (self.read_ring_change(key, &parameters)?, None)
             }
-            _ => self.read_parameters(key, &parameters, target.is_some())?,
+            _ => self.read_parameters(key, &parameters, target.is_some(), members.as_deref())?,
         };
-        let scripted = ScriptedFault { id: format!("f{}", self.faults.len() + 1), source, when };
+        let mut scripted = ScriptedFault { id: self.next_fault_id(), source, members, when };
         let fault = scripted.draw(&self.cluster(), 0);
         self.check_fault(key, &parameters, &fault, scripted.when.as_ref())?;
 
@@ -129,15 +129,25 @@ impl Parser<'_> {
             _ => {}
         }
 
+        let emptied = fault.empties().first().copied().filter(|_| matches!(fault.kind(), "wipe" | "restore"));
+        let node = emptied.or(fault.replaced_node()).map(NodeChoice::Node);
+        let earlier = node.and_then(|node| self.single_out(key, target.as_ref().unwrap_or(&node)));
+        // That may have added faults.
+        scripted.id = self.next_fault_id();
         let id = scripted.id.clone();
         self.record_fault(scripted, &fault, name, target.is_some());
         self.push(key, Step { waits: waits || !is_over, ..Step::new(Task::Inject { fault: id.clone(), target }) })?;
+        earlier.map_or(Some(()), |earlier| self.supersede(key, earlier))?;
         let Some(ms) = duration_ms else {
             self.active.extend((!is_over && !is_lasting).then_some(self.faults.len() - 1));
             return Some(());
         };
         self.push(key, Step::new(Task::Sleep { ms }))?;
         self.push(key, Step { waits, ..Step::new(Task::Heal { faults: vec![id] }) })
+    }
+
+    pub(super) fn next_fault_id(&self) -> String {
+        format!("f{}", self.faults.len() + 1)
     }
 
     fn read_fault_name(&mut self, node: &Node) -> Option<String> {
@@ -165,6 +175,7 @@ impl Parser<'_> {
         {
             subject.choose_silent_power_cuts(None);
         }
+        self.moving.extend(has_moving_target.then_some(self.faults.len()));
         self.names.extend(name.map(|name| (name, self.faults.len())));
         self.faults.push(scripted);
     }
@@ -175,6 +186,7 @@ impl Parser<'_> {
         key: &Key,
         parameters: &Node,
         has_moving_target: bool,
+        members: Option<&[NodeId]>,
     ) -> Option<(FaultSource, Option<When>)> {
         let name = key.name.as_str();
         let place = parameters.place;
@@ -222,7 +234,9 @@ impl Parser<'_> {
         let item =
             Node { place: key.place, value: Value::Map(vec![(key.clone(), Node { place, value: Value::Map(keys) })]) };
         let reader = &mut Reader::default();
-        let kind = read_kind(&item, &self.cluster(), reader).filter(|_| reader.mistakes.is_empty());
+        let all = self.cluster();
+        let cluster = Cluster { members: members.unwrap_or(&all.members).to_vec(), ..all };
+        let kind = read_kind(&item, &cluster, reader).filter(|_| reader.mistakes.is_empty());
         self.reader.mistakes.append(&mut reader.mistakes);
         self.failing_disks.extend((name == "failing-disk").then_some(item));
         let kind = kind?;
@@ -283,7 +297,10 @@ impl Parser<'_> {
         };
 
         let change: RingChange = fault.ring_change()?;
-        self.members.retain(|member| Some(*member) != change.leaving_node());
+        self.context.zones.add_spares(change.joining_node().into_iter(), &[change]);
+        for members in self.context.zones.list.iter_mut().map(|zone| &mut zone.nodes).chain([&mut self.members]) {
+            members.retain(|member| Some(*member) != change.leaving_node());
+        }
         self.members.extend(change.joining_node());
         self.joined += u16::from(change.joining_node().is_some());
         Some(FaultSource::Exact(fault))
@@ -312,42 +329,6 @@ impl Parser<'_> {
             return self.refuse(node.place, "a step cannot have `provoke` or a range of occurrences", help);
         }
         Some(())
-    }
-
-    pub(super) fn read_heal(&mut self, key: &Key, parameters: &Node) -> Option<()> {
-        let parameters = expanded(parameters, "fault");
-        let fields = self.reader.section(&parameters, "heal", HEAL_KEYS)?;
-        let waits = self.read_waits(&fields)?;
-        let all = map(key.place, [("all", text(key.place, "all"))]);
-        let selectors = fields.get("fault").or(entry(&all, "all"))?;
-
-        let mut healed = Vec::new();
-        for node in self.reader.one_or_more(selectors, "heal", "the name, the kind or the node of a fault")? {
-            let word = self.read_name(node, "heal")?;
-            let selected = Vec::from_iter(self.active.iter().copied().filter(|index| self.is_selected(*index, &word)));
-            // A fault with an error may be the one that is meant.
-            if selected.is_empty() && self.reader.mistakes.is_empty() {
-                let message = match word.as_str() {
-                    "all" => "no fault is active at this step".to_owned(),
-                    _ => format!("no active fault has the name, the kind or the node `{word}`"),
-                };
-                return self.refuse(node.place, message, "remove the step, or name an active fault with `as`");
-            }
-            self.active.retain(|index| !selected.contains(index));
-            healed.extend(selected.into_iter().map(|index| self.faults[index].id.clone()));
-        }
-        self.push(key, Step { waits, ..Step::new(Task::Heal { faults: healed }) })
-    }
-
-    fn is_selected(&self, index: usize, word: &str) -> bool {
-        let scripted = &self.faults[index];
-        let fault = scripted.draw(&self.cluster(), 0);
-        let is_moving =
-            |step: &Step| matches!(&step.task, Task::Inject { fault, target: Some(_) } if *fault == scripted.id);
-        let is_node =
-            fault.aimed_nodes().iter().any(|node| node.to_string() == word) && !self.steps.iter().any(is_moving);
-        let is_kind = ["all", fault.kind()].contains(&word) || fault.custom_name() == Some(word);
-        is_kind || is_node || self.names.get(&word.to_owned()) == Some(&index)
     }
 
     pub(super) fn read_backup(&mut self, key: &Key, parameters: &Node) -> Option<()> {

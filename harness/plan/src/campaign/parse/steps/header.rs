@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use hearsay_faults::reading::{Fields, Key, Mistake, Node, Place, Reader, Value};
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{COMMAND, Expectation};
+use hearsay_workloads::internal::{Level, WorkloadSpec};
+use hearsay_workloads::{COMMAND, Expectation, MEMBERSHIP};
 
 use super::super::subject::subject_expectations;
 use super::{entries, entry, map, walk};
 use crate::campaign::keys::PHASES_KEYS;
-use crate::script::{STEPS, Step, Task, nominal_ms, starts_workload, verbs};
-use crate::subject::{self, standard_workloads};
+use crate::script::{Operation, STEPS, Step, Task, nominal_ms, starts_workload, verbs};
+use crate::subject::{self, Direction, standard_workloads};
 use crate::{Phases, Subject};
 
 /// The keys of a workload that also apply to the operations of steps. The others describe generated operations.
@@ -142,20 +142,29 @@ pub(in crate::campaign::parse) fn read_expectations(
 ) -> Option<BTreeMap<String, Expectation>> {
     let has_programs = workload.command().is_some_and(|spec| spec.programs().next().is_some());
     let main_checker = workload.main_checker().filter(|checker| *checker != COMMAND || has_programs);
-    let has_levels = steps.iter().filter_map(Step::operation).any(|operation| operation.level.is_some());
+    let is_unnamed = |checker: &str| fields.get("expect").is_some_and(|node| entry(node, checker).is_none());
+    let main_checker = main_checker.filter(|checker| *checker != MEMBERSHIP || !is_unnamed(checker));
+    let has_lower_level = steps.iter().filter_map(Step::operation).any(|it| may_lower_level(it, workload, subject));
     let has_checks = steps.iter().any(Step::is_check);
 
     // The history lacks the changes of a command, so a model could take a correct read for a violation.
     let is_history_complete = !steps.iter().any(|step| matches!(&step.task, Task::Command(it) if !it.is_check));
     let has_history = steps.iter().any(|step| step.operation().is_some()) || starts_workload(steps);
-    let keeps_promises = subject.is_some_and(|it| it.promises.contains_key(workload.name())) && !has_levels;
+    let keeps_promises = subject.is_some_and(|it| it.promises.contains_key(workload.name()));
+    // The replicas must agree in the end, whatever the levels of the operations.
+    let is_kept = |model: &str| !has_lower_level || ["convergence", "eventual"].contains(&model);
+    let keeps_promises = keeps_promises
+        && (!has_lower_level
+            || subject.is_some_and(|it| it.promised_checkers(workload.name()).into_keys().any(is_kept)));
 
     let mut expect = match (fields.get("expect"), subject) {
         (Some(node), _) => read_named(node, (workload, subject), reader)?,
         (None, _) if main_checker.is_some() => BTreeMap::new(),
         (None, _) if has_checks && !(keeps_promises && has_history && is_history_complete) => BTreeMap::new(),
-        (None, Some(subject)) if !has_levels && subject.client.exists() => {
-            subject_expectations(subject, (workload, fields.get("workload")?), reader)?
+        (None, Some(subject)) if (keeps_promises || !has_lower_level) && subject.client.exists() => {
+            let mut promised = subject_expectations(subject, (workload, fields.get("workload")?), reader)?;
+            promised.retain(|model, _| is_kept(model));
+            promised
         }
         (None, _) if workload.load().success_in_faults_percent.is_some() => BTreeMap::new(),
         (None, _) => {
@@ -170,9 +179,22 @@ pub(in crate::campaign::parse) fn read_expectations(
     }
     if expect[STEPS] == Expectation::Violated && !has_checks {
         let error = Mistake::new(fields.get("expect")?.place, "no step can violate `steps`");
-        reader.note(error.help("add a `check` step, or `returns` to a read"));
+        reader.note(error.help("add a `check` step, `returns`, or an `outcome` such as `refused`"));
     }
     Some(expect)
+}
+
+/// Returns whether the level of an operation may be below that of the workload, for which the promises are made.
+fn may_lower_level(operation: &Operation, workload: &WorkloadSpec, subject: Option<&Subject>) -> bool {
+    let Some(name) = &operation.level else { return false };
+    let is_read = verbs::is_read(&operation.verb, &operation.action);
+    let direction = if is_read { Direction::Read } else { Direction::Write };
+    if subject.is_some_and(|subject| !subject.levels.names(direction).is_empty()) {
+        return true;
+    }
+    let usual = if is_read { workload.read_level() } else { workload.write_level() };
+    let is_sufficient = |level| level == Level::All || level == usual || (level, usual) == (Level::Quorum, Level::One);
+    !name.parse().is_ok_and(is_sufficient)
 }
 
 fn read_named(

@@ -6,6 +6,8 @@
 mod commands;
 mod faults;
 mod header;
+mod heals;
+mod nodes;
 mod operations;
 #[cfg(test)]
 mod tests;
@@ -40,20 +42,37 @@ const REPEAT_KEYS: &[KeySpec] = &[
 /// The names of all steps.
 static NAMES: LazyLock<Vec<KeyDoc>> = LazyLock::new(|| {
     let others = ["heal", "backup", "wait", "run", "check", "repair", "workload", "concurrently", "repeat", "fault"];
+    let others = others.into_iter().chain(["cancel", "configure", "read-local", "view"]);
     let faults = FAULT_KINDS.iter().map(|(name, _)| *name);
     let mut seen = SortedSet::new();
     verbs::all().chain(others).chain(faults).filter(|name| seen.insert(*name)).map(|name| (name, "")).collect()
 });
+
+/// The words that other tools use for steps, each with the help for its error.
+const SYNONYMS: [(&str, &str); 9] = [
+    ("kill", "write `crash: n1` to kill a node"),
+    ("stop", "write `leave: n1` to shut a node down, `workload: stop` for the clients, or `cancel` for a command"),
+    ("start", "write `heal: n1` to start a node again, or `workload: start` for the clients"),
+    ("restart", "write `leave: {target: n1, for: 1s}`, or use `crash` for a restart without a shutdown"),
+    ("resume", "write `heal: n1` to resume a node"),
+    ("sleep", "write `wait: 2s`"),
+    ("put", "write `write: {key: x, value: 1}`"),
+    ("set", "write `write: {key: x, value: 1}`"),
+    ("get", "write `read: x`"),
+];
 
 /// The system on which the steps run.
 pub(super) struct Context<'a> {
     pub(super) nodes: u16,
     /// The parser adds the commands of the steps to the subject.
     pub(super) subject: Option<&'a mut Subject>,
-    pub(super) zones: &'a Zones,
+    /// The parser keeps only the current members in the zones.
+    pub(super) zones: Zones,
     pub(super) workload: &'static str,
     /// The directory of the scenario file.
     pub(super) directory: &'a Path,
+    /// The text of that file.
+    pub(super) text: &'a str,
 }
 
 /// Valid steps.
@@ -81,6 +100,8 @@ pub(super) fn read_steps(node: &Node, context: Context<'_>, reader: &mut Reader)
         faults: Vec::new(),
         failing_disks: Vec::new(),
         active: Vec::new(),
+        superseded: Vec::new(),
+        moving: SortedSet::new(),
         names: SortedMap::new(),
         backups: Vec::new(),
         last_value: 0,
@@ -91,6 +112,7 @@ pub(super) fn read_steps(node: &Node, context: Context<'_>, reader: &mut Reader)
     };
     parser.read_list(node, STEPS);
     parser.report_unused_backups();
+    parser.report_unused_configuration();
 
     let Parser { steps, places, faults, failing_disks, lasting_place, .. } = parser;
     let lasting_fault = lasting_place.and(faults.last()).map(|fault| fault.id.clone());
@@ -130,6 +152,10 @@ struct Parser<'a> {
     failing_disks: Vec<Node>,
     /// The indices of the faults that have not been healed.
     active: Vec<usize>,
+    /// The indices of the faults that a later fault on their node has ended. A `heal` may still name each of them.
+    superseded: Vec<usize>,
+    /// The indices of the faults whose targets only the run knows.
+    moving: SortedSet<usize>,
     /// The index of the fault with each name in `as`.
     names: SortedMap<String, usize>,
     /// The node and the index of each `backup` step that has not been restored.
@@ -158,6 +184,12 @@ impl Parser<'_> {
             return None;
         }
 
+        if let [(key, _)] = entries(&item)
+            && let Some((word, help)) = SYNONYMS.iter().find(|(word, _)| *word == key.name)
+        {
+            return self.refuse(key.place, format!("unknown step `{word}`"), help);
+        }
+
         let (key, parameters) = self.reader.choice(&item, "step", &NAMES)?;
         match key.name.as_str() {
             "repeat" => self.repeat(key, parameters),
@@ -166,6 +198,12 @@ impl Parser<'_> {
             "backup" => self.read_backup(key, parameters),
             "wait" => self.read_wait(key, parameters),
             "run" | "check" => self.read_command(key, parameters),
+            "cancel" => {
+                let command = self.read_name(parameters, "cancel")?;
+                self.push(key, Step::new(Task::Cancel { command }))
+            }
+            "configure" => self.read_configuration(key, parameters),
+            "read-local" | "view" => self.read_inspection(key, parameters),
             "repair" => {
                 let node = self.read_node(parameters, "repair")?;
                 self.push(key, Step::new(Task::Repair { node }))
@@ -256,16 +294,24 @@ impl Parser<'_> {
 
     /// Returns all nodes of the run, including those that are not members at this step.
     fn cluster(&self) -> Cluster<'_> {
-        Cluster::new(self.context.nodes + self.spares, self.context.subject.as_deref(), self.context.zones)
+        Cluster::new(self.context.nodes + self.spares, self.context.subject.as_deref(), &self.context.zones)
     }
 
-    /// Reads some nodes, roles or zones.
+    /// Reads some nodes, roles or zones. A role or a zone stands for its current members.
     fn read_nodes(&mut self, node: &Node, name: &str) -> Option<Vec<NodeId>> {
         let reader = &mut Reader::default();
         let target = self.cluster().read(node, name, &[], reader);
         self.reader.mistakes.append(&mut reader.mistakes);
         match target? {
-            hearsay_faults::Target::Nodes(nodes) => Some(nodes),
+            hearsay_faults::Target::Nodes(mut nodes) => {
+                let text = json_of(node).to_string();
+                let is_named = |it: &NodeId| text.split(['"', ',', ' ']).any(|word| word == it.to_string());
+                nodes.retain(|it| self.members.contains(it) || is_named(it));
+                if nodes.is_empty() {
+                    return self.refuse(node.place, format!("`{name}` has no member at this step"), "name other nodes");
+                }
+                Some(nodes)
+            }
             hearsay_faults::Target::Any => Some(self.members.clone()),
             _ => self.refuse(node.place, format!("`{name}` needs fixed nodes"), "name them, as in [n1, n2]"),
         }
@@ -341,6 +387,16 @@ fn walk(steps: &Node, times: u64, visit: &mut dyn FnMut(&str, &Node, u64)) {
             }
             (name, ..) => visit(name, &parameters, times),
         }
+    }
+}
+
+/// Converts the value of `returns`. Numbers may be quoted, as in all other keys.
+fn result_of(node: &Node) -> serde_json::Value {
+    match &node.value {
+        Value::Text(text) if let Ok(number) = text.parse::<i64>() => number.into(),
+        Value::List(items) => items.iter().map(result_of).collect(),
+        Value::Map(entries) => entries.iter().map(|(key, value)| (key.name.clone(), result_of(value))).collect(),
+        _ => json_of(node),
     }
 }
 

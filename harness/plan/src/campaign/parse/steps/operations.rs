@@ -5,7 +5,7 @@ use hearsay_faults::reading::{Fields, Key, KeySpec, Mistake, Node, Shape, join};
 use hearsay_workloads::{Action, Call, KEY_LENGTH_MAX};
 use serde_json::{Value, json};
 
-use super::{Parser, WAIT, WITHIN, expanded, json_of};
+use super::{Parser, WAIT, WITHIN, expanded, json_of, result_of};
 use crate::script::verbs::{self, Arguments};
 use crate::script::{EXTRA_CLIENT, IntendedOutcome, MAIN_CLIENT, Operation, Step, Task, VALUE_MAX};
 
@@ -16,7 +16,8 @@ const COMMON_KEYS: &[KeySpec] = &[
     key!("via", Shape::Text("node"), unset "the first node", "The node that receives the request."),
     key!("client", Shape::Scalar, unset "`main`", "The name of the client."),
     key!("level", Shape::Scalar, unset "the level of the workload", "The consistency level."),
-    key!("outcome", Shape::Word(&["ok", "error", "any"]), default "ok", "The outcome that the scenario needs."),
+    key!("outcome", Shape::Word(&["ok", "error", "any", "accepted", "refused", "unacknowledged"]), default "ok",
+        "The outcome that the scenario needs, or that a correct system has."),
     key!("returns", Shape::Any("value"), unset "any result", "The result that a correct system returns."),
     WITHIN,
     WAIT,
@@ -52,6 +53,16 @@ fn argument_keys(arguments: Arguments) -> &'static [KeySpec] {
     }
 }
 
+/// Converts the value of `returns`. The results of a custom operation and the keys in a transaction may be strings.
+fn expected_result(verb: &str, node: &Node) -> Value {
+    let mut result = if verb == "call" { json_of(node) } else { result_of(node) };
+    for key in result.as_array_mut().into_iter().flatten().filter(|_| verb == "txn").filter_map(|step| step.get_mut(1))
+    {
+        *key = key.as_str().map_or_else(|| key.to_string(), str::to_owned).into();
+    }
+    result
+}
+
 impl Parser<'_> {
     pub(super) fn read_operation(&mut self, key: &Key, parameters: &Node) -> Option<()> {
         let verb = key.name.as_str();
@@ -82,10 +93,9 @@ impl Parser<'_> {
         let client = given("client").map(|node| self.read_name(node, "client"));
         let outcome: IntendedOutcome = fields.word("outcome", self.reader)?;
         let within_ms = fields.optional_number("within", self.reader)?;
-        let returns = given("returns").map(|node| json_of(node).to_string());
-        let unused =
-            ["within", "returns"].into_iter().filter(|name| *name == "within" || outcome == IntendedOutcome::Error);
-        if let Some(node) = unused.filter_map(given).find(|_| outcome != IntendedOutcome::Ok) {
+        let returns = given("returns").map(|node| expected_result(verb, node).to_string());
+        let unused = ["within", "returns"].into_iter().filter(|name| *name == "within" || outcome.excludes_success());
+        if let Some(node) = unused.filter_map(given).find(|_| !outcome.needs_success()) {
             return self.refuse(
                 node.place,
                 "this key applies only to an operation that must succeed",
@@ -121,7 +131,7 @@ impl Parser<'_> {
     }
 
     /// Reads a key. Within `repeat`, `$i` is the number of the repetition.
-    fn read_key(&mut self, node: &Node) -> Option<String> {
+    pub(super) fn read_key(&mut self, node: &Node) -> Option<String> {
         let round = self.round;
         let parse = |word: &str| {
             let key = round.map_or_else(|| word.to_owned(), |round| word.replace("$i", &round.to_string()));

@@ -46,6 +46,28 @@ fn an_invalid_step_is_reported_with_its_line() {
         ("repair: n1", ETCD, 3, "own node"),
         ("release: x", ETCD, 3, "does not certainly hold"),
         ("read: x ; enqueue: x", "subject: etcd\nworkload: {register: {}}", 4, "has no `enqueue` step"),
+        ("kill: n1", OWN, 3, "`crash: n1`"),
+        ("stop: n1", OWN, 3, "`leave: n1`"),
+        ("restart: n1", OWN, 3, "for: 1s"),
+        ("sleep: 1s", OWN, 3, "`wait: 2s`"),
+        ("put: x", OWN, 3, "`write: "),
+        ("get: x", OWN, 3, "`read: x`"),
+        ("check: ! true", ETCD, 3, "tag"),
+        ("clock: {target: [n1, n2], offset: 1s} ; heal: n1", OWN, 4, "only some nodes"),
+        ("crash: n1 ; crash: n1", OWN, 4, "heal the earlier fault"),
+        ("pause: n1 ; wipe: n1", OWN, 4, "heal the earlier fault"),
+        ("run: ls ; cancel: load", ETCD, 4, "no background command"),
+        ("read: {key: x, returns: preloaded}", OWN, 3, "cannot return"),
+        ("scan: hear", "cluster: {nodes: 3}\npreload: {keys: 5}\nexpect: {convergence: holds}", 3, "preloaded keys"),
+        ("write: {key: x, outcome: refused, within: 1s}", OWN, 3, "must succeed"),
+        ("read-local: x", ETCD, 3, "needs a client program"),
+        ("configure: {target: n1, parameters: {nonsense: 1}} ; leave: n1", ETCD, 3, "no parameter"),
+        (
+            "configure: {target: n1, parameters: {appendonly: yes}} ; view: n1",
+            "subject: redis-cluster",
+            3,
+            "no later step",
+        ),
         ("read: x", "cluster: {nodes: 3}", 3, "checks nothing"),
         ("read: x", "subject: etcd\nworkload: {register: {rate: 5}}", 5, "no step starts the workload"),
         ("read: x", "subject: etcd\nphases: {faults: 5s}", 5, "the steps set the pace"),
@@ -72,6 +94,27 @@ fn a_stated_result_adds_to_the_promises_unless_a_command_may_write() {
     let has_promise = |steps: &str| plan(steps, ETCD).expect.contains_key("linearizable");
     assert!(has_promise("write: x ; read: {key: x, returns: 1}"));
     assert!(!has_promise("run: ./put.sh ; read: {key: x, returns: 1}"));
+}
+
+#[test]
+fn only_a_lower_level_turns_promises_off() {
+    let has_promise = |level| plan(&format!("read: {{key: x, level: {level}, returns: 1}}"), ETCD).expect.len() > 1;
+    assert!(has_promise("quorum") && !has_promise("one"));
+}
+
+#[test]
+fn a_zone_stands_for_its_current_members() {
+    let rest = "cluster: {nodes: 6}\nzones: {names: [east, west], replication: 2}\nexpect: {convergence: holds}";
+    let texts = plan("join ; retire: n1 ; replace: n2 ; crash: east ; pause: west ; heal: east", rest).step_texts();
+    assert_eq!(texts[3..], ["crash: [n3, n5, n7]", "pause: [n4, n6, n8]", "heal: f4"]);
+}
+
+#[test]
+fn a_command_receives_the_number_of_its_round_unless_it_has_its_own_variable() {
+    let text =
+        |command: &str| plan(&format!("repeat: {{times: 2, steps: [run: '{command}']}}"), ETCD).step_texts().remove(1);
+    assert!(text("echo k$i ${i}th $id").contains("echo k2 2th $id"));
+    assert!(text("for i in a b; do echo $i; done").contains("echo $i"));
 }
 
 #[test]
@@ -108,6 +151,13 @@ fn a_written_scenario_gives_the_same_steps_and_faults() {
             ETCD,
         ),
         ("concurrently: [write: x, crash: {target: n1, when: {before: sync}}] ; check: 'test -d {data}'", ETCD),
+        ("crash: [n1, n2] ; heal: n1 ; read: {key: x, outcome: refused} ; heal: n2 ; view: {returns: all}", OWN),
+        ("power-cut: [n1, n2] ; wipe: {target: n1, for: 1s} ; replace: n2 ; read-local: {key: x, returns: 1}", OWN),
+        ("run: {command: sleep 9, as: load} ; cancel: load", ETCD),
+        (
+            "configure: {target: n1, parameters: {appendonly: yes}} ; leave: n1 ; read: x",
+            "subject: redis-cluster\nexpect: {steps: holds}",
+        ),
         ("acquire: {key: x, client: a} ; acquire: {key: x, outcome: error} ; release: {key: x, client: a}", ETCD),
     ] {
         let original = plan(steps, rest);

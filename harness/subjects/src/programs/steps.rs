@@ -1,0 +1,97 @@
+//! Runs the commands in the steps of a scenario, and classifies their ends like those of other programs.
+//!
+//! The output of a command goes to `logs/step-N.log`, where N is the first step that has the command.
+
+use std::io;
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+use hearsay_core::NodeId;
+use hearsay_engine::facts::Ending;
+use hearsay_engine::internal::{CommandEnd, escape_controls};
+use hearsay_plan::internal::steps::Command;
+use hearsay_plan::subject::{IN_IMAGE, RunOn};
+use hearsay_workloads::internal::ResultSource;
+
+use super::runners::{Collector, Directories, Ended, install_hooks, without_colors};
+use crate::custom_faults::{FAILURE_CHARACTERS_MAX, SUCCESS_CHARACTERS_MAX, quote};
+use crate::operator::SubjectOperator;
+use crate::output::Output;
+
+/// The number of commands that this process has started. Each needs its own directory for its results.
+static STARTS: AtomicU64 = AtomicU64::new(0);
+
+impl SubjectOperator {
+    /// Runs a command. The hooks and their results go to the directory `shared`, which every image sees.
+    pub(crate) async fn run_step(&self, command: &Command, node: NodeId, shared: &Path) -> CommandEnd {
+        let unable = |error| CommandEnd::Error(self.redact(&format!("the command could not be run: {error}")));
+        self.try_step(command, node, shared).await.unwrap_or_else(unable)
+    }
+
+    async fn try_step(&self, command: &Command, node: NodeId, shared: &Path) -> io::Result<CommandEnd> {
+        let entry = self.places.subject_of(node).faults.get(&command.name);
+        let entry = entry.or_else(|| self.places.subject.faults.get(&command.name));
+        let entry = entry.ok_or_else(|| io::Error::other("the subject does not have it"))?;
+        let words = command.fill_in_round(&entry.inject);
+        // Commands may run concurrently, and each quotes only its own output.
+        let log = format!("{}.log", command.name.trim_start_matches("hearsay-"));
+        let output = Output::append_to(&self.log.with_file_name(&log), &format!("on {node}"))?;
+
+        // A node's user or image may be unable to load the hooks.
+        let hooks = shared.join("hooks");
+        let mut collector = None;
+        if entry.run_on != RunOn::Node && words[0] != IN_IMAGE {
+            if !hooks.exists() {
+                install_hooks(&hooks)?;
+            }
+            let results = shared.join("results").join(format!("step-{}", STARTS.fetch_add(1, Ordering::Relaxed)));
+            let output = self.log.parent().unwrap_or(shared);
+            let directories = Directories { working: &command.directory, hooks: &hooks, results, output };
+            collector = Some(Collector::new(&ResultSource::Auto, &words, false, directories)?);
+        }
+        let prepare = |words: &mut _, environment: &mut _| {
+            collector.iter_mut().for_each(|it| it.configure(words, environment, |name| std::env::var(name).ok()));
+        };
+        let load_began = Instant::now();
+        let status = self.execute(node, entry, (&words, Some(&command.directory)), &output, prepare).await?;
+
+        let text = &self.redact(&without_colors(&output.full_text()?));
+        let described = |end: &str| {
+            let end = escape_controls(&self.redact(end));
+            format!("the command {end}{}; see logs/{log}", quote(text, FAILURE_CHARACTERS_MAX))
+        };
+        let Some(status) = status else {
+            let end = format!("was killed after its timeout of {} s", entry.timeout.as_secs_f64());
+            return Ok(CommandEnd::Error(described(&end)));
+        };
+        let failure = format!("failed ({status})");
+        let Some(ending) = status.code().map(Ending::Exited) else { return Ok(CommandEnd::Error(described(&failure))) };
+        let (ending, tests) = match collector {
+            Some(collector) => collector.finish(&Ended {
+                ending,
+                is_signalled: false,
+                is_check: command.is_check,
+                output: text,
+                standard_output: text,
+                violation_codes: &[1, 101],
+                load_began,
+            }),
+            None => (ending.with_crash_report(text).with_thread_reports(text), None),
+        };
+
+        Ok(match (ending, tests) {
+            (_, Some(tests)) if !tests.failed.is_empty() => CommandEnd::Failed(described("reported a failed test")),
+            (Ending::Exited(1), _) => CommandEnd::Failed(described(&failure)),
+            (Ending::WorkerFailed(_), _) => CommandEnd::Failed(described("had a failed assertion")),
+            (Ending::Exited(0), Some(tests)) if command.is_check && tests.passed == 0 => {
+                CommandEnd::Error(described("ran no test"))
+            }
+            (Ending::Exited(0), _) => {
+                CommandEnd::Succeeded(format!("the command succeeded{}", quote(text, SUCCESS_CHARACTERS_MAX)))
+            }
+            (Ending::Error(error), _) => CommandEnd::Error(described(&format!("did not finish its work ({error})"))),
+            _ => CommandEnd::Error(described(&failure)),
+        })
+    }
+}
