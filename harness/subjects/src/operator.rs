@@ -184,7 +184,7 @@ impl SubjectOperator {
             return Ok(());
         }
         let excerpt: String = String::from_utf8_lossy(&body).chars().take(100).collect();
-        Err(format!("{url} returned {status}: {}", excerpt.trim()))
+        Err(format!("{url} returned {status}: {}", excerpt.trim()).trim_end_matches([':', ' ']).to_owned())
     }
 
     async fn connect(&self, node: NodeId, address: &str) -> Result<tokio::net::TcpStream, String> {

@@ -14,7 +14,9 @@ use hearsay_workloads::Action;
 use crate::Phases;
 use crate::internal::{Plan, PlannedFault, Preload};
 use crate::make::{generate_operations, route_operations};
-use crate::script::{Condition, FAULT_STEP_MS, PRELOAD_CLIENT, Task, ends_at_once, nominal_ms, starts_workload};
+use crate::script::{
+    Condition, FAULT_STEP_MS, PRELOAD_CLIENT, Task, ends_at_once, nominal_ms, starts_workload, unused_configuration,
+};
 
 impl Plan {
     /// Returns whether steps order the plan, instead of its times.
@@ -45,6 +47,8 @@ impl Plan {
         let Some(preload) = self.preload else { return SortedSet::new() };
         let operations = self.steps.iter().filter_map(|step| step.operation());
         let keys = operations.flat_map(|operation| self.workload.keys(&operation.action));
+        let has_registers = matches!(self.workload.name(), "register" | "scan");
+        let keys = keys.chain(self.steps.iter().filter_map(|step| step.inspected_key()).filter(|_| has_registers));
         keys.filter_map(|key| Preload::index_of(key.as_bytes())).filter(|index| *index < preload.keys).collect()
     }
 
@@ -116,6 +120,9 @@ impl Plan {
 
             _ => true,
         });
+        while let Some(index) = unused_configuration(&self.steps) {
+            self.steps.remove(index);
+        }
     }
 
     fn time_faults(&mut self) {

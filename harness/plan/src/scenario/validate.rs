@@ -33,7 +33,12 @@ impl Campaign {
         if !of_steps.is_empty() {
             return of_steps;
         }
-        plan.validate().iter().map(|problem| (None, Diagnostic::from_released(problem))).collect()
+        // A problem of a fault begins with its ID.
+        let step_of = |problem: &str| {
+            let id = problem.split([' ', ':']).next()?;
+            plan.steps.iter().position(|step| matches!(&step.task, Task::Inject { fault, .. } if fault == id))
+        };
+        plan.validate().iter().map(|problem| (step_of(problem), Diagnostic::from_released(problem))).collect()
     }
 }
 
@@ -254,7 +259,7 @@ impl<'a> State<'a> {
             require(!is_routed, message, ALTERNATIVE)?;
         }
 
-        let has_keys = plan.steps.iter().any(|step| step.operation().is_some());
+        let has_keys = plan.steps.iter().any(|step| step.operation().is_some() || step.inspected_key().is_some());
         let has_other_keys = !self.is_workload_running && (plan.subject.is_none() || plan.runs_workload());
         require(
             has_keys || has_other_keys,

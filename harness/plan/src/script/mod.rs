@@ -300,6 +300,11 @@ impl Step {
         if let Task::Operation(operation) = &self.task { Some(operation) } else { None }
     }
 
+    /// Returns the register that a `read-local` step reads.
+    pub fn inspected_key(&self) -> Option<&str> {
+        if let Task::Inspect(inspection) = &self.task { inspection.key.as_deref() } else { None }
+    }
+
     /// Returns whether the step can find a violation.
     pub fn is_check(&self) -> bool {
         match &self.task {
@@ -341,6 +346,13 @@ pub fn ends_at_once(fault: &Fault, subject: Option<&Subject>) -> bool {
     };
     let is_permanent = fault.changes_ring() && !matches!(fault, Fault::ReplaceAndReturn { .. });
     is_permanent || fault.is_procedure() || fault.custom_name().is_some_and(lacks_heal)
+}
+
+/// Returns the index of the first `configure` step after which no step can start a node.
+pub(crate) fn unused_configuration(steps: &[Step]) -> Option<usize> {
+    let may_start = |step: &Step| matches!(step.task, Task::Inject { .. } | Task::Heal { .. } | Task::Command(_));
+    let from = steps.iter().rposition(may_start).unwrap_or(0);
+    (from..steps.len()).find(|index| matches!(steps[*index].task, Task::Configure { .. }))
 }
 
 /// Returns whether a step starts the background workload.

@@ -25,7 +25,7 @@ use crate::request::{PROBED_KEY, Request, datum};
 /// The time that a client program gets for its start.
 pub(super) const STARTUP_TIME: Duration = Duration::from_secs(5);
 /// The number of broken connections to one node that the pool of a client may have.
-const TEST_READS_MAX: usize = 8;
+const TEST_READS_MAX: usize = 256;
 
 /// The times that a client gets in addition to `client_timeout`.
 #[derive(Clone, Copy)]
@@ -137,7 +137,8 @@ impl PlannedClient {
     async fn renew_connections(&mut self, node: NodeId, timeout: Duration) -> Option<String> {
         let read = Request { level: Level::One, ..Request::probe(&self.workload, PROBED_KEY, None) };
         let mut first_error = None;
-        for _ in 0..TEST_READS_MAX {
+        let began = Instant::now();
+        for _ in (0..TEST_READS_MAX).take_while(|_| began.elapsed() < timeout) {
             match tokio::time::timeout(timeout, self.session.ask(node, &read)).await {
                 Ok(Answer::Ok(_)) => break,
                 Ok(Answer::Unknown(reason)) if ReplyError::ClientEnded.decode(&reason).is_some() => {

@@ -61,12 +61,10 @@ impl SubjectOperator {
             let end = escape_controls(&self.redact(end));
             format!("the command {end}{}; see logs/{log}", quote(text, FAILURE_CHARACTERS_MAX))
         };
-        let Some(status) = status else {
-            let end = format!("was killed after its timeout of {} s", entry.timeout.as_secs_f64());
-            return Ok(CommandEnd::Error(described(&end)));
-        };
-        let failure = format!("failed ({status})");
-        let Some(ending) = status.code().map(Ending::Exited) else { return Ok(CommandEnd::Error(described(&failure))) };
+        let timed_out = || format!("was killed after its timeout of {} s", entry.timeout.as_secs_f64());
+        let failure = status.map_or_else(timed_out, |status| format!("failed ({status})"));
+        // A test that has failed before a kill still counts.
+        let ending = status.and_then(|status| status.code()).map_or(Ending::TimedOut, Ending::Exited);
         let (ending, tests) = match collector {
             Some(collector) => collector.finish(&Ended {
                 ending,

@@ -55,6 +55,19 @@ impl<'a> Writer<'a> {
             } else {
                 entries.push(self.step(step, false));
                 rest = &rest[1..];
+                // The parser adds the heal of a fault whose node has lost its disk or its place.
+                if let (Task::Inject { fault, .. }, Some(Task::Heal { faults })) =
+                    (&step.task, rest.first().map(|it| &it.task))
+                    && let [earlier] = &faults[..]
+                    && !self.fault(fault).holds_nodes()
+                    && self.fault(fault).takes_over(self.fault(earlier))
+                    && self.fault(earlier).processes().iter().all(|node| {
+                        self.fault(fault).replaced_node() == Some(*node) || self.fault(fault).processes() == [*node]
+                    })
+                {
+                    self.active.retain(|id| id != earlier);
+                    rest = &rest[1..];
+                }
             }
         }
         entries

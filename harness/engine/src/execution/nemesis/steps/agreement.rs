@@ -116,7 +116,9 @@ async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
     let pace = environment.pace().filter(|_| plan.runs_workload());
     let only_steps = pace.is_some_and(|pace| pace.state().held_since.is_none());
     let operations = plan.steps.iter().filter_map(|step| step.operation()).filter(|it| it.verb != "scan");
-    let step_keys: SortedSet<&str> = operations.flat_map(|it| plan.workload.keys(&it.action)).collect();
+    let inspected = plan.steps.iter().filter_map(|step| step.inspected_key());
+    let step_keys: SortedSet<&str> =
+        operations.flat_map(|it| plan.workload.keys(&it.action)).chain(inspected).collect();
     if let Some(topic @ (Topic::Views | Topic::Deliveries)) = Topic::from_plan(plan) {
         return join_all(nodes.iter().map(|node| items(context, topic, *node, nodes))).await.into_iter().collect();
     }
@@ -132,7 +134,11 @@ async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
     let read = |node: NodeId| async move {
         environment.read_copies(node, keys).await.map_err(|reason| format!("{node} could not be read: {reason}"))
     };
-    join_all(nodes.iter().copied().map(read)).await.into_iter().collect()
+    let copies: Vec<Copies> = join_all(nodes.iter().copied().map(read)).await.into_iter().collect::<Result<_, _>>()?;
+    match keys.first().filter(|_| copies.iter().all(|copies| copies.is_empty())) {
+        Some(key) => Err(format!("none of the nodes was a replica of {key}")),
+        None => Ok(copies),
+    }
 }
 
 fn value_in<'a>(values: &'a Copies, key: &String) -> &'a str {

@@ -115,7 +115,7 @@ impl<'a> Sender<'a> {
         }
         let StepResponse { kind, function, value, error } = self.perform(operation, to).await?;
         let error = error.as_deref().unwrap_or("no reason was given");
-        let reason = shortened(error.trim_end_matches('.'));
+        let reason = shortened(error.trim_start_matches("unknown: ").trim_end_matches('.'));
         let is_read_only = is_read(verb, action);
         let has_result = is_read_only || ["txn", "dequeue", "call", "generate"].contains(&verb.as_str());
         let description = match kind {

@@ -115,9 +115,16 @@ impl Nemesis<'_> {
 pub(crate) fn add_fault_effects(steps: &mut [StepReport], plan: &Plan, faults: &[FaultReport]) {
     let ineffective = faults.iter().filter(|fault| fault.left_out || !fault.bit);
     let ineffective: SortedMap<&String, &FaultReport> = ineffective.map(|fault| (&fault.id, fault)).collect();
+    let violated = steps.iter().filter(|report| report.status == StepStatus::Violated).filter_map(|report| report.from);
+    let violated = Vec::from_iter(violated);
+    // A slow disk delays no sync of a node that fails to sync, which may be the cause of the violation.
+    let is_avoided = |report: &FaultReport| {
+        let is_slow_disk = plan.faults.iter().any(|it| it.id == report.id && it.fault.kind() == "slow-disk");
+        is_slow_disk && !report.left_out && violated.iter().any(|time| (report.from..report.to).contains(&Some(*time)))
+    };
     for (step, report) in plan.steps.iter().zip(steps).filter(|(_, report)| report.status == StepStatus::Done) {
         if let Task::Inject { fault, .. } = &step.task
-            && let Some(fault) = ineffective.get(&fault)
+            && let Some(fault) = ineffective.get(&fault).filter(|fault| !is_avoided(fault))
         {
             (report.status, report.result) = (StepStatus::Missed, without_effect(fault));
         }

@@ -2,10 +2,12 @@
 //! have placeholders, images and a choice of the machine.
 
 use std::path::Path;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use hearsay_faults::key;
 use hearsay_faults::reading::{DURATION_MAX_MS, Key, KeySpec, Node, Shape, Value};
+use regex::Regex;
 
 use super::{Parser, WAIT, WITHIN, expanded};
 use crate::diagnostic::Diagnostic;
@@ -26,14 +28,11 @@ const COMMAND_KEYS: &[KeySpec] = &[
 
 /// Returns whether a command uses `$i` without assigning a variable of that name itself.
 fn uses_round(words: &[String]) -> bool {
-    let assigns = |word: &String| {
-        let tokens = Vec::from_iter(
-            word.split(|it: char| it.is_whitespace() || "(;&|{'\"".contains(it)).filter(|it| !it.is_empty()),
-        );
-        tokens.iter().any(|token| token.starts_with("i="))
-            || tokens.windows(2).any(|pair| matches!(pair, ["for" | "read" | "-r", "i"] | ["i", "="]))
-    };
-    words.iter().any(|word| with_round(word, 0) != *word) && !words.iter().any(assigns)
+    static ASSIGNMENT: LazyLock<Regex> = LazyLock::new(|| {
+        let at_start = r"(^|[;&|({\n]|\b(do|then|else|local|export|declare|let)\s)\s*i\s*=";
+        Regex::new(&format!(r"{at_start}|\bfor\s+i\b|\bread(\s+[-\w]+)*\s+i\b")).expect("the pattern is valid")
+    });
+    words.iter().any(|word| with_round(word, 0) != *word) && !words.iter().any(|word| ASSIGNMENT.is_match(word))
 }
 
 impl Parser<'_> {
@@ -55,6 +54,10 @@ impl Parser<'_> {
         let waits = self.read_waits(&fields).map(|waits| waits && label.is_none());
         if let Some(node) = fields.get("wait").filter(|node| label.is_some() && node.value == Value::Bool(true)) {
             return self.refuse(node.place, "a command with `as` runs in the background", "remove `wait` or `as`");
+        }
+        if let Some(node) = fields.get("as").filter(|_| key.name == "check" || fields.get("within").is_some()) {
+            let message = "a command with `as` may be canceled, so it can be neither a check nor repeated";
+            return self.refuse(node.place, message, "use `wait: false` instead of `as`, and later `wait: finished`");
         }
         let round = self.round.filter(|_| inject.as_deref().is_some_and(uses_round));
 

@@ -25,6 +25,7 @@ impl Parser<'_> {
 
         let mut named = Vec::new();
         let mut nodes = Vec::new();
+        let mut unmatched = Vec::new();
         for node in self.reader.one_or_more(selectors, "heal", "the name, the kind or the node of a fault")? {
             let word = self.read_name(node, "heal")?;
             let is_named = |index: &usize| self.is_named(*index, &word);
@@ -32,20 +33,38 @@ impl Parser<'_> {
                 Some(Target::Nodes(nodes)) if !self.active.iter().any(is_named) => nodes,
                 _ => Vec::new(),
             };
-            let is_selected =
-                |index: &usize| is_named(index) || self.nodes_of(*index).iter().any(|it| of_word.contains(it));
-            let (ended, others) = self.superseded.iter().copied().partition::<Vec<_>, _>(is_selected);
-            // A fault with an error may be the one that is meant.
-            if !self.active.iter().any(is_selected) && ended.is_empty() && self.reader.mistakes.is_empty() {
-                let message = match word.as_str() {
-                    "all" => "no fault is active at this step".to_owned(),
-                    _ => format!("no active fault has the name, the kind or the node `{word}`"),
-                };
-                return self.refuse(node.place, message, "remove the step, or name an active fault with `as`");
-            }
-            named.extend(self.active.iter().copied().filter(is_named));
+            let is_selected = |index: &usize| {
+                is_named(index)
+                    || self.is_aimed_at(*index, &of_word)
+                    || self.nodes_of(*index).iter().any(|it| of_word.contains(it))
+            };
+            let (ended, others) = self.superseded.iter().copied().partition::<Vec<_>, _>(|(it, _)| is_selected(it));
+            let is_found = self.active.iter().any(is_selected) || !ended.is_empty();
+            // A single node on the other side of a partition also identifies it.
+            let faces = |index: &usize| {
+                !is_found
+                    && self.fault(*index).only_node().is_some_and(|it| of_word == [it])
+                    && !self.moving.contains(index)
+            };
+            named.extend(self.active.iter().copied().filter(|index| is_named(index) || faces(index)));
+            named.extend(ended.iter().map(|(_, successor)| *successor));
+            let is_found = is_found || self.active.iter().any(faces);
+            unmatched.extend((!is_found).then_some((node.place, word, of_word.clone())));
             nodes.extend(of_word);
             self.superseded = others;
+        }
+        named.extend(self.active.iter().copied().filter(|index| self.is_aimed_at(*index, &nodes)));
+
+        // A fault with an error may be the one that is meant.
+        let is_target = |node: &NodeId| named.iter().any(|index| self.link_targets(*index).contains(node));
+        if let Some((place, word, _)) = unmatched.iter().find(|(.., nodes)| !nodes.iter().any(is_target))
+            && self.reader.mistakes.is_empty()
+        {
+            let message = match word.as_str() {
+                "all" => "no fault is active at this step".to_owned(),
+                _ => format!("no active fault has the name, the kind or the nodes `{word}`"),
+            };
+            return self.refuse(*place, message, "remove the step, or name an active fault with `as`");
         }
 
         let mut healed = Vec::new();
@@ -109,7 +128,7 @@ impl Parser<'_> {
 
     /// Ends a fault whose node the latest fault has taken over.
     pub(super) fn supersede(&mut self, key: &Key, earlier: usize) -> Option<()> {
-        self.superseded.push(earlier);
+        self.superseded.push((earlier, self.faults.len() - 1));
         self.end_faults(key, &[earlier], false)
     }
 
@@ -117,9 +136,23 @@ impl Parser<'_> {
         self.faults[index].draw(&self.cluster(), 0)
     }
 
-    /// Returns the nodes of a fault, unless only the run knows them.
+    /// Returns the nodes of a fault, unless only the run knows them or the fault affects their links.
     fn nodes_of(&self, index: usize) -> Vec<NodeId> {
-        if self.moving.contains(&index) { Vec::new() } else { self.fault(index).aimed_nodes() }
+        let is_known = !self.moving.contains(&index) && self.link_targets(index).is_empty();
+        if is_known { self.fault(index).aimed_nodes() } else { Vec::new() }
+    }
+
+    /// Returns the nodes in the `target` of a partition or of degraded links.
+    fn link_targets(&self, index: usize) -> &[NodeId] {
+        let FaultSource::Kind(kind) = &self.faults[index].source else { return &[] };
+        let is_on_links = matches!(self.fault(index).kind(), "partition" | "links") && !self.moving.contains(&index);
+        if let (Some(Target::Nodes(nodes)), true) = (&kind.target, is_on_links) { nodes } else { &[] }
+    }
+
+    /// Returns whether `nodes` include all targets of such a fault.
+    fn is_aimed_at(&self, index: usize, nodes: &[NodeId]) -> bool {
+        let targets = self.link_targets(index);
+        !targets.is_empty() && targets.iter().all(|node| nodes.contains(node))
     }
 
     /// Returns whether a word is the name or the kind of a fault.

@@ -152,8 +152,9 @@ struct Parser<'a> {
     failing_disks: Vec<Node>,
     /// The indices of the faults that have not been healed.
     active: Vec<usize>,
-    /// The indices of the faults that a later fault on their node has ended. A `heal` may still name each of them.
-    superseded: Vec<usize>,
+    /// The index of each fault that a later fault on its node has ended, and the index of that successor. A `heal` of
+    /// such a fault applies to the successor.
+    superseded: Vec<(usize, usize)>,
     /// The indices of the faults whose targets only the run knows.
     moving: SortedSet<usize>,
     /// The index of the fault with each name in `as`.

@@ -5,7 +5,7 @@ use hearsay_faults::reading::{Key, KeySpec, Node, Shape};
 
 use super::super::subject_settings::read_parameters;
 use super::{Parser, WITHIN, entries, expanded, result_of};
-use crate::script::{Inspection, NodeChoice, Step, Task};
+use crate::script::{Inspection, NodeChoice, Step, Task, unused_configuration};
 
 const VIA: KeySpec = key!("via", Shape::Text("node"), unset "the first node", "The node to ask.");
 const RETURNS: KeySpec =
@@ -67,10 +67,7 @@ impl Parser<'_> {
     }
 
     pub(super) fn report_unused_configuration(&mut self) {
-        let may_start = |step: &Step| matches!(step.task, Task::Inject { .. } | Task::Heal { .. } | Task::Command(_));
-        let from = self.steps.iter().rposition(may_start).unwrap_or(0);
-        let unused = (from..self.steps.len()).find(|index| matches!(self.steps[*index].task, Task::Configure { .. }));
-        if let Some(index) = unused.filter(|_| self.reader.mistakes.is_empty()) {
+        if let Some(index) = unused_configuration(&self.steps).filter(|_| self.reader.mistakes.is_empty()) {
             let message = "the parameters apply at the next start of the node, but no later step starts it";
             self.refuse::<()>(self.places[index], message, "add a step such as `leave: {target: n1, for: 1s}`");
         }

@@ -57,6 +57,9 @@ fn an_invalid_step_is_reported_with_its_line() {
         ("crash: n1 ; crash: n1", OWN, 4, "heal the earlier fault"),
         ("pause: n1 ; wipe: n1", OWN, 4, "heal the earlier fault"),
         ("run: ls ; cancel: load", ETCD, 4, "no background command"),
+        ("check: {command: ./suite.sh, as: suite}", ETCD, 3, "may be canceled"),
+        ("partition: [n1, n2] ; heal: n1", OWN, 4, "no active fault"),
+        ("read: x ; retire: n1 ; retire: n2", OWN, 5, "leaves only 2 members"),
         ("read: {key: x, returns: preloaded}", OWN, 3, "cannot return"),
         ("scan: hear", "cluster: {nodes: 3}\npreload: {keys: 5}\nexpect: {convergence: holds}", 3, "preloaded keys"),
         ("write: {key: x, outcome: refused, within: 1s}", OWN, 3, "must succeed"),
@@ -110,11 +113,26 @@ fn a_zone_stands_for_its_current_members() {
 }
 
 #[test]
+fn a_heal_selects_the_faults_of_its_nodes() {
+    let healed = |steps: &str| match plan(steps, OWN).steps.pop().unwrap().task {
+        Task::Heal { faults } => faults.join(" "),
+        other => panic!("{other:?}"),
+    };
+    assert_eq!(healed("partition: [n1, n2] ; crash: n1 ; heal: [n1, n2]"), "f1 f2");
+    assert_eq!(healed("partition: [n1, n2] ; crash: n1 ; heal: n1"), "f2");
+    assert_eq!(healed("partition: [n1, n2, n3] ; crash: n4 ; heal: n4"), "f2");
+    assert_eq!(healed("partition: [n1, n2, n3] ; heal: n4"), "f1");
+    assert_eq!(healed("crash: n1 ; wipe: n1 ; heal: crash"), "f2");
+}
+
+#[test]
 fn a_command_receives_the_number_of_its_round_unless_it_has_its_own_variable() {
     let text =
         |command: &str| plan(&format!("repeat: {{times: 2, steps: [run: '{command}']}}"), ETCD).step_texts().remove(1);
     assert!(text("echo k$i ${i}th $id").contains("echo k2 2th $id"));
     assert!(text("for i in a b; do echo $i; done").contains("echo $i"));
+    assert!(text("while read a i; do echo $i; done").contains("echo $i"));
+    assert!(text("echo item i=$i").contains("i=2"));
 }
 
 #[test]
