@@ -57,7 +57,7 @@ fn place(promises: &str) -> TestDirectory {
 #[test]
 fn a_client_that_keeps_its_connections_works_after_a_restart() {
     require!(python);
-    let steps = "write: x ; crash: n1 ; heal ; write: x ; power-cut: {target: n1, for: 100ms} ; write: x ; \
+    let steps = "write: x ; crash: n1 ; heal ; write: x ; leave: {target: n1, for: 100ms} ; write: x ; \
                  read: {key: x, returns: 3}";
     run(&place(""), steps, REST, "").expect_code(0);
 }
