@@ -276,7 +276,7 @@ impl<T: Testbed> internal::Inspection for LiveEnvironment<'_, T> {
         self.testbed.run_command(command, node).await
     }
 
-    fn configure(&self, node: NodeId, parameters: &BTreeMap<String, String>) -> Result<(), String> {
+    fn configure(&self, node: NodeId, parameters: &BTreeMap<String, String>) -> HarnessResult<()> {
         self.testbed.configure(node, parameters)
     }
 

@@ -93,7 +93,7 @@ impl<S: System> Testbed for ProcessTestbed<'_, S> {
         self.system.inspect(node, topic, keys, timeout).await
     }
 
-    fn configure(&self, node: NodeId, parameters: &BTreeMap<String, String>) -> Result<(), String> {
+    fn configure(&self, node: NodeId, parameters: &BTreeMap<String, String>) -> HarnessResult<()> {
         self.system.configure(node, parameters)
     }
 

@@ -10,6 +10,7 @@ use hearsay_engine::client::{ClientSettings, Next, Schedule};
 use hearsay_engine::facts::Facts;
 use hearsay_engine::internal::{CommandEnd, Copies};
 use hearsay_engine::internal::{Reply, Topic};
+use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::Command;
@@ -98,10 +99,10 @@ pub trait System {
         std::future::ready(CommandEnd::Error("this system has no commands".to_owned()))
     }
 
-    /// Changes some parameters for one node. The error is a message for the user.
+    /// Changes some parameters for one node.
     #[doc(hidden)]
-    fn configure(&self, _node: NodeId, _parameters: &BTreeMap<String, String>) -> Result<(), String> {
-        Err("this system has no parameters".to_owned())
+    fn configure(&self, _node: NodeId, _parameters: &BTreeMap<String, String>) -> HarnessResult<()> {
+        Err(HarnessError("this system has no parameters".to_owned()))
     }
 
     /// Reads some keys at one node of a third-party system, without the other nodes if its client can do that.

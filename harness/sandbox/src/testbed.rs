@@ -71,7 +71,7 @@ pub trait Testbed {
     async fn run_command(&self, command: &Command, node: NodeId) -> CommandEnd;
 
     /// Changes some parameters of the subject for one node.
-    fn configure(&self, node: NodeId, parameters: &BTreeMap<String, String>) -> Result<(), String>;
+    fn configure(&self, node: NodeId, parameters: &BTreeMap<String, String>) -> HarnessResult<()>;
 
     /// Returns the latest line of a node's log that matches the pattern of a step.
     fn latest_log_line(&self, node: NodeId, pattern: &str) -> Option<(Instant, String)>;

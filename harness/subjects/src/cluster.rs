@@ -19,6 +19,7 @@ use hearsay_engine::facts::Facts;
 use hearsay_engine::internal::non_members::all_nodes;
 use hearsay_engine::internal::{Reply, Topic};
 use hearsay_engine::store::RunDirectory;
+use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::StopSignal;
 use hearsay_plan::{PlannedOperation, Subject};
@@ -386,9 +387,9 @@ impl System for Cluster {
         self.operator.run_step(command, node, self.assertions.root()).await
     }
 
-    fn configure(&self, node: NodeId, parameters: &BTreeMap<String, String>) -> Result<(), String> {
+    fn configure(&self, node: NodeId, parameters: &BTreeMap<String, String>) -> HarnessResult<()> {
         let configured = self.operator.places.configure(node, &self.stored, parameters);
-        configured.map_err(|error| self.operator.redact(&format!("{error:#}")))
+        configured.map_err(|error| HarnessError(self.operator.redact(&format!("{error:#}"))))
     }
 
     async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, String> {

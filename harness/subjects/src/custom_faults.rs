@@ -35,7 +35,8 @@ impl SubjectOperator {
         let cannot_run = |error: io::Error| self.redact(&format!("`{key}` could not be run: {error}."));
         let output =
             Output::append_to(&self.log.with_file_name(&log), &format!("{name}: {key}")).map_err(cannot_run)?;
-        let status = self.execute(node, fault, (arguments, None), &output, |_, _| {}).await.map_err(cannot_run)?;
+        let status =
+            self.execute(node, fault, (arguments, None), (&output, None), |_, _| {}).await.map_err(cannot_run)?;
         let text = self.redact(&output.text().unwrap_or_default());
         let failure = match status {
             Some(status) if status.success() => {
@@ -54,7 +55,7 @@ impl SubjectOperator {
         node: NodeId,
         fault: &CustomFault,
         (arguments, directory): (&[String], Option<&Path>),
-        output: &Output,
+        (output, errors): (&Output, Option<&Output>),
         prepare: impl FnOnce(&mut Vec<String>, &mut BTreeMap<String, String>),
     ) -> io::Result<Option<ExitStatus>> {
         let pid = if fault.run_on == RunOn::Node { self.nodes.pid_on_node(node) } else { self.nodes.pid(node) };
@@ -73,6 +74,7 @@ impl SubjectOperator {
             let mut command = self.prepared_command(node, &arguments, prepare)?;
             directory.filter(|_| arguments[0] != IN_IMAGE).map(|directory| command.current_dir(directory));
             output.capture(&mut command)?;
+            errors.map(|errors| errors.capture_errors(&mut command)).transpose()?;
             self.endpoints.spawn(command)?
         };
         Group::of(child).wait(fault.timeout).await

@@ -28,6 +28,12 @@ impl Output {
         Ok(())
     }
 
+    /// Opens the log for the standard error of the same command.
+    pub(crate) fn for_errors(&self, heading: &str) -> io::Result<Output> {
+        let stem = self.log.file_stem().unwrap_or_default().to_string_lossy();
+        Output::append_to(&self.log.with_file_name(format!("{stem}-stderr.log")), heading)
+    }
+
     /// Makes a command write its standard error to the log.
     pub(crate) fn capture_errors(&self, command: &mut Command) -> io::Result<()> {
         command.stderr(logs::writer(&self.log)?);

@@ -8,7 +8,7 @@ use hearsay_core::NodeId;
 use hearsay_engine::client::ClientSettings;
 use hearsay_engine::internal::{CommandEnd, Copies, PreloadClient};
 use hearsay_engine::internal::{Reply, Topic};
-use hearsay_faults::{HarnessResult, Primitives};
+use hearsay_faults::{HarnessError, HarnessResult, Primitives};
 use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::Plan;
 use hearsay_plan::internal::steps::Command;
@@ -86,8 +86,8 @@ impl Testbed for Machine {
         CommandEnd::Error(NO_PROGRAMS.to_owned())
     }
 
-    fn configure(&self, _node: NodeId, _parameters: &BTreeMap<String, String>) -> Result<(), String> {
-        Err(NO_PROGRAMS.to_owned())
+    fn configure(&self, _node: NodeId, _parameters: &BTreeMap<String, String>) -> HarnessResult<()> {
+        Err(HarnessError(NO_PROGRAMS.to_owned()))
     }
 
     /// The nodes write no logs.

@@ -119,3 +119,9 @@ fn a_view_that_keeps_becoming_wrong_has_not_recovered() {
     run(&correct, campaign).expect(AsExpected);
     expect_violation(&run(&with_bug(Bug::ViewFlaps, correct), campaign), "missing-member");
 }
+
+#[test]
+fn the_loss_of_a_node_does_not_hide_its_flapping_view() {
+    let case = Case::generate(50, hearsay_simulated_subject::BugChoice::Only(Bug::ViewFlaps));
+    expect_violation(&case.run(&case.standard_plan(&[]).unwrap()).unwrap(), "missing-member");
+}

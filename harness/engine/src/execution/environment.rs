@@ -131,9 +131,9 @@ pub trait Inspection {
         CommandEnd::Error("this environment cannot run commands".to_owned())
     }
 
-    /// Changes some parameters of the subject for one node. The error is a message for the user.
-    fn configure(&self, _node: NodeId, _parameters: &BTreeMap<String, String>) -> Result<(), String> {
-        Err("this environment has no parameters".to_owned())
+    /// Changes some parameters of the subject for one node.
+    fn configure(&self, _node: NodeId, _parameters: &BTreeMap<String, String>) -> HarnessResult<()> {
+        Err(HarnessError("this environment has no parameters".to_owned()))
     }
 
     /// Reads some keys at one node of a subject, without the other nodes if its client can do that.

@@ -54,6 +54,8 @@ pub(crate) struct Observer<'a> {
     added_operations: Cell<usize>,
     state: RefCell<State>,
     differences: RefCell<Differences>,
+    /// Whether a view has become wrong without a fault at any time of the run.
+    pub(crate) had_relapse: Cell<bool>,
     /// The keys that every poll includes, because the run waits for their replicas to agree.
     preferred: RefCell<Keys>,
     /// The start of the latest poll that each node has answered during the workload.
@@ -94,6 +96,7 @@ impl<'a> Observer<'a> {
             added_operations: Cell::new(0),
             state,
             differences,
+            had_relapse: Cell::new(false),
             preferred: RefCell::default(),
             answered: RefCell::default(),
         })
@@ -111,6 +114,7 @@ impl<'a> Observer<'a> {
         let update = observation.for_checkers();
         self.state.borrow_mut().apply(&update);
         self.differences.borrow_mut().follow(&self.state.borrow(), &update);
+        self.had_relapse.update(|had| had || self.has_relapse());
         self.environment.keep_observation(observation)
     }
 

@@ -43,6 +43,12 @@ impl Subject {
         subject
     }
 
+    /// Returns whether a new value of a parameter can reach a node that has already been started.
+    pub(crate) fn is_configurable(&self, parameter: &str) -> bool {
+        const USED_ONCE: [&str; 6] = ["client", "setup", "first_start", "requires", "version", "image"];
+        self.placeholders().iter().any(|(key, name)| name == parameter && !USED_ONCE.contains(&key.as_str()))
+    }
+
     /// Returns the images of the subject and of its roles, with their parameters filled in.
     pub(crate) fn images(&self) -> Vec<Option<String>> {
         let filled = self.with_parameters_filled_in();

@@ -122,10 +122,7 @@ impl Launcher {
         output.capture(&mut command)?;
         let mut errors = None;
         if collector.as_ref().is_some_and(Collector::reads_standard_output) {
-            let log = log.with_file_name(format!("{}-stderr.log", program.name));
-            errors
-                .insert(Output::append_to(&log, &format!("start {}", program.starts))?)
-                .capture_errors(&mut command)?;
+            errors.insert(output.for_errors(&format!("start {}", program.starts))?).capture_errors(&mut command)?;
         }
 
         let is_check = program.is_check;

@@ -50,13 +50,18 @@ impl SubjectOperator {
             let directories = Directories { working: &command.directory, hooks: &hooks, results, output };
             collector = Some(Collector::new(&ResultSource::Auto, &words, false, directories)?);
         }
+        let is_separated = collector.as_ref().is_some_and(Collector::reads_standard_output);
+        let errors = is_separated.then(|| output.for_errors(&format!("on {node}"))).transpose()?;
         let prepare = |words: &mut _, environment: &mut _| {
             collector.iter_mut().for_each(|it| it.configure(words, environment, |name| std::env::var(name).ok()));
         };
         let load_began = Instant::now();
-        let status = self.execute(node, entry, (&words, Some(&command.directory)), &output, prepare).await?;
+        let status =
+            self.execute(node, entry, (&words, Some(&command.directory)), (&output, errors.as_ref()), prepare).await?;
 
-        let text = &self.redact(&without_colors(&output.full_text()?));
+        let standard_output = &self.redact(&without_colors(&output.full_text()?));
+        let errors = errors.map(|errors| errors.full_text()).transpose()?.unwrap_or_default();
+        let text = &format!("{standard_output}{}", self.redact(&without_colors(&errors)));
         let described = |end: &str| {
             let end = escape_controls(&self.redact(end));
             format!("the command {end}{}; see logs/{log}", quote(text, FAILURE_CHARACTERS_MAX))
@@ -71,7 +76,7 @@ impl SubjectOperator {
                 is_signalled: false,
                 is_check: command.is_check,
                 output: text,
-                standard_output: text,
+                standard_output,
                 violation_codes: &[1, 101],
                 load_began,
             }),

@@ -42,8 +42,8 @@ for line in sys.stdin:
     print(json.dumps(reply), flush=True)
 "#;
 
-const SUBJECT: &str = "subject: shared\nnodes: 2\nparameters: {mode: normal}\nready: {tcp: '{address}:7000'}\n\
-                       start: [python3, node.py, '{address}', '{mode}']\nclient: {program: [python3, client.py]}\n";
+const SUBJECT: &str = "subject: shared\nnodes: 2\nparameters: {mode: normal, python: python3}\nready: {tcp: '{address}:7000'}\n\
+                       start: [python3, node.py, '{address}', '{mode}']\nclient: {program: ['{python}', client.py]}\n";
 const REST: &str = "subject: subject.yaml\nexpect: {steps: holds}";
 
 fn place(promises: &str) -> TestDirectory {
@@ -74,6 +74,8 @@ fn a_node_gets_new_parameters_at_its_next_start() {
     };
     run(&place(""), &steps("refused"), REST, "").expect_code(0);
     run(&place(""), &steps("accepted"), REST, "").expect_code(1).expect_output("read-only");
+    let of_client = "configure: {target: n1, parameters: {python: python}} ; leave: n1";
+    run(&place(""), of_client, REST, "").expect_code(64).expect_output("does not read the parameter");
 }
 
 #[test]

@@ -20,6 +20,8 @@ use crate::schedule::{Topic, checks_agreement, may_stop_nodes};
 const DIFFERENCE_AGE_MIN: u64 = SECOND;
 /// The time for which a healed cluster takes writes before a fault that would erase every difference.
 const WRITING_MIN: u64 = 2 * SECOND;
+/// The time for which a view that was wrong without a fault is watched before a fault that would hide its damage.
+const RELAPSE_WAIT_MAX: u64 = 10 * SECOND;
 /// The percentage of a run that optional waits for an agreement may use.
 const AGREEMENT_PERCENT_MAX: u64 = 10;
 
@@ -124,6 +126,10 @@ impl Nemesis<'_> {
     /// Lets the recovered cluster take some writes, polls every node, and waits until the differences are gone. Returns
     /// the time before which all writes have spread.
     async fn await_fresh_agreement(&mut self, tolerance: u64) -> u64 {
+        // An earlier fault may have interrupted a view that keeps becoming wrong.
+        if let Some(observer) = self.observer.filter(|it| self.may_await_agreement() && it.had_relapse.get()) {
+            self.wait_until(self.begin_wait(tolerance), RELAPSE_WAIT_MAX, |_| observer.has_relapse()).await;
+        }
         let Some(observer) = self.observer.filter(|_| self.may_await_agreement() && self.has_continuation()) else {
             self.await_agreement(self.now(), tolerance).await;
             return self.now();

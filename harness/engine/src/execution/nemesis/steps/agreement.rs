@@ -18,6 +18,18 @@ use crate::schedule::{Topic, keys_of, list, tombstones_collected};
 /// The time for which a subject's nodes may all lack an acknowledged change, before the change counts as lost.
 const VISIBLE_WITHIN: u64 = 5_000 * NS_PER_MS;
 
+/// Two nodes agree on a value that cannot have reached both.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "reads of {key} through {one} and {other} agreed although the nodes are separated, so such reads do not show the \
+     replicas; give the client `read-local`, and set `local_reads: true`"
+)]
+struct ForwardedReads {
+    key: String,
+    one: NodeId,
+    other: NodeId,
+}
+
 /// The changes of the steps so far.
 #[derive(Default)]
 pub(super) struct Agreement {
@@ -49,7 +61,7 @@ impl Agreement {
     }
 
     /// Fails if nodes agree on a change that cannot have reached all of them. Their reads are then not local.
-    fn check_reach(&self, nodes: &[NodeId], members: &[NodeId]) -> Result<(), String> {
+    fn check_reach(&self, nodes: &[NodeId], members: &[NodeId]) -> Result<(), ForwardedReads> {
         for (key, blocked) in self.changed_under.iter() {
             let is_cut = |from, to| blocked.contains(&(Endpoint::Node(from), Endpoint::Node(to)));
             let mut reached = vec![nodes[0]];
@@ -59,11 +71,7 @@ impl Agreement {
                 reached.push(*next);
             }
             if let Some(other) = nodes.iter().find(|node| !reached.contains(node)) {
-                return Err(format!(
-                    "reads of {key} through {} and {other} agreed although the nodes are separated, so such reads \
-                     do not show the replicas; give the client `read-local`, and set `local_reads: true`",
-                    nodes[0]
-                ));
+                return Err(ForwardedReads { key: key.clone(), one: nodes[0], other: *other });
             }
         }
         Ok(())
@@ -103,7 +111,7 @@ impl Agreement {
 
         let is_indirect = is_unscanned && !plan.has_local_reads() && Topic::from_plan(plan).is_none();
         if is_indirect {
-            self.check_reach(&nodes, &probe.members())?;
+            self.check_reach(&nodes, &probe.members()).map_err(|error| error.to_string())?;
         }
         Ok(format!("{}{} agreed", if is_indirect { "reads through " } else { "" }, list(nodes.iter())))
     }

@@ -103,8 +103,8 @@ impl<'a> Nemesis<'a> {
         let steps = &self.plan.steps;
         let environment = self.environment;
         let mut position = Position::default();
-        if let Err(reason) = self.write_preloaded_keys(script).await? {
-            script.record(0, Effect::Missed(reason), self.now());
+        if let missed @ Effect::Missed(_) = self.write_preloaded_keys(script).await? {
+            script.record(0, missed, self.now());
         }
         while let Some(step) = steps.get(position.index).filter(|_| !script.requests.has_given_up().get()) {
             environment.progress(position.index as u64, steps.len() as u64);
@@ -149,9 +149,13 @@ impl<'a> Nemesis<'a> {
             Task::Cancel { command } => script.requests.cancel(command).await,
             Task::Configure { target, parameters } => {
                 let choice = self.with_known_target(target);
-                let node = self.wait_for(wait, find_node(&choice, self.context(), self.limit_of(step))).await;
-                let configure = |node| self.environment.configure(node, parameters).map(|()| format!("on {node}"));
-                node.map_or(Effect::Open, |node| node.and_then(configure).map_or_else(Effect::Missed, Effect::Done))
+                match self.wait_for(wait, find_node(&choice, self.context(), self.limit_of(step))).await {
+                    Some(Ok(node)) => {
+                        self.environment.configure(node, parameters).map(|()| Effect::Done(format!("on {node}")))?
+                    }
+                    Some(Err(reason)) => Effect::Missed(reason),
+                    None => Effect::Open,
+                }
             }
             Task::Inject { fault, target } => {
                 script.requests.note_fault(self.fault(self.index_of(fault)));

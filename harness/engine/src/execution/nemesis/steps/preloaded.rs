@@ -11,12 +11,12 @@ use crate::execution::Nemesis;
 use crate::execution::preload::preloaded_value;
 
 impl<'a> Nemesis<'a> {
-    /// Writes the keys, and waits until the replicas and their disks have them. The inner error is a reason.
-    pub(super) async fn write_preloaded_keys(&mut self, script: &Script<'a>) -> HarnessResult<Result<(), String>> {
+    /// Writes the keys, and waits until the replicas and their disks have them.
+    pub(super) async fn write_preloaded_keys(&mut self, script: &Script<'a>) -> HarnessResult<Effect> {
         let plan = self.plan;
         let indexes = plan.preloaded_step_keys();
         if indexes.is_empty() {
-            return Ok(Ok(()));
+            return Ok(Effect::Done(String::new()));
         }
         let leader = self.environment.primitives().leader().await;
         let mut servers = leader.into_iter().chain(self.probe.members()).filter(|node| plan.serves_clients(*node));
@@ -44,7 +44,7 @@ impl<'a> Nemesis<'a> {
             if let Some(Effect::Missed(reason) | Effect::Violated(reason)) =
                 self.wait_for(self.begin_wait(0), written).await.transpose()?
             {
-                return Ok(Err(format!("the preloaded key {key} could not be written: {reason}")));
+                return Ok(Effect::Missed(format!("the preloaded key {key} could not be written: {reason}")));
             }
         }
 
@@ -55,6 +55,6 @@ impl<'a> Nemesis<'a> {
             self.wait_for(self.begin_wait(0), awaited).await;
             script.agreement.replace(agreement);
         }
-        self.environment.end_preload().map(Ok)
+        self.environment.end_preload().map(|()| Effect::Done(String::new()))
     }
 }

@@ -55,6 +55,11 @@ impl Parser<'_> {
         if changed.images() != images {
             return self.refuse(values.place, "`configure` cannot change an image", "use the `upgrade` step");
         }
+        let is_idle = |name: &String| changed.parameters.contains_key(name) && !changed.is_configurable(name);
+        if let Some((key, _)) = entries(values).iter().find(|(key, _)| is_idle(&key.name)) {
+            let message = format!("a restart does not read the parameter `{}`", key.name);
+            return self.refuse(key.place, message, "use it in `start`, `files` or `environment` of the subject");
+        }
         changed.parameters.retain(|name, _| entries(values).iter().any(|(key, _)| key.name == *name));
 
         let targets = match self.moving_node(target) {
