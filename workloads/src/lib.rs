@@ -66,7 +66,7 @@ pub mod internal {
     pub use crate::membership::MembershipSpec;
     pub use crate::publish::PublishSpec;
     pub use crate::register::RegisterSpec;
-    pub use crate::scan::ScanSpec;
+    pub use crate::scan::{DELETE_RANGE, ScanSpec};
     pub use crate::settings::Setting;
     pub use crate::workload::{WorkloadSpec, end_checkers};
 }

@@ -3,13 +3,21 @@
 //!
 //! Keys have the form `g2/k17`. A scan has a limit and the prefix of one group, or occasionally of
 //! all groups. Otherwise the operations are those of the register workload, with scans in place of
-//! some reads.
+//! some reads. A range delete covers a few consecutive keys of one group.
+
+use std::collections::BTreeSet;
 
 use rand::RngExt;
 use serde::{Deserialize, Serialize};
 
 use crate::register::RegisterSpec;
-use crate::{Action, GeneratedOperation, stream};
+use crate::settings::Setting;
+use crate::{Action, Call, GeneratedOperation, stream};
+
+/// The name of the call that deletes the keys from its own key up to and including its value.
+pub const DELETE_RANGE: &str = "delete-range";
+/// The largest number of keys in use that a generated range covers.
+const RANGE_KEYS_MAX: usize = 4;
 
 /// Parameters of the scan workload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +49,14 @@ impl ScanSpec {
         "availability",
     ];
 
+    /// The checkers that understand range deletes.
+    pub const RANGE_CHECKERS: &'static [&'static str] = &["scans", "availability"];
+
+    /// Returns whether some deletes cover a range.
+    pub fn has_range_deletes(&self) -> bool {
+        self.load.settings.get(Setting::RangeDeletes) > Some(0)
+    }
+
     /// Generates all operations, sorted by client and then time.
     ///
     /// # Panics
@@ -65,7 +81,24 @@ impl ScanSpec {
                 other => unreachable!("{other} is not a register operation"),
             };
         }
+        self.widen_deletes(&mut operations, seed);
         operations
+    }
+
+    fn widen_deletes(&self, operations: &mut [GeneratedOperation], seed: u64) {
+        let Some(percent @ 1..) = self.load.settings.get(Setting::RangeDeletes) else { return };
+        let writes = operations.iter().filter(|operation| matches!(operation.action, Action::Write { .. }));
+        let written = BTreeSet::from_iter(writes.map(|operation| operation.action.key().to_owned()));
+        let mut rng = stream(seed, "scan-range", 0);
+        for operation in operations {
+            let Action::Delete { key } = &operation.action else { continue };
+            if rng.random_range(0..100) < percent {
+                let group = key.split('/').next();
+                let following = written.range(key.clone()..).take_while(|other| other.split('/').next() == group);
+                let last = following.take(rng.random_range(2..=RANGE_KEYS_MAX)).last().unwrap_or(key);
+                operation.action = Call::action(DELETE_RANGE, key, last.as_str().into());
+            }
+        }
     }
 
     fn group_of(&self, key: &str) -> u64 {
@@ -76,8 +109,6 @@ impl ScanSpec {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::*;
     use crate::Mix;
 
@@ -86,6 +117,26 @@ mod tests {
         for name in ScanSpec::CHECKERS {
             assert!(hearsay_checkers::find(name).is_some(), "no checker is called {name}");
         }
+    }
+
+    #[test]
+    fn a_range_delete_covers_several_keys_of_one_group() {
+        let mut load = RegisterSpec {
+            keys: 40,
+            rate_per_s: 100,
+            mix: Mix { read: 1, write: 1, delete: 1 },
+            ..RegisterSpec::minimal()
+        };
+        load.settings.set(Setting::RangeDeletes, 50);
+        let operations = ScanSpec { load, scans_percent: 50, groups: 4, limit_max: 12 }.generate(3, 10_000, 7);
+
+        let ranges = Vec::from_iter(operations.iter().filter_map(|operation| match &operation.action {
+            Action::Call(call) => Some((call.key.as_str(), call.value.as_str().unwrap())),
+            _ => None,
+        }));
+        assert!((120..220).contains(&ranges.len()), "{}", ranges.len());
+        assert!(ranges.iter().all(|(first, last)| first <= last && first[..3] == last[..3]), "{ranges:?}");
+        assert!(ranges.iter().filter(|(first, last)| first < last).count() > ranges.len() / 2);
     }
 
     #[test]

@@ -3,6 +3,10 @@
 //! here.
 
 const SCRIPTS: &[(&str, &str)] = &[
+    ("cassandra_client.py", include_str!("../subjects/scripts/cassandra_client.py")),
+    ("cassandra_node.py", include_str!("../subjects/scripts/cassandra_node.py")),
+    ("cassandra_schema.py", include_str!("../subjects/scripts/cassandra_schema.py")),
+    ("cassandra_sessions.py", include_str!("../subjects/scripts/cassandra_sessions.py")),
     ("client_protocol.py", include_str!("../subjects/scripts/client_protocol.py")),
     ("couchdb.py", include_str!("../subjects/scripts/couchdb.py")),
     ("garage.py", include_str!("../subjects/scripts/garage.py")),

@@ -36,6 +36,10 @@ pub enum Setting {
     Hold,
     /// The time after which a lock expires.
     Lease,
+    /// The number of rows in each page of a scan.
+    Page,
+    /// The percentage of deletes that delete a range of keys.
+    RangeDeletes,
     /// The maximum number of sessions of each client.
     Sessions,
     /// The maximum number of steps in a transaction.
@@ -53,6 +57,8 @@ impl Setting {
             Setting::FirstValue => "first_value",
             Setting::Hold => "hold",
             Setting::Lease => "lease",
+            Setting::Page => "page",
+            Setting::RangeDeletes => "range_deletes",
             Setting::Sessions => "sessions",
             Setting::TxnLength => "txn_length",
             Setting::WritesPerKey => "writes_per_key",

@@ -2,6 +2,7 @@
 //! one, create a file in `subjects/` and list it here.
 
 const SUBJECTS: &[(&str, &str)] = &[
+    ("cassandra", include_str!("../subjects/cassandra.yaml")),
     ("couchdb", include_str!("../subjects/couchdb.yaml")),
     ("etcd", include_str!("../subjects/etcd.yaml")),
     ("garage", include_str!("../subjects/garage.yaml")),

@@ -13,7 +13,7 @@ use crate::level::Level;
 use crate::membership::MembershipSpec;
 use crate::publish::PublishSpec;
 use crate::register::RegisterSpec;
-use crate::scan::ScanSpec;
+use crate::scan::{DELETE_RANGE, ScanSpec};
 use crate::{Action, COMMAND, CommandSpec, DEFINITIONS, DataType};
 
 /// The maximum number of operations in a run, because a plan is held in memory and stored with the
@@ -214,6 +214,7 @@ impl WorkloadSpec {
             WorkloadSpec::Register(_) => RegisterSpec::CHECKERS,
             WorkloadSpec::Set(set) => set.checkers(),
             WorkloadSpec::Counter(_) => CounterSpec::CHECKERS,
+            WorkloadSpec::Scan(scan) if scan.has_range_deletes() => ScanSpec::RANGE_CHECKERS,
             WorkloadSpec::Scan(_) => ScanSpec::CHECKERS,
             WorkloadSpec::Broadcast(_) | WorkloadSpec::Options(_) => PublishSpec::CHECKERS,
             WorkloadSpec::Data(data) => data.data.checkers(),
@@ -293,6 +294,9 @@ impl WorkloadSpec {
             Action::Call(call) => match self {
                 WorkloadSpec::Custom(custom) => custom.operation(&call.name).is_some(),
                 WorkloadSpec::Data(spec) => spec.data.allows_call(call),
+                WorkloadSpec::Scan(scan) => {
+                    scan.has_range_deletes() && call.name == DELETE_RANGE && call.value.as_str() >= Some(&call.key)
+                }
                 _ => false,
             },
             _ if matches!(self, WorkloadSpec::Custom(_) | WorkloadSpec::Command(_)) => false,

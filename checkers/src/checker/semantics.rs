@@ -35,6 +35,10 @@ pub struct Semantics {
     pub replacements: BTreeMap<String, Vec<(u64, u64)>>,
     /// For each key, the value that all of its final reads returned.
     pub final_values: BTreeMap<String, u64>,
+    /// The number of client slots, if registers keep siblings and the clients manage the contexts. A change must then
+    /// replace the result of the read before it, and it may replace every other value that its client has seen.
+    #[doc(hidden)]
+    pub context_slots: Option<u64>,
 }
 
 /// A period in which clocks were wrong by a bounded amount.
@@ -55,6 +59,10 @@ impl Semantics {
     /// Returns the semantics of a history without a run, whose clocks are assumed to be correct.
     pub(crate) fn of_history(real_time_writes: bool) -> Semantics {
         Semantics { real_time_writes, ..Semantics::default() }
+    }
+
+    pub(crate) fn has_client_contexts(&self) -> bool {
+        self.context_slots.is_some()
     }
 
     /// Returns the session of an operation.

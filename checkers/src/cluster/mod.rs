@@ -12,5 +12,5 @@ pub(crate) mod gossip_cost;
 pub(crate) mod hints_drained;
 pub(crate) mod repairs;
 pub(crate) mod second_exchange_empty;
-mod siblings;
+pub(crate) mod siblings;
 pub(crate) mod write_order;

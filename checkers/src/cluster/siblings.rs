@@ -3,6 +3,9 @@
 //! A write or delete replaces the siblings in its *context*: the result of its client's last read of
 //! the key, unless an earlier change has used that. A delete without a context removes the values that
 //! one replica has. Reads and final entries list their siblings as `2 siblings: [285, 292]`.
+//!
+//! The client of a subject may keep a larger context, so its change may also replace any value that it has
+//! read or written before.
 
 use hearsay_support::internal::{SortedMap, SortedSet};
 
@@ -12,7 +15,7 @@ use crate::history::event::{Function, History, OpIndex, Operation, Outcome};
 use crate::history::siblings::{parse, values_read};
 use crate::verdict::options::CheckOptions;
 
-pub(super) const ASSUMPTION: &str = "A write replaces only the siblings that its client has read.";
+pub(crate) const ASSUMPTION: &str = "A write replaces only the siblings that its client has read.";
 
 /// Returns the sorted siblings of an entry, or `None` if it is not a register with siblings.
 pub(super) fn siblings(entry: &FinalEntry) -> Option<Vec<u64>> {
@@ -26,11 +29,11 @@ pub(super) fn are_listed(state: &FinalState, options: &CheckOptions) -> bool {
 }
 
 /// A sibling that is lost, or that is stored although it was replaced.
-pub(super) struct WrongSibling<'h> {
-    pub(super) key: &'h str,
-    pub(super) kind: &'static str,
-    pub(super) sentence: String,
-    pub(super) operations: Vec<OpIndex>,
+pub(crate) struct WrongSibling<'h> {
+    pub(crate) key: &'h str,
+    pub(crate) kind: &'static str,
+    pub(crate) sentence: String,
+    pub(crate) operations: Vec<OpIndex>,
 }
 
 /// The changes of one key.
@@ -46,6 +49,22 @@ struct KeyChanges<'h> {
     read_by: Option<u64>,
     /// A change may have replaced any value whose write began by this time.
     written_by: Option<u64>,
+    /// The values that each client has read or written since its latest change, if clients manage the contexts.
+    seen: SortedMap<u64, Vec<u64>>,
+    /// The values that a client had seen before one of its changes.
+    seen_before_change: SortedSet<u64>,
+}
+
+impl KeyChanges<'_> {
+    /// Follows an operation that did not fail.
+    fn note_seen(&mut self, client: u64, operation: &Operation) {
+        let seen = self.seen.entry(client).or_default();
+        if operation.f == Function::Read {
+            seen.extend(values_read(operation));
+        } else {
+            self.seen_before_change.extend(std::mem::replace(seen, Vec::from_iter(operation.value)));
+        }
+    }
 }
 
 fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> SortedMap<&'h str, KeyChanges<'h>> {
@@ -63,6 +82,9 @@ fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> SortedMap<&'h 
 
         let key = keys.entry(name).or_default();
         let previous = key.latest.insert(client, operation);
+        if facts.semantics.has_client_contexts() && operation.outcome != Outcome::Fail {
+            key.note_seen(client, operation);
+        }
         if operation.f == Function::Read {
             for value in facts.client_slots.map_or_else(|| values_read(operation), |_| Vec::new()) {
                 key.first_reads.entry(value).and_modify(|first| *first = ended.min(*first)).or_insert(ended);
@@ -70,7 +92,12 @@ fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> SortedMap<&'h 
         } else if operation.outcome != Outcome::Fail {
             // A scan may replace the context, and it records only one sibling of each key.
             let scan = scans.get(&client).filter(|scan| previous.is_none_or(|previous| previous.index < scan.index));
-            let context = previous.filter(|read| read.f == Function::Read && scan.is_none());
+            // A client program loses its contexts when its session ends.
+            let is_remembered = |read: &Operation| {
+                !facts.semantics.has_client_contexts()
+                    || facts.semantics.session(read) == facts.semantics.session(operation)
+            };
+            let context = previous.filter(|read| read.f == Function::Read && scan.is_none() && is_remembered(read));
             key.written_by = key.written_by.max(scan.and_then(|scan| scan.completed));
             if operation.f == Function::Delete && context.is_none() {
                 key.written_by = key.written_by.max(Some(ended));
@@ -91,7 +118,7 @@ fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> SortedMap<&'h 
 /// A value is lost if no replica holds it, and it is back if every replica holds it. It is also back
 /// if every replica that holds its final replacement holds both values. Unless `only_acknowledged`
 /// is set, an indeterminate write that is stored must also have replaced its context.
-pub(super) fn find_wrong_siblings<'h>(
+pub(crate) fn find_wrong_siblings<'h>(
     history: &'h History,
     state: &FinalState,
     facts: &Facts<'_>,
@@ -116,6 +143,7 @@ pub(super) fn find_wrong_siblings<'h>(
                 change.value.and_then(|value| replaced.get(&value).copied());
             let may_be_gone = change.value.is_none_or(|value| {
                 maybe_replaced.contains(&value)
+                    || known.seen_before_change.contains(&value)
                     || known.written_by >= Some(change.invoked)
                     || known.first_reads.get(&value).is_some_and(|read| known.read_by >= Some(*read))
             });

@@ -23,6 +23,15 @@ struct Relapses {
     latest: u64,
     /// The time until which another relapse continues these, if the view is right now.
     watched_until: Option<u64>,
+    /// Whether the polls of the view stopped for a while during these periods.
+    spans_gap: bool,
+}
+
+/// The rhythm in which a node has answered the polls.
+#[derive(Clone, Copy, Debug)]
+struct Rhythm {
+    latest: u64,
+    shortest_interval: u64,
 }
 
 /// The thing about which the nodes are wrong.
@@ -120,6 +129,7 @@ pub struct Differences {
     /// The time of the first answer that showed each difference.
     open: SortedMap<Difference, u64>,
     relapses: SortedMap<Difference, Relapses>,
+    rhythms: SortedMap<Node, Rhythm>,
     /// The views that have been right since the latest fault, or `None` while a fault is active.
     were_right: Option<SortedSet<Difference>>,
     is_warmed_up: bool,
@@ -136,6 +146,7 @@ impl Differences {
             has_views,
             open: SortedMap::new(),
             relapses: SortedMap::new(),
+            rhythms: SortedMap::new(),
             were_right: None,
             is_warmed_up: false,
             copies: 0,
@@ -167,10 +178,15 @@ impl Differences {
             Update::Answer { time, node, .. } if self.has_views => {
                 let Some((node, view)) = state.members().find(|(member, _)| member == node) else { return };
                 let wrong: SortedSet<Node> = misjudged(state, node, view).collect();
+                self.skip_gap(node, *time);
                 for &peer in &state.setup.all {
                     self.set_view(Difference::View(node, peer), wrong.contains(&peer), *time);
                 }
-                self.relapses.retain(|_, relapses| relapses.watched_until.is_none_or(|until| *time <= until));
+                // The other nodes may not have answered yet after a gap.
+                self.relapses.retain(|view, relapses| {
+                    let is_own = matches!(view, Difference::View(owner, _) if *owner == node);
+                    !is_own || relapses.watched_until.is_none_or(|until| *time <= until)
+                });
             }
             Update::Answer { time, added, removed, .. } => {
                 added.iter().chain(removed).filter_map(Item::key).for_each(|key| self.compare(state, key, *time));
@@ -192,6 +208,28 @@ impl Differences {
         self.set(Difference::Copies(key.to_owned()), replicas.len() + departed < self.copies, time);
     }
 
+    /// Extends the watch of a node's view by the time for which its polls have stopped, as they do if the machine stalls.
+    fn skip_gap(&mut self, node: Node, time: u64) {
+        let rhythm = self.rhythms.entry(node).or_insert(Rhythm { latest: time, shortest_interval: u64::MAX });
+        let interval = time.saturating_sub(std::mem::replace(&mut rhythm.latest, time));
+        if interval > 0 {
+            rhythm.shortest_interval = rhythm.shortest_interval.min(interval);
+        }
+        let gap = interval.saturating_sub(rhythm.shortest_interval);
+        for (view, relapses) in self.relapses.iter_mut().filter(|_| gap >= RELAPSE_MIN) {
+            if matches!(view, Difference::View(owner, _) if *owner == node) {
+                relapses.watched_until = relapses.watched_until.map(|until| until + gap);
+                relapses.spans_gap = true;
+            }
+        }
+    }
+
+    /// Returns whether a view has become wrong several times, and the polls have stopped in between. A stall of the
+    /// machine may then have caused each relapse.
+    pub fn spans_gap(&self, view: &Difference) -> bool {
+        self.relapses.get(view).is_some_and(|relapses| relapses.spans_gap && relapses.first < relapses.latest)
+    }
+
     /// A view that is wrong for a third of the time has one lasting difference.
     fn set_view(&mut self, view: Difference, is_wrong: bool, time: u64) {
         let Some(were_right) = &mut self.were_right else { return self.set(view, is_wrong, time) };
@@ -205,8 +243,9 @@ impl Differences {
         } else if !self.open.contains_key(&view) {
             let earlier = self.relapses.get(&view).filter(|it| it.watched_until >= Some(time));
             let first = earlier.map_or(time, |relapses| relapses.first);
+            let spans_gap = earlier.is_some_and(|relapses| relapses.spans_gap);
             if were_right.contains(&view) {
-                self.relapses.insert(view.clone(), Relapses { first, latest: time, watched_until: None });
+                self.relapses.insert(view.clone(), Relapses { first, latest: time, watched_until: None, spans_gap });
             }
             self.open.insert(view, first);
         }

@@ -11,13 +11,16 @@ use super::conclusion::{Conclusion, seconds};
 use super::state::{NodeState, State};
 use super::timeline::KeyPolls;
 use super::update::{Item, Node};
+use crate::checker::case::{FinalEntry, FinalState};
 use crate::checker::semantics::{ClockFault, Semantics};
 use crate::cluster::facts::{Facts, Outage};
 use crate::cluster::final_state::{READ_DIFFERS, find_differing_read, find_lost_changes, format_values};
 use crate::cluster::repairs::{Arrival, Repairs};
+use crate::cluster::siblings::{self, WrongSibling, find_wrong_siblings};
 use crate::cluster::write_order::WriteOrder;
 use crate::history::by_key::{KeyHistory, Origin, by_key};
 use crate::history::event::{OpIndex, Operation, Outcome};
+use crate::history::siblings::encode_siblings;
 use crate::util::text::counted;
 use crate::verdict::{Judgement, Verdict};
 
@@ -108,14 +111,67 @@ fn check_stable(state: &State, key: &str, conclusion: &mut Conclusion) {
     }
 }
 
+/// The input of the comparison of each key.
+struct Comparison<'a> {
+    state: &'a State,
+    changes: &'a Changes,
+    facts: &'a Facts<'a>,
+    /// If the registers keep siblings, a wrong sibling of each key that has any.
+    wrong_siblings: Option<SortedMap<&'a str, WrongSibling<'a>>>,
+}
+
+impl<'a> Comparison<'a> {
+    fn new(state: &'a State, changes: &'a Changes, facts: &'a Facts<'a>, keys: &[KeyHistory<'_>]) -> Comparison<'a> {
+        let wrong_siblings = facts.semantics.has_client_contexts().then(|| {
+            // Only the keys whose replicas agree are examined, so one replica stands for all.
+            let entry = |history: &KeyHistory<'_>| {
+                let content = Some(encode_siblings(replicas(state.members(), history.key).first()?.1));
+                Some(FinalEntry { node: String::new(), key: history.key.to_owned(), value: None, stamp: 0, content })
+            };
+            let entries = keys.iter().filter_map(entry).collect();
+            let agreed = FinalState { entries, replication: 1, ..FinalState::default() };
+            let (wrong, _) = find_wrong_siblings(&changes.history, &agreed, facts, false);
+            wrong.into_iter().map(|sibling| (sibling.key, sibling)).collect()
+        });
+        Comparison { state, changes, facts, wrong_siblings }
+    }
+}
+
 /// Checks the values on which the replicas of a key agree against the history and its final reads.
 fn check_agreed(
-    (state, changes, facts): (&State, &Changes, &Facts<'_>),
+    comparison @ &Comparison { state, changes, .. }: &Comparison<'_>,
     key: &KeyHistory<'_>,
     replicas: &[(Node, &[u64])],
     conclusion: &mut Conclusion,
 ) {
     let Some((_, agreed)) = replicas.first().filter(|_| key.duplicate.is_none()) else { return };
+    match &comparison.wrong_siblings {
+        Some(wrong) => {
+            wrong.get(&key.key).into_iter().for_each(|WrongSibling { kind, sentence, operations, .. }| {
+                let sentence = || format!("{sentence} The replicas agreed on {}.", format_values(agreed));
+                conclusion.pending.add(kind, operations.first().copied(), sentence);
+            })
+        }
+        None => check_order(comparison, key, replicas, conclusion),
+    }
+
+    let was_stored = |value| first_seen(state, key.key, value).is_some();
+    let lists_siblings = comparison.wrong_siblings.is_some();
+    if let Some((read, sentence)) =
+        changes.final_reads.and_then(|from| find_differing_read(key, (from, agreed), lists_siblings, was_stored))
+    {
+        conclusion.pending.add(READ_DIFFERS, Some(read), || sentence);
+    }
+}
+
+/// Finds an acknowledged change that has replaced the values on which the replicas of a key agree.
+fn check_order(
+    &Comparison { state, facts, .. }: &Comparison<'_>,
+    key: &KeyHistory<'_>,
+    replicas: &[(Node, &[u64])],
+    conclusion: &mut Conclusion,
+) {
+    let (_, agreed) = replicas[0];
     let stored: Vec<_> = if agreed.is_empty() { vec![None] } else { agreed.iter().copied().map(Some).collect() };
     let polls = KeyPolls::new(state, facts, key);
     let order = WriteOrder { polls: Some(&polls), ..WriteOrder::new(facts) };
@@ -127,13 +183,6 @@ fn check_agreed(
     if let Some(lost) = losses.next() {
         let sentence = || lost.explain_stored(&describe(replicas)).join(" ");
         conclusion.pending.add("lost-write", lost.operations.first().copied(), sentence);
-    }
-
-    let was_stored = |value| first_seen(state, key.key, value).is_some();
-    if let Some((read, sentence)) =
-        changes.final_reads.and_then(|from| find_differing_read(key, (from, agreed), false, was_stored))
-    {
-        conclusion.pending.add(READ_DIFFERS, Some(read), || sentence);
     }
 }
 
@@ -177,18 +226,18 @@ fn last_acknowledged_write<'a>(history: &KeyHistory<'a>) -> Option<&'a Operation
 
 /// Compares the latest values of one key.
 fn compare_key(
-    (state, changes, facts): (&State, &Changes, &Facts<'_>),
+    comparison: &Comparison<'_>,
     history: &KeyHistory<'_>,
     replicas: &[(Node, &[u64])],
     conclusion: &mut Conclusion,
 ) {
-    check_stable(state, history.key, conclusion);
+    check_stable(comparison.state, history.key, conclusion);
     if differ(replicas) {
         conclusion.pending.add("replicas-differ", last_acknowledged_write(history).map(|write| write.index), || {
             format!("The replicas of {} did not converge: {}.", history.key, describe(replicas))
         });
     } else {
-        check_agreed((state, changes, facts), history, replicas, conclusion);
+        check_agreed(comparison, history, replicas, conclusion);
     }
 }
 
@@ -196,6 +245,7 @@ fn compare_key(
 fn compare(state: &State, changes: &Changes, facts: &Facts<'_>, keys: &[KeyHistory<'_>]) -> Conclusion {
     let mut conclusion = Conclusion::default();
     let (mut compared, mut differing, mut has_key_without_replica) = (0, 0, false);
+    let comparison = Comparison::new(state, changes, facts, keys);
     for history in keys {
         let replicas = replicas(state.members(), history.key);
         let acknowledged = last_acknowledged_write(history);
@@ -203,7 +253,7 @@ fn compare(state: &State, changes: &Changes, facts: &Facts<'_>, keys: &[KeyHisto
         has_key_without_replica |= replicas.is_empty() && acknowledged.is_some();
 
         differing += usize::from(differ(&replicas));
-        compare_key((state, changes, facts), history, &replicas, &mut conclusion);
+        compare_key(&comparison, history, &replicas, &mut conclusion);
     }
 
     conclusion.count("keys_compared", compared);
@@ -238,7 +288,9 @@ pub fn check_with(state: &State, changes: &Changes, facts: &Facts<'_>) -> Verdic
             .untested
             .get_or_insert_with(|| "No final read succeeded, so clients may not see the agreed values.".to_owned());
     }
-    conclusion.verdict(CONVERGENCE, state)
+    let mut verdict = conclusion.verdict(CONVERGENCE, state);
+    verdict.assumptions.extend(facts.semantics.has_client_contexts().then(|| siblings::ASSUMPTION.to_owned()));
+    verdict
 }
 
 /// Returns each key that violates `convergence`, with a verdict that concerns only that key.
@@ -246,9 +298,10 @@ pub fn check_with(state: &State, changes: &Changes, facts: &Facts<'_>) -> Verdic
 pub fn violations_by_key(state: &State, changes: &Changes, facts: &Facts<'_>) -> Vec<(String, Verdict)> {
     let keys = by_key(&changes.history);
     let mut conclusions: SortedMap<&str, Conclusion> = SortedMap::new();
+    let comparison = Comparison::new(state, changes, facts, &keys);
     for history in &keys {
         let replicas = replicas(state.members(), history.key);
-        compare_key((state, changes, facts), history, &replicas, conclusions.entry(history.key).or_default());
+        compare_key(&comparison, history, &replicas, conclusions.entry(history.key).or_default());
     }
     for unwritten in find_unwritten(state, &keys) {
         unwritten.add_to(conclusions.entry(unwritten.key).or_default());

@@ -1,9 +1,13 @@
 //! The differences between plans that execution and judgment have to know. They ask for these values, and not whether
 //! a plan is a scenario or which system it runs.
 
+use hearsay_core::Conflict;
 use hearsay_workloads::DataType;
 use hearsay_workloads::internal::WorkloadSpec;
 
+use crate::Subject;
+use crate::internal::Fault;
+use crate::subject::{Purpose, WriteOrder};
 use crate::types::Plan;
 
 /// The abilities of the system under test.
@@ -17,6 +21,12 @@ pub struct Abilities {
     pub has_known_protocol: bool,
     /// A node never exits on purpose when a timer expires, for example because it has lost a session.
     pub never_quits: bool,
+    /// A register keeps concurrent values, and a read returns all of them.
+    pub keeps_siblings: bool,
+    /// The replicas agree only after an operator has run a repair.
+    pub needs_operator: bool,
+    /// The client of a subject reports the hints and the transfers that a node has yet to complete.
+    pub reports_pending_work: bool,
 }
 
 /// The evidence that a pass needs in addition to the verdicts of the checkers.
@@ -41,7 +51,27 @@ impl Plan {
     /// Returns the abilities of the plan's system.
     pub fn abilities(&self) -> Abilities {
         let is_own = self.subject.is_none();
-        Abilities { reports_status: is_own, lists_entries: is_own, has_known_protocol: is_own, never_quits: is_own }
+        let has = |property: fn(&Subject) -> bool| self.subject.as_ref().is_some_and(property);
+        let has_registers = matches!(self.workload, WorkloadSpec::Register(_) | WorkloadSpec::Scan(_));
+        Abilities {
+            reports_status: is_own,
+            lists_entries: is_own,
+            has_known_protocol: is_own,
+            never_quits: is_own,
+            keeps_siblings: self.cluster.conflict == Conflict::Dcc
+                || (has_registers && has(|subject| subject.write_order() == WriteOrder::Siblings)),
+            needs_operator: has(Subject::has_repair_command),
+            reports_pending_work: has(Subject::reports_pending_work),
+        }
+    }
+
+    /// Returns the purpose of a fault, which is `Fault` unless it runs a subject's maintenance.
+    pub fn purpose_of(&self, fault: &Fault) -> Purpose {
+        self.subject
+            .as_ref()
+            .zip(fault.custom_name())
+            .map(|(subject, name)| subject.purpose_of(name))
+            .unwrap_or_default()
     }
 
     /// Returns the evidence that a pass of this plan needs.

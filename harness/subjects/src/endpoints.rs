@@ -93,6 +93,10 @@ impl Endpoints {
         self.settings.lease_ms().map(Duration::from_millis)
     }
 
+    pub(crate) fn page_rows(&self) -> Option<u64> {
+        self.settings.get(hearsay_workloads::internal::Setting::Page)
+    }
+
     pub(crate) fn isolation(&self) -> Option<&str> {
         self.settings.isolation()
     }

@@ -13,7 +13,7 @@ const INHERITED: [&str; 5] = [
     // The user and the machine.
     "HOME HOSTNAME LANG LC_* LOGNAME PATH TMPDIR TZ USER XDG_* HEARSAY_*",
     // The locations of libraries and runtimes.
-    "LD_* LOCALE_ARCHIVE LOCPATH TZDIR JAVA_HOME ERL_ROOTDIR",
+    "LD_* LOCALE_ARCHIVE LOCPATH TZDIR JAVA_HOME ERL_ROOTDIR CASSANDRA_HOME",
     "PYTHONHOME PYTHONNOUSERSITE PYTHONPATH PYTHONUSERBASE VIRTUAL_ENV",
     // The wrapper scripts of package and version managers.
     "ASDF_* CONDA_* GUIX_* JENV_* MAMBA_* MISE_* NIX_* PIXI_* PYENV_* UV_*",

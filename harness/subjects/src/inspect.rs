@@ -1,5 +1,5 @@
 //! Asks a subject's nodes for their local state through its client program: the members that a node
-//! considers alive, the messages that it has delivered, or the values in its replica.
+//! considers alive, the messages that it has delivered, the values in its replica, or its pending work.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -53,6 +53,7 @@ impl Inspector {
         let (data, f, keys) = match topic {
             Topic::Views => ("membership", "read", &[""][..]),
             Topic::Deliveries => ("broadcast", "read", &[NEWS][..]),
+            Topic::PendingWork => ("cluster", "pending", &[""][..]),
             _ => ("register", "read-local", keys),
         };
 
@@ -120,6 +121,11 @@ pub(crate) fn parse(
     let (items, expected): (Option<Vec<Item>>, _) = match topic {
         Topic::Views => (each(&member), r#"a list of the names or addresses of nodes, such as ["n1", "n2"]"#),
         Topic::Deliveries => (each(&|message| message.as_u64().map(Item::Number)), "a list of the published integers"),
+        Topic::PendingWork => {
+            let count = |(name, count): (&String, &Value)| Some(Item::Value(name.clone(), count.as_u64()?));
+            let counts = result.as_object().and_then(|counts| counts.iter().map(count).collect());
+            (counts, r#"an object with counts, such as {"hints": 2, "transfers": 0}"#)
+        }
         _ => {
             let items = match result {
                 Value::Null => Some(Vec::new()),
@@ -134,7 +140,7 @@ pub(crate) fn parse(
     items.ok_or_else(|| {
         let values = result.as_array().map_or(std::slice::from_ref(result), Vec::as_slice);
         let is_corrupt = |value: &&Value| !(value.is_u64() || value.is_null() || is_quoted_integer(value));
-        match values.iter().find(is_corrupt).filter(|_| topic != Topic::Views) {
+        match values.iter().find(is_corrupt).filter(|_| !matches!(topic, Topic::Views | Topic::PendingWork)) {
             Some(value) => ReplyError::CorruptReply.encode(format!("`{}`", excerpt(&value.to_string()))),
             None => format!("the client returned {}, but the result must be {expected}", excerpt(&result.to_string())),
         }

@@ -18,6 +18,8 @@ pub(crate) struct MemberLists {
     /// The initial members with their names in place of their addresses, if the plan changes addresses.
     named: Option<Vec<Member>>,
     jobs: Vec<NodeId>,
+    /// Each member that the plan replaces, with the spare that takes its place.
+    replacements: Vec<(NodeId, NodeId)>,
     lists: Latest<Vec<Vec<Member>>>,
     current: AtomicUsize,
 }
@@ -41,7 +43,16 @@ impl MemberLists {
             }
         }
         let jobs = plan.subject.iter().flat_map(|subject| subject.job_nodes()).collect();
-        MemberLists { all: Latest::new(all), named, jobs, lists: Latest::new(lists), current: AtomicUsize::new(0) }
+        let changes = plan.faults.iter().filter_map(|planned| planned.fault.ring_change());
+        let replacements = changes.filter_map(|change| change.leaving_node().zip(change.joining_node())).collect();
+        MemberLists {
+            all: Latest::new(all),
+            named,
+            jobs,
+            replacements,
+            lists: Latest::new(lists),
+            current: AtomicUsize::new(0),
+        }
     }
 
     pub(crate) fn set_addresses(&self, address: impl Fn(NodeId) -> String) {
@@ -67,6 +78,20 @@ impl MemberLists {
     pub(crate) fn seen_by(&self, node: NodeId) -> &[Member] {
         let mut candidates = [self.current()].into_iter().chain(self.lists.iter().map(Vec::as_slice));
         candidates.find(|list| includes(list, node)).unwrap_or(&self.all)
+    }
+
+    /// Returns the address of the member that a node replaces.
+    pub(crate) fn predecessor(&self, node: NodeId) -> Option<&str> {
+        self.address(self.replacements.iter().find(|(_, spare)| *spare == node)?.0)
+    }
+
+    /// Returns the address of the spare that replaces a node.
+    pub(crate) fn successor(&self, node: NodeId) -> Option<&str> {
+        self.address(self.replacements.iter().find(|(member, _)| *member == node)?.1)
+    }
+
+    fn address(&self, node: NodeId) -> Option<&str> {
+        self.all.iter().find(|(member, _)| *member == node).map(|(_, address)| address.as_str())
     }
 
     pub(crate) fn is_spare(&self, node: NodeId) -> bool {

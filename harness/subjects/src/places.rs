@@ -79,7 +79,9 @@ impl Places {
     fn new_versions(&self, node: NodeId, has_upgrade: bool) -> NodeVersions {
         let configured =
             self.configured().get(&node).map(|template| self.fill(template.clone(), self.members.initial()));
-        let subject = configured.as_ref().unwrap_or(&self.subject).in_zone(self.zones.name_of(node));
+        let mut subject = configured.as_ref().unwrap_or(&self.subject).in_zone(self.zones.name_of(node));
+        let predecessor = self.members.predecessor(node).unwrap_or_default();
+        subject.fill_in_replacement(predecessor, self.members.successor(node).unwrap_or_default());
         NodeVersions::new(subject.for_node(node).into_owned(), subject.role_for_node(node), has_upgrade)
     }
 

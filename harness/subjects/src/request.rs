@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use hearsay_checkers::export;
 use hearsay_checkers::record::Datum;
 use hearsay_support::internal::OrderBy;
-use hearsay_workloads::internal::{CustomSpec, Level, WorkloadSpec};
+use hearsay_workloads::internal::{CustomSpec, DELETE_RANGE, Level, WorkloadSpec};
 use hearsay_workloads::{Action, DataOperation};
 use serde_json::Value;
 
@@ -35,6 +35,8 @@ pub struct Request {
     /// - `final-watch`, which returns the writes since this client's previous watch
     /// - `revision`, which returns the revision of the entire store
     /// - `read-local`, which returns the value in the node's own replica
+    /// - `scan`, with a prefix as its key and the limit of its rows
+    /// - `delete-range`, with the last key of the range
     /// - `publish`, which broadcasts a message
     /// - the name of an operation of a custom workload
     pub f: &'static str,
@@ -73,15 +75,15 @@ impl Request {
             return if is_read { Request { level: read_level, ..request } } else { request };
         }
         match (action, workload) {
+            (Action::Call(call), WorkloadSpec::Scan(_)) => request(DELETE_RANGE, call.key, call.value, write_level),
+            (Action::Scan { key, limit }, _) => request("scan", key, limit.into(), read_level),
             (Action::Call(call), _) => Request::custom(&call.name, call.key, call.value, workload),
             (Action::Read { key }, WorkloadSpec::Custom(custom)) => Request::custom_read(custom, &key, workload),
             (Action::Read { key }, WorkloadSpec::Command(_)) => Request::probe(workload, &key, None),
             (Action::Add { key, value }, WorkloadSpec::Broadcast(_)) => {
                 request("publish", key, value.into(), write_level)
             }
-            (Action::Read { key } | Action::Remove { key } | Action::Scan { key, .. }, _) => {
-                request("read", key, Value::Null, read_level)
-            }
+            (Action::Read { key } | Action::Remove { key }, _) => request("read", key, Value::Null, read_level),
             (Action::Write { key, value }, _) => request("write", key, value.into(), write_level),
             (Action::Delete { key }, _) => request("delete", key, Value::Null, write_level),
             (Action::Add { key, value } | Action::Update { key, value }, _) => {
@@ -139,7 +141,9 @@ impl Request {
         match self.f {
             _ if self.is_custom() => self.data == CUSTOM_READ,
             "txn" => self.value.as_array().is_some_and(|steps| steps.iter().all(|step| step[0] == "r")),
-            f => matches!(f, "read" | "read-local" | "revision" | "final-watch" | "poll" | "leader"),
+            f => {
+                matches!(f, "read" | "read-local" | "revision" | "final-watch" | "poll" | "leader" | "scan" | "pending")
+            }
         }
     }
 

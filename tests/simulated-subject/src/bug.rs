@@ -59,6 +59,14 @@ pub enum Bug {
     StaysSplit,
     /// After the first partition or restart, n1 drops its peers for three of every four seconds.
     ViewFlaps,
+    /// A write replaces all siblings that its replica has, including those that its client has not seen.
+    DropsSiblings,
+    /// A write does not replace the siblings that its client has read.
+    KeepsSiblings,
+    /// A scan counts tombstones toward its limit, and so ends early.
+    ShortScans,
+    /// The operator's repair reports success, but it does not copy tombstones.
+    RepairSkipsTombstones,
 }
 
 impl Bug {
@@ -70,7 +78,13 @@ impl Bug {
         let has_views = design.data_type == DataType::Membership;
         match self {
             Bug::StaysSplit | Bug::ViewFlaps => has_views,
+            Bug::DropsSiblings | Bug::KeepsSiblings => design.data_type == DataType::Siblings,
+            Bug::ShortScans => design.data_type == DataType::Rows,
+            Bug::RepairSkipsTombstones => design.needs_operator,
             _ if has_views => self == Bug::HangsAtRestart,
+            _ if design.needs_operator || matches!(design.data_type, DataType::Siblings | DataType::Rows) => {
+                matches!(self, Bug::HangsAtRestart | Bug::StaysReadOnly | Bug::ShedsWrites)
+            }
             Bug::NoAntiEntropy | Bug::RepairsOnlyAtStartup | Bug::ReadRepairOnly => design.promises_convergence(),
             Bug::SyncSkipsTombstones | Bug::TombstonesPurged | Bug::HintFlaps => design.has_local_reads,
             Bug::CursorSurvivesWipe => design.promises_convergence() && is_wiped,

@@ -107,13 +107,14 @@ impl Case {
         let mut random = stream(seed, "store-design", 0);
         let mut losses = stream(seed, "store-loss", 0);
         let mut views = stream(seed, "store-views", 0);
+        let mut features = stream(seed, "store-features", 0);
         let mut designs = (0..DESIGNS_MAX).map(|_| Design::generate(&mut random)).map(|design| {
             if views.random_ratio(1, 12) {
                 return Design { outlives_node: views.random(), ..Design::with_views(design.nodes) };
             }
             // With five nodes, a lasting partition can take two of a key's three replicas.
             let can_outlive = design.write_copies > 1 && design.nodes == design.replicas;
-            Design { outlives_node: losses.random_ratio(1, 2) && can_outlive, ..design }
+            Design { outlives_node: losses.random_ratio(1, 2) && can_outlive, ..design }.vary(&mut features)
         });
         let design = designs.find(|design| bug.is_none_or(|bug| bug.applies_to(design)));
 

@@ -5,6 +5,10 @@ use std::time::Duration;
 
 use rand::{Rng, RngExt};
 
+/// The commands of a store that needs an operator.
+const MAINTENANCE: &str =
+    "faults: {repair: {inject: [unused], purpose: repair}, flush: {inject: [unused], purpose: maintenance}}";
+
 /// The way in which the nodes order operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Coordination {
@@ -37,6 +41,10 @@ pub enum DataLoss {
 pub enum DataType {
     /// The last write wins, and a delete leaves a tombstone.
     Register,
+    /// A write replaces only the values that its client has seen.
+    Siblings,
+    /// Registers that clients also scan. The design needs a leader.
+    Rows,
     /// A set that only grows.
     Set,
     /// The sum of a set of increments.
@@ -68,6 +76,8 @@ pub struct Design {
     pub outlives_node: bool,
     /// Whether the subject file declares `deletes`. Otherwise Hearsay probes for them.
     pub declares_deletes: bool,
+    /// Whether only the subject's repair command compares the replicas of running nodes. Such a store has no sessions.
+    pub needs_operator: bool,
 }
 
 /// The reason why a design cannot work.
@@ -94,6 +104,7 @@ impl Default for Design {
             survives: None,
             outlives_node: false,
             declares_deletes: true,
+            needs_operator: false,
         }
     }
 }
@@ -148,13 +159,26 @@ impl Design {
             survives,
             outlives_node: false,
             declares_deletes: random.random(),
+            needs_operator: false,
+        }
+    }
+
+    /// Gives some designs of registers a feature of Dynamo-style stores.
+    pub(crate) fn vary(self, random: &mut impl Rng) -> Design {
+        let choice = random.random_range(0..6);
+        match self.coordination {
+            _ if self.data_type != DataType::Register => self,
+            Coordination::Leader if choice < 2 => Design { data_type: DataType::Rows, has_local_reads: false, ..self },
+            Coordination::Leaderless if choice == 0 => Design { data_type: DataType::Siblings, ..self },
+            Coordination::Leaderless if choice == 1 && self.has_local_reads => Design { needs_operator: true, ..self },
+            _ => self,
         }
     }
 
     /// Returns whether a guarantee depends on the repair of every replica.
     pub(crate) fn promises_convergence(&self) -> bool {
         match self.data_type {
-            DataType::Register => self.has_local_reads,
+            DataType::Register | DataType::Siblings | DataType::Rows => self.has_local_reads,
             DataType::Set | DataType::Counter => self.coordination == Coordination::Leaderless,
             DataType::Membership => false,
         }
@@ -168,17 +192,20 @@ impl Design {
             "start: [unused]".to_owned(),
             "client: {program: [unused]}".to_owned(),
             format!("promises: {{{}}}", self.promises()),
-            "write_order: real-time".to_owned(),
+            format!("write_order: {}", if self.data_type == DataType::Siblings { "siblings" } else { "real-time" }),
         ];
         // The standard campaign leaves enough time for quicker repairs.
-        if repair_interval >= Duration::from_secs(1) {
+        if repair_interval >= Duration::from_secs(1) && !self.needs_operator {
             lines.push(format!("repair_interval: {}ms", repair_interval.as_millis()));
         }
 
+        let has_registers = matches!(self.data_type, DataType::Register | DataType::Siblings | DataType::Rows);
         let optional = [
             (self.coordination == Coordination::Leader, "leader: client"),
             (self.storage == Storage::Memory, "storage: memory"),
-            (self.declares_deletes && self.data_type == DataType::Register, "deletes: permanent"),
+            (self.declares_deletes && has_registers, "deletes: permanent"),
+            (self.needs_operator, "pending_work: true"),
+            (self.needs_operator, MAINTENANCE),
         ];
         let survived = [
             (self.survives == Some(DataLoss::Wipe), "wipe"),
@@ -194,8 +221,10 @@ impl Design {
     fn promises(&self) -> String {
         let convergence = if self.has_local_reads { ", convergence" } else { "" };
         match (self.data_type, self.coordination) {
+            _ if self.needs_operator => "register: convergence".to_owned(),
+            (DataType::Rows, _) => "scan: [scans, linearizable]".to_owned(),
             (DataType::Register, Coordination::Leader) => format!("register: [linearizable{convergence}]"),
-            (DataType::Register, Coordination::Leaderless) => {
+            (DataType::Register, Coordination::Leaderless) | (DataType::Siblings, _) => {
                 format!("register: [monotonic-reads, read-your-writes{convergence}]")
             }
             (DataType::Membership, _) => "membership: membership".to_owned(),
@@ -212,6 +241,9 @@ impl fmt::Display for Design {
         let data = match self.data_type {
             DataType::Register if self.has_local_reads => "registers with local reads",
             DataType::Register => "registers without local reads",
+            DataType::Siblings if self.has_local_reads => "siblings with local reads",
+            DataType::Siblings => "siblings without local reads",
+            DataType::Rows => "registers with scans",
             DataType::Set => "sets",
             DataType::Counter => "counters",
             DataType::Membership => "membership views",
@@ -219,9 +251,10 @@ impl fmt::Display for Design {
         let coordination = if self.coordination == Coordination::Leader { "with a leader" } else { "leaderless" };
         let storage = if self.storage == Storage::Disk { "on disk" } else { "in memory" };
         let loss = if self.outlives_node { ", outlives a node" } else { "" };
+        let repairs = if self.needs_operator { ", repaired by an operator" } else { "" };
         write!(
             f,
-            "{data}, {coordination}, {storage}, each key on {} of {} nodes, acknowledged by {}{loss}",
+            "{data}, {coordination}, {storage}, each key on {} of {} nodes, acknowledged by {}{loss}{repairs}",
             self.replicas, self.nodes, self.write_copies
         )
     }

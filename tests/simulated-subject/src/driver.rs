@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::bug::Bug;
 use crate::case::{Case, Timing};
 use crate::design::Coordination;
-use crate::store::{Key, Reception, SharedStore, Store, TICK, Write};
+use crate::store::{Key, Reception, SharedStore, Store, TICK, Token, Write, is_write};
 
 /// The time after which the driver gives up on a node that does not respond.
 const TIMEOUT: Duration = Duration::from_millis(500);
@@ -27,8 +27,8 @@ pub(crate) struct Driver {
     store: SharedStore,
     timing: Timing,
     has_tokens: bool,
-    /// The stamp of the newest version of each key that the session has read or written.
-    tokens: BTreeMap<(Key, Option<NodeId>), u64>,
+    /// The versions of each key that the session has read or written.
+    tokens: BTreeMap<(Key, Option<NodeId>), Token>,
     /// The newest version of each key that the session has seen. Unlike the tokens, no bug affects it.
     newest: BTreeMap<Key, Write>,
     /// The latency for which the driver has not waited yet.
@@ -40,7 +40,7 @@ impl Driver {
         Driver {
             store,
             timing: case.timing,
-            has_tokens: case.design.coordination == Coordination::Leaderless,
+            has_tokens: case.design.coordination == Coordination::Leaderless && !case.design.needs_operator,
             tokens: BTreeMap::new(),
             newest: BTreeMap::new(),
             owed: Duration::ZERO,
@@ -58,7 +58,7 @@ impl Driver {
         }
 
         let answer = self.execute(&mut self.store.clone().lock(), node, request);
-        let commit = if request.f.starts_with("read") { Duration::ZERO } else { self.timing.commit };
+        let commit = if is_write(request) { self.timing.commit } else { Duration::ZERO };
         self.wait(self.timing.latency / 2 + commit, wait_min).await;
         answer
     }
@@ -82,7 +82,9 @@ impl Driver {
                 Reception::Refused => return Err(Answer::Fail("connection refused".to_owned())),
                 Reception::Silent if Instant::now() < deadline => tokio::time::sleep(2 * TICK).await,
                 Reception::Silent => {
-                    self.store.lock().leave_in_socket(node, request);
+                    let mut store = self.store.lock();
+                    let token = is_write(request).then(|| self.tokens.get(&(store.key(&request.key), None))).flatten();
+                    store.leave_in_socket(node, request, token.cloned().unwrap_or_default());
                     return Err(Answer::Unknown("timed out".to_owned()));
                 }
             }
@@ -91,17 +93,20 @@ impl Driver {
 
     fn execute(&mut self, store: &mut Store, node: NodeId, request: &Request) -> Answer {
         if !self.has_tokens || request.f == "read-local" {
-            return store.execute(node, request, 0).map_or_else(Answer::from, |response| Answer::Ok(response.result));
+            return store
+                .execute(node, request, &Token::default())
+                .map_or_else(Answer::from, |response| Answer::Ok(response.result));
         }
         let key = store.key(&request.key);
         let token = self.tokens.entry((key, store.has(Bug::TokenPerNode).then_some(node))).or_default();
-        let response = match store.execute(node, request, *token) {
+        let response = match store.execute(node, request, token) {
             Ok(response) => response,
             Err(failure) => return failure.into(),
         };
 
         let stamp = response.version.as_ref().map_or(0, |version| version.stamp);
-        *token = stamp.max(*token);
+        token.stamp = stamp.max(token.stamp);
+        token.context.extend(response.context);
         match self.newest.get(&key).filter(|newest| newest.stamp > stamp) {
             Some(newest) if newest.value != response.result => {
                 store.note_effect(format!("a read of {} through {node} went back in time", request.key));

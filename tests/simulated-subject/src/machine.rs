@@ -9,7 +9,7 @@ use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
     Backups, ClockSkew, DiskMode, Event, Evidence, HarnessError, HarnessResult, KillTime, Pair, PausedProcess,
-    Primitives, Reading, Syncs, Trigger,
+    Primitives, Reading, Step, Syncs, Trigger,
 };
 use hearsay_sandbox::recorder::Recorder;
 use hearsay_subjects::internal::ClientSide;
@@ -18,6 +18,9 @@ use tokio::time::{Duration, Instant};
 
 use crate::case::MachineBehavior;
 use crate::store::{Disk, SharedStore, Write};
+
+/// The time that a command of the subject takes.
+const COMMAND_TIME: Duration = Duration::from_millis(700);
 
 /// The machine of the nodes.
 pub(crate) struct Machine {
@@ -118,6 +121,17 @@ impl Primitives for Machine {
 
     async fn leader(&self) -> Option<NodeId> {
         self.store.lock().leader()
+    }
+
+    async fn run_fault_command(&self, node: NodeId, name: &str, step: Step) -> Option<Result<String, String>> {
+        if step != Step::Inject {
+            return None;
+        }
+        tokio::time::sleep(COMMAND_TIME).await;
+        let result = self.store.lock().maintain(node, name);
+        Some(
+            result.map(|()| "`inject` succeeded.".to_owned()).map_err(|failure| format!("`inject` failed: {failure}.")),
+        )
     }
 
     async fn read_clock(&self, node: NodeId) -> Result<Reading, String> {

@@ -125,3 +125,11 @@ fn the_loss_of_a_node_does_not_hide_its_flapping_view() {
     let case = Case::generate(50, hearsay_simulated_subject::BugChoice::Only(Bug::ViewFlaps));
     expect_violation(&case.run(&case.standard_plan(&[]).unwrap()).unwrap(), "missing-member");
 }
+
+#[test]
+fn stalls_of_the_machine_hide_no_flapping_view() {
+    let case = Case::generate(4, hearsay_simulated_subject::BugChoice::Only(Bug::ViewFlaps));
+    assert!(case.machine.stalls.is_some());
+    let run = case.run(&case.standard_plan(&[]).unwrap()).unwrap();
+    assert_ne!(run.report.outcome, AsExpected, "{}", run.text());
+}

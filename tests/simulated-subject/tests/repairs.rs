@@ -2,7 +2,7 @@
 
 use hearsay_engine::exit::Outcome;
 use hearsay_plan::internal::Plan;
-use hearsay_simulated_subject::{Bug, Case, DataType, Timing};
+use hearsay_simulated_subject::{Bug, Case, DataType, Design, Timing};
 
 use crate::cases::{Expect, milliseconds, plan, run, seconds, storing, with_bug, with_timing};
 
@@ -57,6 +57,13 @@ fn read_repair_is_no_evidence_of_anti_entropy_in_a_set_or_a_counter() {
             .expect(Outcome::AsExpected)
             .expect_text("Not tested: repair");
     }
+}
+
+#[test]
+fn a_read_that_may_merge_replicas_is_no_evidence_of_a_repair() {
+    let (case, workload) = storing(DataType::Set, Case { design: Design::with_leader(), ..Case::default() });
+    let campaign = campaign(&workload, "", "5s", PARTITION) + "\nexpect: {eventual: holds, set-full: holds}";
+    run(&case, &campaign).expect(Outcome::AsExpected).expect_text("Not tested: repair. The reads may have merged");
 }
 
 #[test]

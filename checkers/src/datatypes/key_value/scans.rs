@@ -14,12 +14,15 @@
 //! - *Unwritten*: no client had written the value.
 //! - Rows that are out of order, repeated, outside the range or beyond the limit.
 //!
+//! A `delete-range` is a delete of each key from its own key up to and including its value.
+//!
 //! The model relies on the real-time order of changes (writes and deletes), which it takes from the
 //! order of the recording. A store with *siblings* retains concurrent values of a key, so an older
 //! value may survive a newer change. No row of such a store is stale or resurrected, but missing
 //! rows are still violations.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use hearsay_support::internal::SortedMap;
 
@@ -47,8 +50,11 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-static OPERATIONS: Vocabulary =
-    Vocabulary::of(&[Signature::any(|op| matches!(op.f(), "scan" | "write" | "delete") || is_read(op.f()))]);
+const DELETE_RANGE: &str = "delete-range";
+
+static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
+    matches!(op.f(), "scan" | "write" | "delete" | DELETE_RANGE) || is_read(op.f())
+})]);
 
 /// A write or delete that may have taken effect.
 struct Change<'o, 'r> {
@@ -103,6 +109,12 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         verdict
             .assumptions
             .push("A write that was acknowledged before another write began is the older of the two.".to_owned());
+    }
+
+    if let Some(delete) = operations.iter().find(|it| it.f() == DELETE_RANGE && deleted_range(it).is_none()) {
+        let label = capitalized(&per_key::operation_label(delete));
+        let reason = format!("{label} needs the first key of its range as its key, and the last key as its value.");
+        return verdict.unknown(Reason::Malformed, reason);
     }
 
     let changes_by_key = group_changes_by_key(&operations);
@@ -197,7 +209,17 @@ fn group_changes_by_key<'o, 'r>(operations: &'o [RecordedOperation<'r>]) -> BTre
         changes_by_key.entry(key).or_default().push(Change { operation, value });
     }
 
+    for operation in operations.iter().filter(|it| it.f() == DELETE_RANGE && it.outcome != Outcome::Fail) {
+        for (_, changes) in deleted_range(operation).map(|range| changes_by_key.range_mut(range)).into_iter().flatten()
+        {
+            changes.push(Change { operation, value: None });
+        }
+    }
     changes_by_key
+}
+
+fn deleted_range<'r>(delete: &RecordedOperation<'r>) -> Option<RangeInclusive<&'r str>> {
+    Some(delete.key()?.as_name()?..=delete.argument().as_name()?).filter(|range| !range.is_empty())
 }
 
 /// Finds a write acknowledged before `began` that no delete can have removed by `ended`.
@@ -292,6 +314,9 @@ fn explain(verdict: &mut Verdict, violation: &Violation<'_, '_>) {
         let key = change.key().and_then(Datum::as_name).unwrap_or_default();
         let description = match change.f() {
             "write" => format!("wrote {key} = {}", change.argument()),
+            DELETE_RANGE => {
+                format!("deleted the keys from {key} to {}", change.argument().as_name().unwrap_or_default())
+            }
             _ => format!("deleted {key}"),
         };
         let who = capitalized(&per_key::operation_label(change));

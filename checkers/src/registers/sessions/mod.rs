@@ -1,6 +1,7 @@
 //! The session guarantees of Terry et al. (1994), and monotonic quorum reads.
 
 mod across_keys;
+mod client_contexts;
 mod delete_choice;
 pub(crate) mod monotonic_quorum_reads;
 pub(crate) mod monotonic_reads;

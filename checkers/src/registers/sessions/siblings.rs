@@ -9,10 +9,14 @@
 //! it. That can refute an earlier read, so the check repeats until it infers nothing new. If several
 //! deletes can explain a missing value, the read then gets a *placeholder*: an unknown blind delete, for which
 //! the same rules collect the survivors. `delete_choice` replaces the placeholders with real deletes.
+//!
+//! The client of a subject may keep a larger context. The check then infers nothing about deletes, and
+//! [`ClientContexts`] decides whether a missing value can have been replaced.
 
 use fixedbitset::FixedBitSet;
 use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 
+use super::client_contexts::ClientContexts;
 use super::delete_choice;
 use crate::checker::semantics::Semantics;
 use crate::history::event::{Function, History, OpIndex, Operation, Outcome, ProcessId};
@@ -120,6 +124,7 @@ struct Replay<'h> {
     writes: SortedMap<u64, usize>,
     deletes: Vec<usize>,
     blind: FixedBitSet,
+    client_contexts: Option<ClientContexts>,
     /// The knowledge that a reader of a change takes over from its writer.
     inherited: SortedMap<Change<'h>, Knowledge>,
     inferred: Inferred,
@@ -165,7 +170,8 @@ pub(crate) fn check(
     let steps_of =
         |key| if matches!(scope, Scope::WritesOfWriters | Scope::ReadsOfWriters) { &all } else { &keys[key] };
     let replay_key = |key, inferred, placeholder| {
-        let mut replay = Replay { inferred, placeholder, ..Replay::default() };
+        let client_contexts = semantics.context_slots.map(ClientContexts::new);
+        let mut replay = Replay { inferred, placeholder, client_contexts, ..Replay::default() };
         steps_of(key).iter().for_each(|step| replay.apply(key, step, scope, semantics));
         replay
     };
@@ -280,6 +286,9 @@ impl<'h> Replay<'h> {
         }
 
         let Context { returned, past, absent } = context.unwrap_or_default();
+        if let Some(contexts) = &mut self.client_contexts {
+            contexts.note_change(change);
+        }
         // A delete that removes a value also removes the values that this value replaced.
         for older in returned.ones() {
             if let Some((deletes, read)) = self.inferred.survived.get(&self.changes[older].0.index).cloned() {
@@ -312,6 +321,9 @@ impl<'h> Replay<'h> {
         self.possibly_stale += u64::from(known.written.ones().any(|change| self.is_write(change)));
         match self.explain(read, &context, known) {
             Ok(absent) => {
+                if let Some(contexts) = &mut self.client_contexts {
+                    contexts.note_read(read, &context.returned);
+                }
                 let known = &mut session.from_reads;
                 known.written.union_with(&context.past);
                 known.written.union_with(&absent);
@@ -355,6 +367,15 @@ impl<'h> Replay<'h> {
         let mut missing = known.written.clone();
         missing.difference_with(&known.replaced);
         missing.difference_with(&context.past);
+
+        if let Some(contexts) = &self.client_contexts {
+            missing.difference_with(&contexts.replaceable_by(returned));
+            let may_remove =
+                |delete: usize, write| self.may_remove(delete, write) || contexts.may_replace(delete, write);
+            let is_lost =
+                |write: &usize| self.is_write(*write) && !self.deletes.iter().any(|it| may_remove(*it, *write));
+            return missing.ones().find(is_lost).map_or_else(|| Ok(FixedBitSet::new()), Err);
+        }
 
         let mut absent = missing.clone();
         let writes: Vec<usize> = missing.ones().rev().filter(|change| self.is_write(*change)).collect();

@@ -14,16 +14,19 @@ mod final_state;
 mod load_end;
 mod nemesis;
 mod observer;
+mod operator;
+mod pending_work;
 mod polled_keys;
 mod preload;
 pub(crate) mod probe;
 mod recovery;
+mod spares;
 
 use std::cell::Cell;
 use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::{FutureExt, LocalBoxFuture, OptionFuture, join3, select};
+use futures::future::{FutureExt, LocalBoxFuture, OptionFuture, join, join3, select};
 use hearsay_checkers::Phase;
 
 use hearsay_faults::{HarnessError, HarnessResult};
@@ -214,6 +217,8 @@ impl<'a> Execution<'a> {
         let give_up = |stage| if let Stage::Recovered(_) = stage { stage } else { Stage::Failed };
         let faults = self.execute_faults(&mut nemesis).inspect(|_| self.stage.update(give_up));
         let load = join3(faults, self.environment.clients(), self.time_load(observer));
+        let load =
+            alongside(join(spares::admit_spares(self.context()), pending_work::watch_hints(self.context())), load);
         let ((faults, unstarted, load_stopped), polled) = match observer {
             Some(observer) => observer.during(load).await,
             None => (load.await, Ok(())),
@@ -254,8 +259,9 @@ impl<'a> Execution<'a> {
 
     /// Waits until the nodes agree, and records their final state.
     async fn compare_replicas(&self, observer: Option<&Observer<'_>>, outcome: &mut RunOutcome) -> Result<(), Stop> {
+        let began = self.bring_to_rest(outcome).await?;
         if let Some(observer) = observer {
-            self.unless_ended(observer.await_agreement()).await??;
+            self.unless_ended(observer.await_agreement(began)).await??;
         }
         if self.environment.primitives().nodes_tell() {
             let deadline = Deadline::of_convergence(self.environment, self.plan);

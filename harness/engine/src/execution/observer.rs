@@ -26,7 +26,7 @@ use super::probe::convergence::watch_time;
 use super::{ClusterProbe, Context, Deadline, Environment, Pauses, PolledKeys, before};
 use crate::record::{Faults, Observation, Records, Reply, derive_semantics, facts_of};
 use crate::schedule::polls::{DETECTION_TIME, setup};
-use crate::schedule::{OPAQUE_FAULTS, Topic, polled_nodes};
+use crate::schedule::{Topic, is_opaque, polled_nodes};
 
 /// The pause between two polls of a node, unless the workload sets it.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -184,7 +184,7 @@ impl<'a> Observer<'a> {
             blocked: active.blocked.iter().filter_map(between_nodes).collect(),
             restarting: active.down,
             paused: active.paused,
-            other: planned.any(|it| OPAQUE_FAULTS.contains(&it.fault.kind()) || it.fault.may_separate_nodes()),
+            other: planned.any(|it| is_opaque(self.plan, &it.fault) || it.fault.may_separate_nodes()),
         };
         if faults.for_checkers() == *self.state.borrow().faults() {
             return Ok(());
@@ -269,9 +269,10 @@ impl<'a> Observer<'a> {
     }
 
     /// Polls all nodes in rounds until their agreement has lasted, or until they disagree after the deadline.
-    pub(crate) async fn await_agreement(&self) -> HarnessResult<()> {
-        let began = self.environment.now();
+    /// The deadline counts from the time `began`.
+    pub(crate) async fn await_agreement(&self, began: u64) -> HarnessResult<()> {
         let deadline = Deadline::of_convergence(self.environment, self.plan);
+        deadline.count_from(began);
         self.environment.phase("waiting for the nodes to agree", Some(Duration::from_nanos(deadline.limit)));
 
         let (case, versions) = match self.topic {
@@ -331,7 +332,7 @@ impl<'a> Observer<'a> {
             Topic::Views if self.plan.changes_addresses() => {
                 is_late || has_lasted(setup(self.plan).detect_within.unwrap_or(0).max(DETECTION_TIME))
             }
-            Topic::Views => true,
+            Topic::Views | Topic::PendingWork => true,
             Topic::Deliveries => is_late || watch.agreed_since.is_some(),
             Topic::Replicas => has_lasted(watch_time(self.plan, watch.has_relapsed)),
         }
@@ -343,6 +344,7 @@ impl<'a> Observer<'a> {
         let runs = |checker: &str| self.plan.expect.contains_key(checker);
         match self.topic {
             Topic::Views => membership::has_converged(&state),
+            Topic::PendingWork => true,
             Topic::Replicas => replicas::has_converged_with(&state, changes, facts),
             // `broadcast` is always awaited, because `hearsay check` may ask for it later.
             Topic::Deliveries => {

@@ -9,6 +9,7 @@ use hearsay_plan::internal::Plan;
 use hearsay_workloads::internal::Setting;
 use hearsay_workloads::{DataType, Expectation};
 
+use super::models::repairs::MERGED_WITNESSES;
 use super::models::{OPPORTUNITIES_PREFIX, lacks_opportunity, properties};
 use crate::report::{Coverage, Gap, JudgedVerdict, ModelCoverage};
 
@@ -26,6 +27,8 @@ const COUNTS: [(&str, &str); 7] = [
 const NO_DELETES: &str = "The clients sent none. If they should work, set `deletes: permanent` in the subject file.";
 const NO_REPAIR: &str = "No key needed a repair that a later write, read or restart cannot explain. Partition the \
     nodes, and set `cold_keys` or `key_life` in the workload.";
+const MERGED_READS: &str = "The reads may have merged several replicas, which hides a stale replica. Run with \
+    `read_level: one`. A subject with `levels` must give that name to a level that asks one replica.";
 const NO_STALE_READ: &str = "No read near a fault could have been stale. Raise `rate`, or lower `keys`.";
 const LATE_AGREEMENT: &str = "The nodes or the machine were too slow to show the agreement within `converge_within`, \
     so a repair may have been late. Raise `phases.converge_within`.";
@@ -111,7 +114,7 @@ fn blind_spots(plan: &Plan, case: &Case, verdict: &Verdict, counts: &BTreeMap<St
     let ignores_refusals = model == "linearizable" && !evidence.contains_key("refusals_judged");
 
     let of_any_system = [
-        (lacks("repair"), "repair", NO_REPAIR),
+        (lacks("repair"), "repair", if evidence.contains_key(MERGED_WITNESSES) { MERGED_READS } else { NO_REPAIR }),
         (lacks("stale-read-near-fault") && !case.faults.is_empty(), "stale-read-near-fault", NO_STALE_READ),
     ];
     let without_final_state = [

@@ -82,7 +82,7 @@ fn advise_on_semantics(run: &Run<'_>, plan: &Plan, subject: &Subject, verdict: &
             add_note(verdict, note);
         }
     }
-    if !uses_write_order(plan, &model) || subject.write_order() == WriteOrder::Version {
+    if !uses_write_order(plan, &model) || matches!(subject.write_order(), WriteOrder::Version | WriteOrder::Siblings) {
         return;
     }
     if !run.records.versions.is_empty() {

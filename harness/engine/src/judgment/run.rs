@@ -6,7 +6,6 @@ use std::sync::{LazyLock, OnceLock};
 
 use hearsay_checkers::internal::OrderOfWrites;
 use hearsay_checkers::{Case, CheckOptions, Judgement, Semantics, Verdict, find};
-use hearsay_core::Conflict;
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::internal::Plan;
 use hearsay_workloads::Expectation;
@@ -177,7 +176,7 @@ pub fn options_of(plan: &Plan, ended: u64, checker: &str) -> CheckOptions {
     CheckOptions {
         real_time_writes: clocks_agree
             || find(checker).is_some_and(|it| it.properties.write_order == OrderOfWrites::RealTime),
-        siblings: plan.cluster.conflict == Conflict::Dcc,
+        siblings: plan.abilities().keeps_siblings,
         tombstones_collected: tombstones_collected(plan, ended),
         availability: availability(plan),
         gossip: plan.workload.gossip_bounds(),

@@ -11,7 +11,8 @@ use hearsay_workloads::internal::{Setting, WorkloadSpec};
 
 /// The operations that a healthy system accepts, whatever it stores.
 const READS: [&str; 3] = ["read", "scan", "poll"];
-const PLAIN_WRITES: [&str; 8] = ["write", "delete", "add", "append", "enqueue", "send", "publish", "generate"];
+const PLAIN_WRITES: [&str; 9] =
+    ["write", "delete", "delete-range", "add", "append", "enqueue", "send", "publish", "generate"];
 /// The operations that a healthy system may refuse because of conflicts or balances, and the share that it may refuse
 /// even if it refused none in the warm-up.
 const CONTENDED: [&str; 2] = ["txn", "transfer"];

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use hearsay_checkers::{AvailabilityBounds, ProcessId};
-use hearsay_core::{Conflict, Level, NodeId};
+use hearsay_core::{Level, NodeId};
 use hearsay_plan::internal::{Plan, members_at_end};
 use hearsay_plan::{PlannedOperation, SMALL_CLUSTER_MAX};
 use hearsay_workloads::internal::{Level as PlannedLevel, ZoneLevel};
@@ -60,7 +60,7 @@ impl Load {
         let workload = plan.workload.load();
         let settings = ClientSettings {
             kind: plan.workload.kind(),
-            causal: plan.cluster.conflict == Conflict::Dcc,
+            causal: plan.abilities().keeps_siblings,
             value_bytes: usize::try_from(workload.value_bytes).unwrap_or(usize::MAX),
             read_level: node_level(workload.read_level),
             write_level: node_level(workload.write_level),

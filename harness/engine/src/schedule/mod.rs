@@ -14,7 +14,9 @@ use hearsay_plan::internal::Plan;
 
 pub(crate) use load::{ClientSettings, Load, is_scanned, keys_of, node_level, reads_through_replicas, spread};
 pub(crate) use non_members::{NonMembers, all_nodes, left_before};
-pub(crate) use polls::{OPAQUE_FAULTS, Topic, checked_nodes, checks_agreement, may_stop_nodes, polled_nodes};
+pub(crate) use polls::{
+    HINTS_DRAINED, Topic, checked_nodes, checks_agreement, examines_end, is_opaque, may_stop_nodes, polled_nodes,
+};
 pub(crate) use roles::NodeRoles;
 pub(crate) use timeline::{FaultStep, format_ends, recovery_limit, targets_in_zones, timeline};
 

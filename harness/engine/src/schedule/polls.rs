@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 
 use hearsay_checkers::gossip::{BROADCAST, CONVERGENCE, Node, Setup};
+use hearsay_checkers::internal::Needs;
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::internal::{Fault, Plan};
+use hearsay_plan::subject::Purpose;
 use hearsay_support::internal::NS_PER_MS;
 use hearsay_workloads::internal::{RECOVERY, WorkloadSpec};
 use hearsay_workloads::{Expectation, MEMBERSHIP};
@@ -13,14 +15,19 @@ use hearsay_workloads::{Expectation, MEMBERSHIP};
 use super::{NonMembers, all_nodes};
 
 /// The kinds of fault whose effects on the nodes are not known in advance.
-pub(crate) const OPAQUE_FAULTS: [&str; 2] = ["custom", "upgrade"];
+const OPAQUE_FAULTS: [&str; 2] = ["custom", "upgrade"];
 
 /// The nanoseconds that a failure detector is assumed to need at most.
 pub(crate) const DETECTION_TIME: u64 = 30_000 * NS_PER_MS;
 
+/// Returns whether the effects of a fault on the nodes are not known in advance.
+pub(crate) fn is_opaque(plan: &Plan, fault: &Fault) -> bool {
+    OPAQUE_FAULTS.contains(&fault.kind()) && plan.purpose_of(fault) == Purpose::Fault
+}
+
 /// Returns whether a fault can stop or start a node.
-pub(crate) fn may_stop_nodes(fault: &Fault) -> bool {
-    fault.restarts() || fault.changes_ring() || OPAQUE_FAULTS.contains(&fault.kind())
+pub(crate) fn may_stop_nodes(plan: &Plan, fault: &Fault) -> bool {
+    fault.restarts() || fault.changes_ring() || is_opaque(plan, fault)
 }
 
 /// The local state for which a run polls its nodes.
@@ -33,6 +40,9 @@ pub enum Topic {
     Deliveries,
     /// The values in a node's own replica.
     Replicas,
+    /// The hints and the transfers that a node has yet to complete. Each item is a name with a count.
+    #[doc(hidden)]
+    PendingWork,
 }
 
 impl Topic {
@@ -55,6 +65,7 @@ impl Topic {
             Topic::Views => &[MEMBERSHIP],
             Topic::Deliveries => &[BROADCAST, CONVERGENCE],
             Topic::Replicas => &[CONVERGENCE],
+            Topic::PendingWork => &[],
         }
     }
 }
@@ -64,10 +75,23 @@ pub(crate) fn checks_agreement(plan: &Plan) -> bool {
     let must_hold = |model: &str| plan.expect.get(model) == Some(&Expectation::Holds);
     let has_model = match Topic::from_plan(plan) {
         Some(Topic::Views) => must_hold(MEMBERSHIP),
-        Some(Topic::Replicas) => must_hold(CONVERGENCE),
-        Some(Topic::Deliveries) | None => false,
+        // Replicas that wait for an operator may differ for any length of time.
+        Some(Topic::Replicas) => must_hold(CONVERGENCE) && !plan.abilities().needs_operator,
+        Some(Topic::Deliveries | Topic::PendingWork) | None => false,
     };
     has_model && plan.expect.get(RECOVERY).is_some_and(|expected| *expected != Expectation::Any)
+}
+
+/// The model that needs the pending work of a subject's nodes.
+pub(crate) const HINTS_DRAINED: &str = "hints-drained";
+
+/// Returns whether a model examines the state after the workload, so that the replicas must be at rest by then.
+pub(crate) fn examines_end(plan: &Plan) -> bool {
+    let needs_end = |model: &String| {
+        let needs = hearsay_checkers::find(model).map(|checker| checker.properties.needs);
+        matches!(needs, Some(Needs::FinalState | Needs::FinalSetOfEachNode | Needs::NodeStatus)) || model == "eventual"
+    };
+    plan.expect.keys().any(needs_end) || plan.preload.is_some() || plan.workload.command().is_some()
 }
 
 /// Returns the nodes that a run polls, which are those that serve clients.

@@ -33,6 +33,8 @@ impl Kind for Replace {
         "changes the ring: a member is killed and loses its disk, and a spare node takes its place";
     const KEYS: &'static [KeyDoc] = key_docs!(RING_PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = RING_PARAMETERS;
+    /// The member stops serving long before a subject's `leave` commands end.
+    const ACTS_DURING_INJECTION: bool = true;
     /// A variant is one configuration of a fault in a campaign. This fault has only one.
     type Variant = ();
     /// Whether the change was started.

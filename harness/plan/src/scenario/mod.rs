@@ -31,8 +31,13 @@ impl Plan {
 
     /// Returns whether the plan expects a model, or its subject promises that model for the workload.
     pub fn uses_model(&self, model: &str) -> bool {
+        self.expect.contains_key(model) || self.promises_at_every_level(model)
+    }
+
+    /// Returns whether the subject lists a model for the workload under `promises`.
+    pub fn promises_at_every_level(&self, model: &str) -> bool {
         let promised = self.subject.as_ref().and_then(|subject| subject.promises.get(self.workload.name()));
-        self.expect.contains_key(model) || promised.is_some_and(|models| models.split(',').any(|it| it.trim() == model))
+        promised.is_some_and(|models| models.split(',').any(|it| it.trim() == model))
     }
 
     /// Returns whether a subject's nodes are compared with `read-local`.

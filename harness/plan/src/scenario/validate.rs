@@ -6,6 +6,7 @@ use hearsay_faults::internal::Fault;
 use hearsay_faults::link::LinkScope;
 use hearsay_faults::reading::{DURATION_MAX_MS, join};
 use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_workloads::internal::DELETE_RANGE;
 use hearsay_workloads::internal::Level;
 use hearsay_workloads::{Action, LEVELS_ALLOWED, WRITE_LEVELS_ALLOWED};
 
@@ -126,9 +127,9 @@ impl<'a> State<'a> {
                 "declare it under `parameters` in the subject file",
             ),
             Task::Repair { node } => self.check_member(*node).and(require(
-                self.plan.subject.is_none(),
-                || "`repair` is a request to Hearsay's own node".to_owned(),
-                "run the subject's own repair command in a `run` step",
+                self.plan.subject.as_ref().is_none_or(|subject| subject.for_node(*node).repair_command().is_some()),
+                || format!("the subject has no repair command for {node}"),
+                "add the command under `faults` in the subject file, with `purpose: repair`",
             )),
             Task::Workload { runs } => self.switch_workload(*runs),
             Task::Sleep { .. } => Ok(()),
@@ -288,7 +289,10 @@ impl<'a> State<'a> {
             require(self.plan.serves_clients(*node), message, "name another node in `via`")?;
         }
         match (verb.as_str(), subject) {
-            ("delete", Some(subject)) if subject.deletes() == Some(Deletes::Unsupported) => {
+            (DELETE_RANGE, None) => {
+                return Err(Diagnostic::new("Hearsay's own node cannot delete a range".to_owned(), "use `delete`"));
+            }
+            ("delete" | DELETE_RANGE, Some(subject)) if subject.deletes() == Some(Deletes::Unsupported) => {
                 return Err(Diagnostic::new("the subject has `deletes: unsupported`".to_owned(), "remove the step"));
             }
             ("update", Some(_)) => {
@@ -314,6 +318,17 @@ impl<'a> State<'a> {
                 self.plan.preload.is_none() || !Preload::has_prefix(key),
                 || "the scan would return preloaded keys, whose writes are not in the history".to_owned(),
                 "scan another prefix, or read the preloaded keys one by one",
+            );
+        }
+        if let Action::Call(call) = action
+            && call.name == DELETE_RANGE
+        {
+            let is_apart =
+                call.key.as_bytes() > Preload::END.as_bytes() || call.value.as_str() < Some(&Preload::key(0));
+            return require(
+                self.plan.preload.is_none() || is_apart,
+                || "the range includes preloaded keys".to_owned(),
+                "choose another range, or delete the preloaded keys one by one",
             );
         }
         let has_same_type = matches!(workload.name(), "register" | "scan" | "cas")

@@ -1,5 +1,6 @@
 //! The operations that steps can send in each workload, and their actions.
 
+use hearsay_workloads::internal::DELETE_RANGE;
 use hearsay_workloads::{Action, Call, NEWS};
 use serde_json::{Value, json};
 
@@ -15,6 +16,8 @@ pub(crate) enum Arguments {
     Comparison,
     /// A prefix and a limit.
     Range,
+    /// The first and the last key.
+    Keys,
     Transaction,
     /// The name of a custom operation, a key and any value.
     Call,
@@ -35,7 +38,7 @@ pub(crate) const WORKLOADS: &[(&str, &[Verb])] = &[
     ("register", &[READ, WRITE, DELETE]),
     ("set", &[READ, ADD, UPDATE, ("remove", Arguments::Key)]),
     ("counter", &[READ, ADD, UPDATE]),
-    ("scan", &[READ, WRITE, DELETE, ("scan", Arguments::Range)]),
+    ("scan", &[READ, WRITE, DELETE, ("scan", Arguments::Range), (DELETE_RANGE, Arguments::Keys)]),
     ("cas", &[READ, WRITE, ("cas", Arguments::Comparison)]),
     ("list-append", &[TRANSACTION]),
     ("rw-register", &[TRANSACTION]),
@@ -85,7 +88,7 @@ pub fn action(workload: &str, verb: &str, key: &str, value: &Value) -> Option<Ac
         "delete" | "dequeue" => Action::Delete { key },
         "remove" => Action::Remove { key },
         "write" if workload == "cas" => call(key),
-        "cas" | "txn" => call(key),
+        "cas" | "txn" | DELETE_RANGE => call(key),
         "write" | "enqueue" | "acquire" | "release" | "generate" => Action::Write { key, value: value.as_u64()? },
         "add" | "publish" => Action::Add { key, value: value.as_u64()? },
         "update" => Action::Update { key, value: value.as_u64()? },

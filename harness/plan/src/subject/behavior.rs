@@ -1,5 +1,5 @@
 //! The keys that qualify a subject's promises: `session`, `write_order`, `deletes`, `survives`, `restart`,
-//! `repair_interval`, `local_reads` and `storage`.
+//! `repair_interval`, `local_reads`, `pending_work` and `storage`.
 //!
 //! A new field would break code that builds a [`Subject`], so [`Levels`](super::Levels) stores them
 //! with the other guarantees. In a file, they are top-level keys.
@@ -37,6 +37,8 @@ pub enum WriteOrder {
     RealTime,
     /// The write with the greater version is newer. The client program reports the versions.
     Version,
+    /// A write replaces only the values that its client has seen, and a read returns all remaining values.
+    Siblings,
 }
 
 /// The effect of deleting a register.
@@ -85,6 +87,8 @@ pub(super) struct Behavior {
     deletes: Option<Deletes>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     local_reads: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pending_work: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) survives: Vec<Survived>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -134,6 +138,12 @@ impl Subject {
     #[doc(hidden)]
     pub fn has_local_reads(&self) -> bool {
         self.levels.behavior.local_reads
+    }
+
+    /// Returns whether the client program reports the work that a node has yet to do.
+    #[doc(hidden)]
+    pub fn reports_pending_work(&self) -> bool {
+        self.levels.behavior.pending_work
     }
 
     /// Returns the declared `repair_interval` in milliseconds.
@@ -214,6 +224,7 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for OtherKeys<A> {
                 "write_order" => self.behavior.write_order = self.map.next_value()?,
                 "deletes" => self.behavior.deletes = self.map.next_value()?,
                 "local_reads" => self.behavior.local_reads = self.map.next_value()?,
+                "pending_work" => self.behavior.pending_work = self.map.next_value()?,
                 "survives" => self.behavior.survives = self.map.next_value()?,
                 "restart" => self.behavior.restart = self.map.next_value()?,
                 "repair_interval" => {

@@ -50,6 +50,30 @@ pub struct CustomFault {
     /// The time after which a command is killed and counts as failed.
     #[serde(default = "default_timeout", serialize_with = "write_timeout", deserialize_with = "read_timeout")]
     pub timeout: Duration,
+    /// The reason why an operator would run the command.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Purpose::is_fault")]
+    pub purpose: Purpose,
+}
+
+/// The reason why an operator would run a command.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Purpose {
+    /// The command disturbs the system.
+    #[default]
+    Fault,
+    /// The command is routine work, such as a compaction. It stops no node, and it may fail during a fault.
+    Maintenance,
+    /// The command is maintenance that makes the node's replicas agree with the other replicas.
+    Repair,
+}
+
+impl Purpose {
+    fn is_fault(&self) -> bool {
+        *self == Purpose::Fault
+    }
 }
 
 /// The machine on which the commands of a custom fault run.
@@ -84,9 +108,31 @@ fn read_timeout<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, 
 impl Subject {
     /// Returns the names of the custom faults of all roles, in alphabetical order.
     pub(crate) fn fault_names(&self) -> Vec<&str> {
-        let of_roles = self.roles.iter().flat_map(|(_, role)| role.faults.keys());
-        let names: std::collections::BTreeSet<&str> = self.faults.keys().chain(of_roles).map(String::as_str).collect();
+        let names: std::collections::BTreeSet<&str> = self.all_faults().map(|(name, _)| name.as_str()).collect();
         names.into_iter().collect()
+    }
+
+    /// Returns the name of the repair command of a subject without roles, or of one node's subject.
+    #[doc(hidden)]
+    pub fn repair_command(&self) -> Option<&str> {
+        self.faults.iter().find(|(_, fault)| fault.purpose == Purpose::Repair).map(|(name, _)| name.as_str())
+    }
+
+    /// Returns whether any role has a repair command.
+    #[doc(hidden)]
+    pub fn has_repair_command(&self) -> bool {
+        self.all_faults().any(|(_, fault)| fault.purpose == Purpose::Repair)
+    }
+
+    /// Returns the purpose of the commands with this name. It is `Fault` if that is their purpose in any role.
+    #[doc(hidden)]
+    pub fn purpose_of(&self, name: &str) -> Purpose {
+        let purposes = self.all_faults().filter(|(own, _)| *own == name).map(|(_, fault)| fault.purpose);
+        purposes.reduce(|one, other| if other.is_fault() { other } else { one }).unwrap_or_default()
+    }
+
+    fn all_faults(&self) -> impl Iterator<Item = (&String, &CustomFault)> {
+        self.faults.iter().chain(self.roles.iter().flat_map(|(_, role)| &role.faults))
     }
 
     /// Returns a suggestion for a campaign that names a fault which no role defines.
@@ -104,6 +150,16 @@ impl Subject {
         let mut problems: Vec<String> = self.faults.keys().filter_map(|name| name.parse::<FaultName>().err()).collect();
         for name in RESERVED_NAMES.into_iter().filter(|name| self.faults.contains_key(*name)) {
             problems.push(format!("the fault `{name}` has the name of a built-in fault\nhelp: rename it"));
+        }
+        for (name, _) in self.faults.iter().filter(|(_, fault)| !fault.purpose.is_fault() && fault.heal.is_some()) {
+            problems.push(format!("`{name}` is maintenance, which is never undone\nhelp: remove `heal` or `purpose`"));
+        }
+        let repairs =
+            Vec::from_iter(self.faults.iter().filter(|(_, it)| it.purpose == Purpose::Repair).map(|(name, _)| name));
+        if let [first, second, ..] = repairs[..] {
+            problems.push(format!(
+                "both `{first}` and `{second}` have `purpose: repair`\nhelp: give one of them `purpose: maintenance`"
+            ));
         }
         let placeholders = self.placeholders();
         let is_misplaced = |(key, name): &&(String, String)| name == "pid" && key != "faults" && key != "files";

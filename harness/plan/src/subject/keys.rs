@@ -90,10 +90,11 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
     key!("session", Shape::Word(&["client", "connection"]), unset "until Hearsay restarts the client program",
         "The lifetime of the session guarantees. With `client`, they survive even a restart of the client program. \
          With `connection`, they last for one connection."),
-    key!("write_order", Shape::Word(&["causal", "real-time", "version"]), default "causal",
+    key!("write_order", Shape::Word(&["causal", "real-time", "version", "siblings"]), default "causal",
         "The rule that decides which of two writes to a register is newer: the one that causally follows the other, \
          the one that began after the other completed, or the one for which the client program reports the greater \
-         `version`."),
+         `version`. With [`siblings`](client-protocol.md#siblings), a write replaces only the values that its client has \
+         seen."),
     key!("deletes", Shape::Word(&["permanent", "reveal-conflicts", "unsupported"]),
         unset "Hearsay probes the client program",
         "The effect of deleting a register. A `permanent` delete is ordered like any other write. With \
@@ -101,6 +102,9 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
     key!("local_reads", Shape::Boolean, default "false",
         "Whether the client program has `read-local`, which `wait: converged` then uses. A promise of `convergence` \
          implies it."),
+    key!("pending_work", Shape::Boolean, default "false",
+        "Whether the client program reports each node's [undelivered hints and running \
+         transfers](client-protocol.md#pending-work). Hearsay then waits for them before it compares the replicas."),
     key!("survives", Shape::List(&Shape::Word(&["wipe", "restore", "join", "retire", "replace", "address-change",
         "lasting-crash", "lasting-partition"])),
         default "[]",
@@ -232,6 +236,9 @@ const FAULT_KEYS: &[KeySpec] = &[
         "Whether the commands run on the clients' network or on the target node."),
     key!("timeout", Shape::duration_from(TIMEOUT_MIN_MS), default "30s",
         "The time after which a command is killed and counts as failed."),
+    key!("purpose", Shape::Word(&["fault", "maintenance", "repair"]), default "fault",
+        "With `maintenance`, the command is [routine work](../guides/custom-faults.md#repairs-and-other-maintenance) that \
+         may fail during other faults. With `repair`, Hearsay also runs it before the replicas must agree."),
 ];
 
 const UPGRADE_KEYS: &[KeySpec] = &[

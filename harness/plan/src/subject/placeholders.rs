@@ -111,6 +111,18 @@ impl Subject {
         subject
     }
 
+    /// Fills in the addresses of the nodes that precede and follow one node in a `replace` fault.
+    #[doc(hidden)]
+    pub fn fill_in_replacement(&mut self, predecessor: &str, successor: &str) {
+        self.replace_placeholders(|key, name| match name {
+            // A file can be a program, in which these words are common names of variables.
+            _ if key == "files" => None,
+            "predecessor" => Some(predecessor.to_owned()),
+            "successor" => Some(successor.to_owned()),
+            _ => None,
+        });
+    }
+
     /// Returns whether `name` is `members` or `addresses`, alone or followed by one of the roles.
     fn is_list(&self, name: &str) -> bool {
         let (list, role) = name.split_once('.').map_or((name, None), |(list, role)| (list, Some(role)));
@@ -156,6 +168,8 @@ impl Subject {
             "the client program receives the field `zone` with each request".to_owned()
         } else if name == "zone" && matches!(key, "member" | "run" | "check") {
             "only the commands and files of a node have a zone".to_owned()
+        } else if matches!(name, "predecessor" | "successor") && matches!(key, "client" | "member" | "run" | "check") {
+            "only the commands of a node have this placeholder".to_owned()
         } else if name == "role" && self.roles.is_empty() {
             "the subject has no `roles`".to_owned()
         } else if is_built_in || self.is_list(list) {

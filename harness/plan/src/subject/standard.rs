@@ -4,9 +4,9 @@ use hearsay_checkers::depends_on_sessions;
 use hearsay_workloads::COMMAND;
 use hearsay_workloads::internal::WorkloadSpec;
 
-use super::Subject;
 use super::behavior::{Storage, Survived};
 use super::load::has_key;
+use super::{Deletes, Purpose, Subject};
 
 /// Keys retire all the time, so every fault leaves some that only anti-entropy can repair. The popular
 /// keys provoke races. The others live for many seconds, so they reach every replica before a fault.
@@ -128,6 +128,13 @@ fn load(subject: &Subject, workload: &str, needs: Needs) -> String {
             format!("{RETIRING_KEYS}, mix: {{read: 70, write: 20, delete: 10}}, deletes: if-supported")
         }
         "register" if needs.sessions => format!("{RETIRING_KEYS}, mix: {{read: 75, write: 25}}"),
+        // A page is shorter than most scans, and many rows are deleted.
+        "scan" => {
+            let deletes = if subject.deletes() == Some(Deletes::Unsupported) { 0 } else { 20 };
+            format!(
+                "keys: 60, groups: 3, page: 3, clients: 6, rate: 100, mix: {{read: 10, scan: 30, write: 40, delete: {deletes}}}"
+            )
+        }
         _ => "keys: 5, clients: 6, rate: 100".to_owned(),
     }
 }
@@ -213,6 +220,12 @@ impl Faults {
             };
             self.seconds += seconds;
             self.kinds.push(format!("{}: {{{parameters}}}", fault.name()));
+        }
+
+        // A command of one role would need a `target`.
+        for (name, _) in subject.faults.iter().filter(|(_, fault)| fault.purpose != Purpose::Fault) {
+            self.seconds += 4;
+            self.kinds.push(format!("custom: {{name: {name:?}, for: 500ms, weight: 0}}"));
         }
 
         let lasting = lasting_faults(subject, survived).join(", ");

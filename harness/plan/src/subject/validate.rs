@@ -33,6 +33,14 @@ impl Subject {
                     .to_owned(),
             );
         }
+        let program_keys = [
+            ("write_order: siblings", self.write_order() == WriteOrder::Siblings),
+            ("pending_work", self.reports_pending_work()),
+        ];
+        for (key, _) in program_keys.iter().filter(|(_, is_set)| *is_set && self.client.program().is_none()) {
+            problems
+                .push(format!("`{key}` needs a client program\nhelp: remove it, or use `client: {{program: [...]}}`"));
+        }
         if self.maelstrom().is_some() && !self.disk.is_empty() {
             let (error, help) = crate::disk::MAELSTROM_HAS_NO_DISK;
             problems.push(format!("{error}\nhelp: {help}"));

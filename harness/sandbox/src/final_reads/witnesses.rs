@@ -7,10 +7,11 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use hearsay_checkers::EventType;
+use hearsay_core::Level;
 use hearsay_engine::client::{ClientSettings, Next};
 use hearsay_engine::internal::final_reads::{ATTEMPTS_MAX, reads_in_order};
 use hearsay_engine::internal::load::Load;
-use hearsay_engine::internal::{Witness, witnesses};
+use hearsay_engine::internal::{Witness, reads_witnesses_at_one, witnesses};
 use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::Plan;
 use hearsay_support::internal::SortedMap;
@@ -28,10 +29,14 @@ pub(super) async fn read_witnesses<C: Client>(
 ) -> anyhow::Result<()> {
     let witnesses = witnesses(plan, &history.case().await?);
     let load = Load::from_plan(plan);
+    let mut settings = load.final_settings();
+    if reads_witnesses_at_one(plan) {
+        settings.read_level = Level::One;
+    }
     let mut readers = SortedMap::new();
     for (node, slot) in load.readers() {
         let keys = witnesses.iter().map(|witness| &witness.key);
-        let (settings, operations) = reads_in_order(slot, load.final_settings(), node, keys);
+        let (settings, operations) = reads_in_order(slot, settings, node, keys);
         readers.insert(node, client((slot, ROUNDS_MAX * load.slots()), settings, operations));
     }
 

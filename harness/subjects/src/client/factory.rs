@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_engine::client::{ClientSettings, Next, Schedule};
+use hearsay_engine::internal::load::Load;
 use hearsay_engine::internal::recovery_limit;
 use hearsay_plan::PlannedOperation;
 use hearsay_plan::internal::Plan;
@@ -20,7 +21,7 @@ use hearsay_workloads::{Action, DataType};
 use super::deletes;
 use super::log::{FinalPoller, LogSession, Logs};
 use super::padding::padded;
-use super::planned::{ExtraTime, Limitations, PlannedClient, STARTUP_TIME};
+use super::planned::{Adjustments, ExtraTime, PlannedClient, STARTUP_TIME};
 use super::results::ResultRules;
 use super::shapes::needs_single_appends;
 use crate::clients::Session;
@@ -40,6 +41,8 @@ pub(crate) struct ClientFactory {
     sessions: AtomicU64,
     /// The slots of the clients of the steps, which send exactly the operations of their steps.
     step_slots: Range<u64>,
+    /// The level of the workload's reads. Only the readers of witnesses have another level, which is `one`.
+    read_level: hearsay_core::Level,
     logs: Logs,
     rules: ResultRules,
     extra_time: ExtraTime,
@@ -74,6 +77,7 @@ impl ClientFactory {
             workload: Arc::new(plan.workload.clone()),
             sessions: AtomicU64::new(plan.sessions()),
             step_slots: plan.workload_sessions()..plan.sessions(),
+            read_level: Load::from_plan(plan).final_settings().read_level,
             logs: Logs::default(),
             rules: ResultRules::of(plan),
             extra_time: ExtraTime {
@@ -165,9 +169,11 @@ impl ClientFactory {
         }
 
         let is_generated = !self.step_slots.contains(&slot.0);
-        let limitations = Limitations {
+        let adjustments = Adjustments {
             single_appends: is_generated && self.uses_single_appends.load(Ordering::Relaxed),
             no_deletes: is_generated && self.delete_obstacle.get().is_some(),
+            reads_siblings: settings.causal,
+            reads_one_replica: settings.read_level != self.read_level,
         };
         let late_response = if is_final_reader { Duration::ZERO } else { self.extra_time.late_response };
         let schedule = Schedule::new(slot, settings.overdue_skip_ms, operations);
@@ -176,7 +182,7 @@ impl ClientFactory {
             Arc::clone(&self.workload),
             session,
             ExtraTime { late_response, ..self.extra_time },
-            limitations,
+            adjustments,
         )))
     }
 }

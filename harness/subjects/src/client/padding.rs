@@ -28,12 +28,17 @@ impl Session for Padded {
     fn ask<'a>(&'a mut self, node: NodeId, request: &'a Request) -> BoxFuture<'a, Answer> {
         async move {
             let mut request = request.clone();
-            pad(&mut request.value, self.bytes);
+            if request.f != "scan" {
+                pad(&mut request.value, self.bytes);
+            }
 
             let mut answer = self.session.ask(node, &request).await;
             let unpadded = match (&mut answer, request.f) {
                 (Answer::Ok(Value::Array(steps)), "txn") => {
                     steps.iter_mut().filter_map(|step| step.get_mut(2)).try_for_each(|value| unpad(value, self.bytes))
+                }
+                (Answer::Ok(Value::Array(rows)), "scan") => {
+                    rows.iter_mut().filter_map(|row| row.get_mut(1)).try_for_each(|value| unpad(value, self.bytes))
                 }
                 (Answer::Ok(Value::Object(logs)), "poll") => {
                     let pairs = logs.values_mut().filter_map(Value::as_array_mut).flatten();

@@ -16,7 +16,7 @@ use hearsay_workloads::{Action, single_append_steps};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::results::record_corruption;
+use super::results::{record_corruption, record_registers};
 use crate::Answer;
 use crate::clients::Session;
 use crate::replies::corruption;
@@ -38,13 +38,17 @@ pub(super) struct ExtraTime {
     pub(super) late_response: Duration,
 }
 
-/// The operations that a subject does not support.
+/// The ways in which the operations of a client differ from those of the workload.
 #[derive(Clone, Copy)]
-pub(super) struct Limitations {
+pub(super) struct Adjustments {
     /// Whether a transaction may have only one append and distinct keys.
     pub(super) single_appends: bool,
     /// Whether reads replace the deletes.
     pub(super) no_deletes: bool,
+    /// Whether a read returns a list of siblings.
+    pub(super) reads_siblings: bool,
+    /// Whether reads use the level `one`.
+    pub(super) reads_one_replica: bool,
 }
 
 /// A sequential client.
@@ -60,7 +64,7 @@ pub struct PlannedClient {
     /// The key and the elements of the set that the previous operation read.
     last_read: Option<(String, Vec<Value>)>,
     extra_time: ExtraTime,
-    limitations: Limitations,
+    adjustments: Adjustments,
     /// The process number of this client's watches. It stays the same after an indeterminate write,
     /// so that the checker compares the events seen before and after that write.
     watcher: Option<ProcessId>,
@@ -73,7 +77,7 @@ impl PlannedClient {
         workload: Arc<WorkloadSpec>,
         session: Box<dyn Session>,
         extra_time: ExtraTime,
-        limitations: Limitations,
+        adjustments: Adjustments,
     ) -> PlannedClient {
         PlannedClient {
             schedule,
@@ -84,7 +88,7 @@ impl PlannedClient {
             holds_until: None,
             last_read: None,
             extra_time,
-            limitations,
+            adjustments,
             watcher: None,
         }
     }
@@ -102,7 +106,7 @@ impl PlannedClient {
     /// Converts an operation to a request. A removal takes one of the elements that the client has just
     /// read, and is another read if there is none.
     fn request(&mut self, mut operation: PlannedOperation) -> Request {
-        if self.limitations.single_appends {
+        if self.adjustments.single_appends {
             let steps = single_append_steps(self.workload.steps(&operation.action));
             if let Action::Call(call) = &mut operation.action {
                 call.value = steps.into();
@@ -113,7 +117,7 @@ impl PlannedClient {
                 let value = elements.swap_remove((operation.at_ms % elements.len() as u64) as usize);
                 Request::new("remove", "set", key, value, self.workload.write_level())
             }
-            (Action::Delete { key }, _) if self.limitations.no_deletes => {
+            (Action::Delete { key }, _) if self.adjustments.no_deletes => {
                 Request::of(Action::Read { key }, &self.workload)
             }
             (action, _) => Request::of(action, &self.workload),
@@ -183,7 +187,10 @@ impl PlannedClient {
                 // A write keeps the value from its invocation, because systems return arbitrary
                 // responses to writes.
                 let returns_value = matches!(record.f.as_ref(), "txn" | "echo" | "send" | "poll" | "read");
-                if record.value.is_nil() || returns_value || request.is_custom() {
+                let has_siblings = self.adjustments.reads_siblings && request.f == "read";
+                if has_siblings || (request.f == "scan" && !request.is_custom()) {
+                    record_registers(&mut record, &value);
+                } else if record.value.is_nil() || returns_value || request.is_custom() {
                     record.value = datum(&value);
                 }
             }
@@ -221,6 +228,7 @@ impl hearsay_sandbox::Client for PlannedClient {
         let (node, request) = self.release.take().unwrap_or(planned);
         let request = match self.schedule.step().and_then(|step| step.level.as_deref()) {
             Some(level) => request.at_step_level(level),
+            None if self.adjustments.reads_one_replica => request.at_step_level("one"),
             None => request,
         };
         let process = Process::Client(self.process(&request).0);

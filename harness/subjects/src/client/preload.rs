@@ -37,6 +37,8 @@ pub(crate) struct SubjectPreloadClient<'a> {
     workload: WorkloadSpec,
     local_read: LocalRead,
     can_delete: bool,
+    /// Whether a change replaces only the values that the client has read.
+    needs_context: bool,
     /// The node of a request that has no answer yet.
     pending: Option<NodeId>,
 }
@@ -64,6 +66,7 @@ impl<'a> SubjectPreloadClient<'a> {
             workload: plan.workload.clone(),
             local_read,
             can_delete: subject.deletes().map_or(is_built_in || has_deletes, |deletes| deletes == Deletes::Permanent),
+            needs_context: plan.abilities().keeps_siblings,
             pending: None,
         })
     }
@@ -99,6 +102,12 @@ impl Drop for SubjectPreloadClient<'_> {
 #[async_trait(?Send)]
 impl PreloadClient for SubjectPreloadClient<'_> {
     async fn send(&mut self, node: NodeId, key: String, access: Access) -> Result<Held, CallError> {
+        if self.needs_context && matches!(access, Access::Change(_)) {
+            match self.send(node, key.clone(), Access::Read).await {
+                Ok(Some(values)) if !values.is_empty() => {}
+                _ => return Err(CallError::NotSent("the read of its context found no value".to_owned())),
+            }
+        }
         let _request = self.network.map(Network::harness_request);
         let request = self.request(key, access);
         let timeout = Duration::from_millis(self.workload.client_timeout_ms()) + TIMEOUT_MARGIN;

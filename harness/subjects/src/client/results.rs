@@ -1,9 +1,12 @@
 //! Checks that each successful result has the form of its operation, and contains only values that a
 //! client can have written.
 
+use std::collections::BTreeSet;
+
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_checkers::EventType;
+use hearsay_checkers::internal::encode_siblings;
 use hearsay_checkers::record::{Datum, Record};
 use hearsay_core::NodeId;
 use hearsay_plan::internal::Plan;
@@ -35,6 +38,8 @@ enum Form {
     /// An offset or a revision, which the system assigns.
     Position,
     Balances,
+    /// A list of pairs of a key and a written value.
+    Rows,
     Messages,
     ListSteps,
     RegisterSteps,
@@ -54,6 +59,7 @@ impl Form {
             ("read", "set" | "broadcast") | ("drain", _) => Form::Elements,
             ("read", "counter") => Form::Sum,
             ("read", "bank") => Form::Balances,
+            ("scan", _) => Form::Rows,
             ("final-watch", _) => Form::Events,
             ("send" | "revision", _) => Form::Position,
             ("poll", _) => Form::Messages,
@@ -78,6 +84,7 @@ pub(super) fn record_corruption(record: &mut Record, request: &Request, workload
     let value: Option<Value> = match Form::of(request, maelstrom_workload(workload)) {
         Form::Value | Form::Sum => Some(json!(UNWRITTEN)),
         Form::Elements | Form::Events => Some(json!([UNWRITTEN])),
+        Form::Rows => Some(json!([[request.key, UNWRITTEN]])),
         Form::Balances => Some(arguments().filter_map(Value::as_str).map(|account| (account, UNWRITTEN)).collect()),
         Form::ListSteps if request.is_read() => Some(reads(json!([UNWRITTEN]))),
         Form::RegisterSteps if request.is_read() => Some(reads(json!(UNWRITTEN))),
@@ -91,6 +98,24 @@ pub(super) fn record_corruption(record: &mut Record, request: &Request, workload
     }
 }
 
+/// Stores the result of a read or a scan of registers. As for Hearsay's own node, the greatest sibling stands for its
+/// key, and the error text of a read lists all siblings.
+pub(super) fn record_registers(record: &mut Record, result: &Value) {
+    let siblings = |value: &Value| {
+        let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        let number = |value: &Value| value.as_u64().or(value.as_f64().map(|number| number as u64));
+        Vec::from_iter(BTreeSet::from_iter(values.iter().filter_map(number)))
+    };
+    if record.f.as_ref() == "scan" {
+        let rows = result.as_array().into_iter().flatten().map(|row| json!([row[0], siblings(&row[1]).last()]));
+        record.value = datum(&rows.collect());
+        return;
+    }
+    let values = siblings(result);
+    record.value = datum(&json!(values.last()));
+    record.error = (values.len() > 1).then(|| Box::new(Datum::text(&encode_siblings(&values))));
+}
+
 /// The rules for the results of one run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ResultRules {
@@ -98,6 +123,7 @@ pub(super) struct ResultRules {
     has_client_program: bool,
     /// Whether no model examines the reads of registers, so that they may have the forms of `read-local`.
     allows_local_forms: bool,
+    keeps_siblings: bool,
 }
 
 impl ResultRules {
@@ -109,6 +135,7 @@ impl ResultRules {
             maelstrom: maelstrom_workload(&plan.workload),
             has_client_program: plan.subject.as_ref().is_some_and(|subject| subject.client.program().is_some()),
             allows_local_forms: !plan.expect.keys().any(examines_reads),
+            keeps_siblings: plan.abilities().keeps_siblings,
         }
     }
 
@@ -128,8 +155,18 @@ impl ResultRules {
         let each = |form, items: &[Value]| items.iter().try_for_each(|item| self.check(form, argument, item));
         match (form, result) {
             (Form::Any, _) | (Form::Value | Form::Elements | Form::Events | Form::Sum, Value::Null) => Ok(()),
-            (Form::Value, Value::String(text)) if self.allows_local_forms && text == NOT_A_REPLICA => Ok(()),
+            (Form::Value, Value::String(text))
+                if self.allows_local_forms && !self.keeps_siblings && text == NOT_A_REPLICA =>
+            {
+                Ok(())
+            }
             (Form::Value, Value::Array(siblings)) if self.allows_local_forms => each(Form::Value, siblings),
+            (Form::Value, Value::Array(siblings)) if self.keeps_siblings => {
+                siblings.iter().try_for_each(|sibling| self.integer(sibling, 0))
+            }
+            (Form::Value, Value::Array(items)) if self.has_client_program && items.iter().all(Value::is_u64) => {
+                Err(wrong_form(result, "one value, unless the subject has `write_order: siblings`"))
+            }
             (Form::Value, _) => self.integer(result, 0),
             (Form::Sum, _) => self.integer(result, i64::MIN),
             (Form::Position, _) if result.is_i64() || result.is_u64() => Ok(()),
@@ -142,6 +179,7 @@ impl ResultRules {
             }
             (Form::Balances, Value::Array(balances)) => each(Form::Sum, balances),
             (Form::Balances, _) => Err(wrong_form(result, "an object with the balance of each account")),
+            (Form::Rows, _) => self.rows(result),
             (Form::Messages, _) => self.messages(result),
             (Form::ListSteps | Form::RegisterSteps, _) => self.transaction(form, argument, result),
         }
@@ -157,6 +195,19 @@ impl ResultRules {
         } else {
             Err(corrupt(value))
         }
+    }
+
+    fn rows(self, result: &Value) -> Result<(), Answer> {
+        let wrong = || wrong_form(result, "a list of [key, value] pairs, without the deleted keys");
+        for row in result.as_array().map(Vec::as_slice).or(result.is_null().then_some(&[])).ok_or_else(wrong)? {
+            match row.as_array().map(Vec::as_slice) {
+                Some([Value::String(_), value]) if !value.is_null() && *value != json!([]) => {
+                    ResultRules { allows_local_forms: false, ..self }.check(Form::Value, result, value)?;
+                }
+                _ => return Err(wrong()),
+            }
+        }
+        Ok(())
     }
 
     fn messages(self, result: &Value) -> Result<(), Answer> {

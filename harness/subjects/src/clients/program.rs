@@ -112,6 +112,9 @@ impl ProgramClient {
         if let Some(isolation) = self.program.endpoints.isolation() {
             line["isolation"] = isolation.into();
         }
+        if let Some(rows) = self.program.endpoints.page_rows().filter(|_| request.f == "scan") {
+            line["page_rows"] = rows.into();
+        }
         if let Some(lease) = self.program.endpoints.lease() {
             line["lease_ms"] = json!(lease.as_millis());
         }

@@ -6,11 +6,14 @@
 mod election;
 mod network;
 mod node;
+mod operator;
 mod repair;
 mod requests;
+mod scans;
+mod siblings;
 mod views;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::time::Duration;
@@ -22,8 +25,8 @@ use tokio::time::Instant;
 use self::election::Election;
 use self::network::Network;
 use self::node::{Cell, Node, Process};
-pub(crate) use self::node::{Disk, Key, Write};
-pub(crate) use self::requests::Reception;
+pub(crate) use self::node::{Disk, Key, Token, Write};
+pub(crate) use self::requests::{Reception, is_write};
 use crate::bug::Bug;
 use crate::case::Case;
 use crate::design::{DataType, Storage};
@@ -54,7 +57,7 @@ impl SharedStore {
             nodes: (0..case.design.nodes).map(|_| Node::default()).collect(),
             network: Network::new(case.seed),
             election: Election::default(),
-            keys: HashMap::new(),
+            keys: BTreeMap::new(),
             last_stamp: 0,
             promised: BTreeMap::new(),
             hint: None,
@@ -91,8 +94,8 @@ pub(crate) struct Store {
     nodes: Vec<Node>,
     pub(crate) network: Network,
     election: Election,
-    /// The number of each key. The map is never iterated, so its order does not matter.
-    keys: HashMap<String, Key>,
+    /// The number of each key.
+    keys: BTreeMap<String, Key>,
     last_stamp: u64,
     /// The newest write of each cell that a client has seen acknowledged or has read.
     promised: BTreeMap<Cell, Write>,

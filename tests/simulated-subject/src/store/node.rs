@@ -1,6 +1,6 @@
 //! The state of one node: its disk, and its process if it runs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
@@ -15,7 +15,7 @@ pub(crate) struct Key(pub(super) u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Cell {
     pub(super) key: Key,
-    /// The stamp of the add, or 0 for a register.
+    /// The stamp of the add or of the sibling, or 0 for a plain register.
     pub(super) element: u64,
 }
 
@@ -27,6 +27,17 @@ pub(crate) struct Write {
     pub(crate) stamp: u64,
     /// The value, which is null for a tombstone.
     pub(crate) value: Value,
+    /// The stamps of the siblings that this write replaces.
+    pub(super) replaced: BTreeSet<u64>,
+}
+
+/// The knowledge of a session about one key, which it sends with each request.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Token {
+    /// The stamp of the oldest version that the session accepts.
+    pub(crate) stamp: u64,
+    /// The stamps of the siblings that the session has seen, including the replaced ones.
+    pub(crate) context: BTreeSet<u64>,
 }
 
 #[derive(Default)]
@@ -116,7 +127,7 @@ pub(crate) struct Process {
     /// The number of consecutive probes that each known peer has missed.
     pub(super) misses: BTreeMap<NodeId, u32>,
     /// The writes that arrived during a pause, and whose clients have given up.
-    pub(super) late_writes: Vec<Request>,
+    pub(super) late_writes: Vec<(Request, Token)>,
 }
 
 impl Process {

@@ -54,6 +54,9 @@ impl Store {
 
     /// Continues the anti-entropy of an active node. A node without data asks its peers until all have answered.
     pub(super) fn repair(&mut self, node: NodeId) {
+        if self.case.design.needs_operator && self.node(node).disk.has_joined {
+            return;
+        }
         let now = self.now;
         if now >= self.process(node).next_round {
             self.process(node).next_round = now + self.case.timing.repair_interval;

@@ -1,5 +1,7 @@
 //! Executes the requests of clients.
 
+use std::collections::BTreeSet;
+
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use hearsay_plan::internal::Preload;
@@ -8,7 +10,7 @@ use hearsay_subjects::internal::Request;
 use serde_json::Value;
 
 use super::Store;
-use super::node::{Cell, Key, Write};
+use super::node::{Cell, Key, Token, Write};
 use crate::bug::Bug;
 use crate::design::{Coordination, DataType};
 
@@ -24,6 +26,19 @@ pub(crate) struct Response {
     pub(crate) result: Value,
     /// The version of the register that the operation has read or written.
     pub(crate) version: Option<Write>,
+    /// The stamps of the siblings that the operation has seen or written.
+    pub(crate) context: BTreeSet<u64>,
+}
+
+impl From<Value> for Response {
+    fn from(result: Value) -> Response {
+        Response { result, version: None, context: BTreeSet::new() }
+    }
+}
+
+/// Returns whether a request changes data.
+pub(crate) fn is_write(request: &Request) -> bool {
+    matches!(request.f, "write" | "delete" | "delete-range" | "add")
 }
 
 /// The reason why an operation did not succeed.
@@ -73,31 +88,35 @@ impl Store {
         self.keys.get(name).copied().unwrap_or_else(|| *self.keys.entry(name.to_owned()).or_insert(next))
     }
 
-    /// Executes a request at an active node. `token` is the stamp of the oldest version that the session accepts.
-    pub(crate) fn execute(&mut self, node: NodeId, request: &Request, token: u64) -> Result<Response, Failure> {
+    /// Executes a request at an active node.
+    pub(crate) fn execute(&mut self, node: NodeId, request: &Request, token: &Token) -> Result<Response, Failure> {
+        match request.f {
+            "pending" => return Ok(self.pending_work(node).into()),
+            "scan" if self.is_serving(node) => return self.scan(node, request).map(Response::from),
+            "delete-range" if self.is_serving(node) => return self.delete_range(node, request).map(Response::from),
+            _ => {}
+        }
         let key = self.key(&request.key);
         if self.is_damaged(key, request) {
             self.note_effect(format!("{node} refused a {} of {} for no reason", request.f, request.key));
             return Err(Failure::Damaged);
         }
         match request.f {
-            "read" if self.case.design.data_type == DataType::Membership => {
-                Ok(Response { result: self.view(node), version: None })
-            }
+            "read" if self.case.design.data_type == DataType::Membership => Ok(self.view(node).into()),
             "read-local" if !self.case.design.has_local_reads => Err(Failure::Unsupported),
             "read-local" if self.is_replica(node, key) => Ok(self.contents(node, key)),
-            "read-local" => Ok(Response { result: "not-a-replica".into(), version: None }),
+            "read-local" => Ok(Value::from("not-a-replica").into()),
             _ if !self.is_serving(node) => Err(Failure::Joining),
             "read" if self.case.design.coordination == Coordination::Leader => self.read_through_leader(node, key),
             "read" => self.read_one_replica(node, key, token),
-            "write" | "delete" | "add" => self.write(node, key, request),
+            "write" | "delete" | "add" => self.write(node, key, request, token),
             _ => Err(Failure::Unsupported),
         }
     }
 
     /// Returns whether the bug makes a request fail.
     fn is_damaged(&mut self, key: Key, request: &Request) -> bool {
-        let is_write = !request.f.starts_with("read");
+        let is_write = is_write(request);
         self.shed_writes += u64::from(is_write);
         (self.suffers(Bug::StaysReadOnly) && is_write)
             || (self.suffers(Bug::ShardStaysUnreadable) && request.f == "read" && key.0 % 3 == 2)
@@ -105,22 +124,28 @@ impl Store {
     }
 
     /// Keeps a write whose client has given up on a paused node. The node executes it when it resumes.
-    pub(crate) fn leave_in_socket(&mut self, node: NodeId, request: &Request) {
+    pub(crate) fn leave_in_socket(&mut self, node: NodeId, request: &Request, token: Token) {
         let paused = self.node_mut(node).process.as_mut().filter(|process| process.is_paused);
-        if let Some(process) = paused.filter(|_| !request.f.starts_with("read")) {
-            process.late_writes.push(request.clone());
+        if let Some(process) = paused.filter(|_| is_write(request)) {
+            process.late_writes.push((request.clone(), token));
         }
     }
 
     pub(super) fn execute_late_writes(&mut self, node: NodeId) {
         let process = self.node_mut(node).process.as_mut().expect("the node is active");
-        for request in std::mem::take(&mut process.late_writes) {
+        for (request, token) in std::mem::take(&mut process.late_writes) {
             // No client waits for the result.
-            let _ = self.execute(node, &request, 0);
+            let _ = self.execute(node, &request, &token);
         }
     }
 
-    fn write(&mut self, node: NodeId, key: Key, request: &Request) -> Result<Response, Failure> {
+    pub(super) fn write(
+        &mut self,
+        node: NodeId,
+        key: Key,
+        request: &Request,
+        token: &Token,
+    ) -> Result<Response, Failure> {
         let process = self.node(node).process.as_ref().expect("the node is active");
         if self.now < process.ready_at + self.case.timing.read_only {
             return Err(Failure::ReadOnly);
@@ -133,14 +158,16 @@ impl Store {
         }
 
         self.last_stamp = (self.now.as_micros() as u64).max(self.last_stamp + 1);
-        let cell = Cell { key, element: if request.f == "add" { self.last_stamp } else { 0 } };
-        let write = Write { cell, stamp: self.last_stamp, value: request.value.clone() };
+        let has_siblings = self.case.design.data_type == DataType::Siblings;
+        let cell = Cell { key, element: if request.f == "add" || has_siblings { self.last_stamp } else { 0 } };
+        let replaced = if has_siblings { self.siblings_to_replace(available[0], key, token) } else { BTreeSet::new() };
+        let write = Write { cell, stamp: self.last_stamp, value: request.value.clone(), replaced };
         if self.has(Bug::DropsOldUpdates)
             && Preload::index_of(request.key.as_bytes()).is_some()
             && self.promised.contains_key(&cell)
         {
             self.note_effect(format!("{node} dropped an update of {}", request.key));
-            return Ok(Response { result: Value::Null, version: Some(write) });
+            return Ok(Response { version: Some(write), ..Value::Null.into() });
         }
         self.keep_hint(available[0], cell);
         let mut copies = 0;
@@ -156,21 +183,23 @@ impl Store {
             return Err(Failure::Unacknowledged);
         }
         self.promised.insert(cell, write.clone());
-        Ok(Response { result: Value::Null, version: Some(write).filter(|_| cell.element == 0) })
+        let context = BTreeSet::from_iter(has_siblings.then_some(write.stamp));
+        Ok(Response { result: Value::Null, version: Some(write).filter(|_| cell.element == 0), context })
     }
 
-    fn read_one_replica(&mut self, node: NodeId, key: Key, token: u64) -> Result<Response, Failure> {
+    fn read_one_replica(&mut self, node: NodeId, key: Key, token: &Token) -> Result<Response, Failure> {
         let replica = self.available_replicas(node, key).into_iter().find(|replica| self.call(node, *replica));
         let replica = replica.ok_or(Failure::Unavailable)?;
         let response = self.contents(replica, key);
         self.repair_after_read(replica, key);
 
         let ignores_token = self.has(Bug::ServesWhileJoining) && !self.node(replica).disk.has_joined;
-        let is_stale = response.version.as_ref().map_or(0, |version| version.stamp) < token;
+        let is_stale = response.version.as_ref().map_or(0, |version| version.stamp) < token.stamp
+            || !token.context.is_subset(&response.context);
         if is_stale && !ignores_token { Err(Failure::Stale) } else { Ok(response) }
     }
 
-    fn read_through_leader(&mut self, node: NodeId, key: Key) -> Result<Response, Failure> {
+    pub(super) fn read_through_leader(&mut self, node: NodeId, key: Key) -> Result<Response, Failure> {
         let replica = match self.coordinator(node) {
             Ok(leader) => self.synchronize_majority(leader, key)?,
             Err(_) if self.has(Bug::ReadsWithoutLeader) && self.is_replica(node, key) => node,
@@ -225,14 +254,17 @@ impl Store {
         let disk = &self.node(replica).disk;
         let values = || disk.cells_of(key).map(|write| &write.value);
         match self.case.design.data_type {
-            DataType::Register => {
+            DataType::Siblings => self.siblings(replica, key),
+            DataType::Register | DataType::Rows => {
                 let version = disk.cells.get(&Cell { key, element: 0 }).cloned();
-                Response { result: version.as_ref().map_or(Value::Null, |it| it.value.clone()), version }
+                Response {
+                    result: version.as_ref().map_or(Value::Null, |it| it.value.clone()),
+                    version,
+                    context: BTreeSet::new(),
+                }
             }
-            DataType::Set | DataType::Membership => Response { result: values().cloned().collect(), version: None },
-            DataType::Counter => {
-                Response { result: values().filter_map(Value::as_i64).sum::<i64>().into(), version: None }
-            }
+            DataType::Set | DataType::Membership => Value::from_iter(values().cloned()).into(),
+            DataType::Counter => Value::from(values().filter_map(Value::as_i64).sum::<i64>()).into(),
         }
     }
 }

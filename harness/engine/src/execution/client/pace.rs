@@ -53,6 +53,9 @@ pub(crate) struct PaceState {
     /// The nodes that a fault has made unusable until the end, and the servers that take their operations.
     lost: BTreeSet<NodeId>,
     remaining: Vec<NodeId>,
+    /// The spare nodes of a subject that have never been ready, and the members that can take their operations.
+    pub(crate) unready: BTreeSet<NodeId>,
+    pub(crate) servers: Vec<NodeId>,
     pub(crate) open_operations: u64,
     pub(crate) successes: u64,
 }
@@ -63,6 +66,10 @@ impl Pace {
         let mut state =
             PaceState { coordinators: Coordinators::of(plan), service: Service::new(plan), ..PaceState::default() };
         state.planned_end = plan.phases.load_ms() * NS_PER_MS;
+        if !plan.abilities().reports_status {
+            let changes = plan.faults.iter().filter_map(|planned| planned.fault.ring_change());
+            state.unready = changes.filter_map(|change| change.joining_node()).collect();
+        }
         state.held_since = plan.is_scenario().then_some(0);
         state.step_ms = plan.is_scenario().then_some(0);
         Pace(Mutex::new(state).into(), Mutex::new(Continuation::of(plan)).into())
@@ -115,6 +122,15 @@ impl PaceState {
     pub(crate) fn lose(&mut self, lost: &BTreeSet<NodeId>, remaining: Vec<NodeId>) {
         self.lost.clone_from(lost);
         self.remaining = remaining;
+    }
+
+    /// Moves an operation away from a spare node that is not ready, unless no other node is.
+    pub(super) fn avoid_unready(&self, operation: &mut PlannedOperation) {
+        if self.unready.contains(&operation.node) {
+            let ready = Vec::from_iter(self.servers.iter().filter(|node| !self.unready.contains(node)));
+            operation.node =
+                ready.get(operation.client as usize % ready.len().max(1)).map_or(operation.node, |it| **it);
+        }
     }
 
     /// Takes the next added operation of a client if it is due. Both times exclude the pause.

@@ -109,6 +109,8 @@ impl Schedule {
             self.is_open = true;
             let detour_ns = self.failover.as_ref().and_then(|failover| failover.reroute(now, &mut operation));
             self.detour_ns = detour_ns.unwrap_or_default();
+            // A step names its node on purpose.
+            pace.iter().filter(|_| self.step.is_none()).for_each(|(pace, _)| pace.avoid_unready(&mut operation));
             self.latest = Some((operation.node, now));
             return Due::Now(operation);
         }

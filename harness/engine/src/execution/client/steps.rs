@@ -35,8 +35,7 @@ pub struct StepResponse {
 
 impl From<&Event> for StepResponse {
     fn from(event: &Event) -> StepResponse {
-        let siblings = event.error.as_deref().and_then(|text| text.split_once(SIBLINGS_MARKER));
-        let siblings = siblings.and_then(|(_, list)| serde_json::from_str(&format!("[{list}")).ok());
+        let siblings = event.error.as_deref().and_then(siblings_in);
         let error = event.error.clone().filter(|_| siblings.is_none());
         let value = match &event.items {
             Some(Items::Numbers(numbers)) => json!(numbers),
@@ -50,13 +49,31 @@ impl From<&Event> for StepResponse {
 impl From<&Record> for StepResponse {
     fn from(record: &Record) -> StepResponse {
         let error = record.error.as_deref();
+        let error = error.map(|error| error.as_name().map_or_else(|| export::json(error), str::to_owned));
+        let siblings = error.as_deref().filter(|_| record.kind == EventType::Ok).and_then(siblings_in);
+        let function = record.f.as_ref().to_owned();
+        let value = serde_json::from_str(&export::json(&record.value)).unwrap_or_default();
         StepResponse {
             kind: record.kind,
-            function: record.f.as_ref().to_owned(),
-            value: serde_json::from_str(&export::json(&record.value)).unwrap_or_default(),
-            error: error.map(|error| error.as_name().map_or_else(|| export::json(error), str::to_owned)),
+            function,
+            error: error.filter(|_| siblings.is_none()),
+            value: siblings.unwrap_or(value),
         }
     }
+}
+
+impl StepResponse {
+    /// Converts the rows of a subject's scan to a map from keys to values, which is the form of `returns`.
+    pub(crate) fn with_rows_as_map(self) -> StepResponse {
+        let Value::Array(rows) = &self.value else { return self };
+        let value = rows.iter().map(|row| (row[0].as_str().unwrap_or_default().to_owned(), row[1].clone())).collect();
+        StepResponse { value, ..self }
+    }
+}
+
+/// Returns the siblings that the error text of a read lists.
+fn siblings_in(error: &str) -> Option<Value> {
+    serde_json::from_str(&format!("[{}", error.split_once(SIBLINGS_MARKER)?.1)).ok()
 }
 
 /// The end of the command of a step, with a clause that describes it and quotes the output.

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use hearsay_faults::Evidence;
 use hearsay_faults::internal::Fault;
+use hearsay_plan::subject::Purpose;
 use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::Nemesis;
 use crate::record::{FaultReport, ProblemKind, RunOutcome, seconds};
+use crate::schedule::examines_end;
 
 /// The observations about faults that had little or no effect. Numbers are indexes of faults.
 #[derive(Default)]
@@ -25,6 +27,8 @@ pub(super) struct Gaps<'a> {
     kinds_with_replies: Vec<&'static str>,
     /// The faults on connections that saw no reply.
     pub(super) without_replies: BTreeSet<usize>,
+    /// The maintenance commands that failed, and whether another fault was active at that time.
+    pub(super) failed_maintenance: Vec<(usize, bool)>,
 }
 
 /// Returns whether two faults are of one kind, and affect the same links.
@@ -64,6 +68,26 @@ impl Nemesis<'_> {
                 report.bit_evidence = "skipped: its targets were idle for its entire duration".to_owned();
             }
         }
+    }
+
+    /// Maintenance may fail during a fault, and in the time that the nodes need to notice its end. A command that has
+    /// failed without a fault must succeed at another time, or it may be wrong.
+    pub(super) fn excuse_maintenance(&mut self, outcome: &mut RunOutcome) {
+        let succeeded = self.ledger.reports.values().filter(|report| report.bit);
+        let succeeded: SortedSet<String> = succeeded.map(|report| report.name.clone()).collect();
+        let mut untested = SortedSet::new();
+        for (index, was_obstructed) in std::mem::take(&mut self.gaps.failed_maintenance) {
+            let runs_at_end = self.plan.purpose_of(self.fault(index)) == Purpose::Repair && examines_end(self.plan);
+            let Some(report) = self.ledger.reports.get_mut(&index) else { continue };
+            let has_succeeded = runs_at_end || succeeded.contains(&report.name);
+            if was_obstructed || has_succeeded {
+                report.left_out = true;
+                report.bit_evidence.insert_str(0, "failed, which maintenance may do: ");
+                untested.extend((!has_succeeded).then(|| report.name.clone()));
+            }
+        }
+        let note = |name| format!("weaker evidence: `{name}` ran only during other faults, and never succeeded");
+        outcome.notes.extend(untested.into_iter().map(note));
     }
 
     /// Reports the faults that were meant for the leader and affected a random node instead.

@@ -4,6 +4,7 @@ use futures::StreamExt;
 
 use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, Step};
+use hearsay_plan::subject::Purpose;
 
 use super::ring_changes::note_phases;
 use super::{LIMIT_HELP, Nemesis, PlannedStep, Verification};
@@ -95,6 +96,9 @@ impl Nemesis<'_> {
             return self.skip(index, format!("skipped: {}", left_before(node)), None);
         }
 
+        if evidence.bit == Some(false) && self.plan.purpose_of(fault) != Purpose::Fault && !self.plan.is_scenario() {
+            self.gaps.failed_maintenance.push((index, !self.ledger.injected.is_empty()));
+        }
         self.probe.record_injection(fault, &evidence);
         interrupted.inspect(|preloader| preloader.facts().faults_during_transfers.push(id.clone()));
         self.note_transfers(index, false);

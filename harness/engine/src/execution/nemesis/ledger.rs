@@ -9,6 +9,7 @@ use hearsay_faults::{Evidence, HarnessResult};
 use hearsay_support::internal::SortedMap;
 
 use super::{LIMIT_HELP, Nemesis};
+use crate::execution::operator::RepairError;
 use crate::record::{FaultLine, FaultReport};
 use crate::schedule::targets_in_zones;
 
@@ -23,6 +24,8 @@ pub(super) enum Obstacle {
     NotRepaired(NodeId),
     #[error("the other nodes were not ready {0}")]
     NotReady(String),
+    #[error("{0}")]
+    Repair(RepairError),
 }
 
 impl Obstacle {
@@ -34,7 +37,7 @@ impl Obstacle {
                 "its repair must reach every other replica, so weaken any `links` fault, or see logs/{node}.log; \
                  {LIMIT_HELP}"
             ),
-            Obstacle::NotReady(_) => LIMIT_HELP.to_owned(),
+            Obstacle::NotReady(_) | Obstacle::Repair(_) => LIMIT_HELP.to_owned(),
         }
     }
 }

@@ -154,6 +154,7 @@ impl<'a> Nemesis<'a> {
         self.report_unfired_triggers(outcome);
         self.report_waits(outcome);
         self.skip_idle_faults();
+        self.excuse_maintenance(outcome);
         for (index, report) in self.ledger.reports.iter_mut() {
             self.triggers.fired.get(index).inspect(|event| report.bit_evidence.insert_str(0, &format!("{event}; ")));
         }

@@ -118,7 +118,7 @@ impl Nemesis<'_> {
         let is_affordable = self.recovery_waits.agreement_time <= self.now() / 100 * AGREEMENT_PERCENT_MAX;
         if restarts_all {
             self.await_fresh_agreement(tolerance).await;
-        } else if is_affordable && faults.into_iter().any(may_stop_nodes) {
+        } else if is_affordable && faults.into_iter().any(|fault| may_stop_nodes(self.plan, fault)) {
             self.await_agreement(self.now().saturating_sub(DIFFERENCE_AGE_MIN), tolerance).await;
         }
     }

@@ -11,9 +11,12 @@ use std::time::Duration;
 use futures::future::join_all;
 use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
+use hearsay_faults::HarnessResult;
 use hearsay_support::internal::{NS_PER_MS, SortedSet};
 
 use super::Nemesis;
+use super::waits::Wait;
+use crate::execution::operator::{RepairError, restore_copies};
 use crate::execution::{Deadline, Pauses, PolledKeys, before};
 use crate::record::Reply;
 use crate::schedule::Topic;
@@ -26,6 +29,16 @@ const PAUSE: Duration = Duration::from_millis(500);
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 
 impl Nemesis<'_> {
+    /// Runs the subject's repair command and waits for its pending work, before a fault that destroys data.
+    pub(super) async fn restore_copies(&mut self, wait: Wait) -> HarnessResult<Result<(), RepairError>> {
+        let abilities = self.plan.abilities();
+        if !abilities.needs_operator && !abilities.reports_pending_work {
+            return Ok(Ok(()));
+        }
+        self.heal_all(self.obstructing()).await?;
+        Ok(self.wait_for(wait, restore_copies(self.context(), self.limit())).await.unwrap_or(Ok(())))
+    }
+
     /// Waits before the fault at `index`, which the plan puts `gap_ms` after the previous step. At the limit, the
     /// repairs have missed `converge_within`, so the fault proceeds and any loss is a violation.
     pub(super) async fn await_second_copies(&mut self, index: usize, gap_ms: u64) {

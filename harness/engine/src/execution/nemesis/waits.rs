@@ -8,6 +8,7 @@
 //! | the nodes agree again | before a restart, while old differences remain |
 //! | a partition outlasts several operations | before the heal, if the subject was measured to be slow |
 //! | lost data has other copies | before a fault that destroys data, until earlier losses are repaired |
+//! | an operator has repaired the replicas | before that fault, for the repair command and the pending work |
 //! | a round of repairs has succeeded | before that fault, while one replica has the only copy of a write |
 //!
 //! A short wait changes nothing. A longer wait delays all later steps and extends the run by its entire
@@ -211,6 +212,9 @@ impl Nemesis<'_> {
         let is_other = |loss: &&Loss| Some(loss.node) != target && members.contains(&loss.node);
         if let Some(loss) = self.waits.losses.values().find(is_other) {
             return Ok(Err(Obstacle::NotRepaired(loss.node)));
+        }
+        if let Err(error) = self.restore_copies(wait).await? {
+            return Ok(Err(Obstacle::Repair(error)));
         }
         if leaving.is_some() || restored.is_err() {
             return Ok(if leaving.is_some() { Ok(()) } else { restored });

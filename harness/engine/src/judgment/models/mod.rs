@@ -3,6 +3,7 @@
 
 pub(crate) mod assertions;
 pub(crate) mod forbidden_logs;
+mod hints;
 mod history;
 pub(crate) mod limits;
 pub(crate) mod polls;
@@ -139,10 +140,13 @@ pub(crate) fn check_all(run: &Run<'_>, expect: &Expectations) -> Vec<JudgedVerdi
 /// Checks one model.
 pub(crate) fn check(run: &Run<'_>, model: &str, semantics: &Semantics) -> Verdict {
     let given = run.record.given.iter().find(|verdict| verdict.checker == model).cloned();
-    let verdict = given.or_else(|| polls::check(run, model, semantics)).or_else(|| match run_model(model) {
-        Some(model) => (model.check)(run),
-        None => history::check(run, model, semantics),
-    });
+    let verdict =
+        given.or_else(|| polls::check(run, model, semantics)).or_else(|| hints::check(run, model)).or_else(|| {
+            match run_model(model) {
+                Some(model) => (model.check)(run),
+                None => history::check(run, model, semantics),
+            }
+        });
     let reason = "This model needs a complete run of its own workload.";
     verdict.unwrap_or_else(|| Verdict::new(model).unknown(Reason::NotObserved, reason))
 }
@@ -151,6 +155,7 @@ pub(crate) fn check(run: &Run<'_>, model: &str, semantics: &Semantics) -> Verdic
 pub fn needs_more_than_case(plan: &Plan, model: &str) -> bool {
     run_model(model).is_some()
         || plan.workload.command().is_some()
+        || (model == crate::schedule::HINTS_DRAINED && plan.abilities().reports_pending_work)
         || Topic::from_plan(plan).is_some_and(|topic| topic.checkers().contains(&model))
 }
 

@@ -3,6 +3,7 @@
 //! No run polls the replicas of a collection, so only the final reads show a repair. A key is a *witness*
 //! if its last operation was an acknowledged add during a partition, and no node started afterward. A read
 //! may trigger a repair, so a witness counts only if its first read through each node reflects that add.
+//! A quorum read would merge the replicas and hide a stale one, so these reads use the level `one`.
 
 use hearsay_checkers::record::{Datum, RecordedOperation};
 use hearsay_checkers::{Case, FaultWindow, Judgement, Outcome, Verdict};
@@ -10,12 +11,14 @@ use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use hearsay_plan::internal::{Fault, Plan, separates_nodes};
 use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap};
-use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_workloads::internal::{Level, Setting, WorkloadSpec};
 
 use crate::record::final_reads_from;
-use crate::schedule::Load;
 use crate::schedule::final_reads::ATTEMPTS_MAX;
+use crate::schedule::{HINTS_DRAINED, Load};
 
+/// The evidence that counts the witnesses which were complete in reads that may have merged several replicas.
+pub(crate) const MERGED_WITNESSES: &str = "keys_read_through_several_replicas";
 /// The time after an add in which its replication may be in flight.
 const REPLICATION_LAG: u64 = 200 * NS_PER_MS;
 /// The number of witnesses of a run. They are read one at a time.
@@ -64,6 +67,20 @@ pub fn needs_witnesses(plan: &Plan) -> bool {
     !plan.abilities().lists_entries && is_collection(plan) && plan.expect.contains_key("eventual") && has_partitions
 }
 
+/// Returns whether the witnesses of a plan are read at the level `one`. If that is not the level of the workload, the
+/// subject must promise `eventual` at every level, and no other model may reject the stale results of such reads.
+pub fn reads_witnesses_at_one(plan: &Plan) -> bool {
+    let Some(subject) = &plan.subject else { return false };
+    let accepts_stale_reads = |model: &String| {
+        hearsay_checkers::find(model).is_none() || ["eventual", "availability", HINTS_DRAINED].contains(&&**model)
+    };
+    let may_lower = plan.promises_at_every_level("eventual") && plan.expect.keys().all(accepts_stale_reads);
+    match subject.levels.read_level() {
+        Some(level) => level == "one" || (may_lower && subject.levels.has_read_level("one")),
+        None => may_lower || plan.workload.read_level() == Level::One,
+    }
+}
+
 /// Returns the witnesses of a run whose workload has ended, the oldest first.
 pub fn witnesses(plan: &Plan, case: &Case) -> Vec<Witness> {
     CollectionRun::of(plan, case).map(|run| run.witnesses()).unwrap_or_default()
@@ -74,7 +91,12 @@ pub(super) fn count_repairs(plan: &Plan, case: &Case, verdict: &mut Verdict) {
     let is_pass = verdict.checker == "eventual" && verdict.judgement == Judgement::Holds && !case.faults.is_empty();
     let Some(run) = is_pass.then(|| CollectionRun::of(plan, case)).flatten() else { return };
     let repaired = run.witnesses().iter().filter(|witness| witness.was_repaired_before(&run.final_reads)).count();
-    verdict.count("keys_repaired", repaired as u64);
+    if repaired > 0 && !reads_witnesses_at_one(plan) {
+        verdict.count(MERGED_WITNESSES, repaired as u64);
+        verdict.count("keys_repaired", 0);
+    } else {
+        verdict.count("keys_repaired", repaired as u64);
+    }
     verdict.count("keys_caught_up", run.count_caught_up() as u64);
 }
 

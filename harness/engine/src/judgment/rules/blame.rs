@@ -86,7 +86,10 @@ fn explains(run: &Run<'_>, cause: Cause, failure: Failure, verdict: Option<&Verd
 /// stops, but a disk can overflow at any time.
 fn onset(run: &Run<'_>, incident: &Incident) -> Option<u64> {
     let planned = |id: &str| run.plan?.faults.iter().find(|planned| planned.id == id);
-    let stops = run.case.faults.iter().filter(|window| planned(&window.id).is_none_or(|it| may_stop_nodes(&it.fault)));
+    let stops =
+        run.case.faults.iter().filter(|window| {
+            run.plan.zip(planned(&window.id)).is_none_or(|(plan, it)| may_stop_nodes(plan, &it.fault))
+        });
     let first_stop = stops.map(|window| window.from).min().filter(|_| incident.cause != Cause::RefusedWriteExposed);
     let has_no_stop = incident.cause == Cause::SyncNotHonored && run.plan.is_some() && !run.case.phases.is_empty();
     incident.time.or(first_stop).or((!has_no_stop).then_some(0))

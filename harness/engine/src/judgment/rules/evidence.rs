@@ -15,7 +15,7 @@ use hearsay_workloads::internal::Setting;
 
 use super::cleared;
 use crate::exit::Outcome;
-use crate::judgment::models::repairs::{has_partitioned_add, witnesses};
+use crate::judgment::models::repairs::{MERGED_WITNESSES, has_partitioned_add, witnesses};
 use crate::judgment::models::steps::{due_steps, has_had_effect};
 use crate::judgment::models::{is_vacuous, lacks_opportunity, properties, uses_write_order};
 use crate::judgment::{Findings, Run, add_note, has_fallen_back};
@@ -27,12 +27,14 @@ const CHANGED_READS_MAX: usize = 32;
 
 const NO_WITNESS: &str = "A later add, read or restart can explain every repair, so the run did not test \
     anti-entropy. Lengthen the partitions, or raise `cold_keys` in the workload.";
-const ONLY_AFTER_READS: &str = "The replicas showed the adds that they had missed only after a client had read those \
-    keys, so the run did not show any anti-entropy. If the system needs longer, raise `phases.converge_within`. If it \
+const ONLY_AFTER_READS: &str = "The replicas showed the adds that they had missed only in reads that may have \
+    repaired or merged them, so the run did not show any anti-entropy. If the system needs longer, raise `phases.converge_within`. If it \
     relies on read repair alone, set `cold_keys: 0` in the workload.";
 
 pub(super) fn no_repair(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
-    let lacks_repair = verdict.judgement == Judgement::Holds && verdict.evidence.get("keys_repaired") == Some(&0.0);
+    let lacks_repair = verdict.judgement == Judgement::Holds
+        && verdict.evidence.get("keys_repaired") == Some(&0.0)
+        && !verdict.evidence.contains_key(MERGED_WITNESSES);
     let plan =
         run.plan.filter(|plan| lacks_repair && !plan.abilities().lists_entries && plan.pass_criteria().coverage)?;
     // Earlier releases planned no cold keys for collections.

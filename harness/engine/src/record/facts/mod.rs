@@ -10,6 +10,7 @@
 //! preload.rs      the keys with which the run started, and their final check
 //! incidents.rs    the failures of the harness
 //! recovery.rs     the limit of a recovery, and the requirements that it missed
+//! pending_work.rs the hints that a subject's nodes reported
 //! steps.rs        the results of the steps of a scenario
 //! ```
 
@@ -18,6 +19,7 @@ mod crash_log;
 mod exits;
 pub(crate) mod incidents;
 mod markers;
+mod pending_work;
 pub(crate) mod preload;
 mod program_exits;
 mod recovery;
@@ -39,9 +41,11 @@ pub use crash_log::CrashLog;
 pub use exits::Exit;
 pub use incidents::Incident;
 pub use markers::{CRASH_MARKERS, FATAL_WORDS};
+pub(crate) use pending_work::HINTS;
 pub use program_exits::{Ending, ProgramExit};
 #[doc(hidden)]
 pub use {
+    pending_work::PendingWork,
     preload::{Defect, Findings, PreloadCheck, PreloadFacts},
     program_exits::{FailedTest, TestResults},
     recovery::RecoveryFacts,
@@ -91,6 +95,10 @@ pub struct Facts {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<RecoveryFacts>,
+    /// The reports of each node of a subject with `pending_work`.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub pending_work: BTreeMap<NodeId, PendingWork>,
 }
 
 impl Facts {

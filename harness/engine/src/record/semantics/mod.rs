@@ -10,6 +10,7 @@ use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::WriteOrder;
 
 use super::Records;
+use crate::schedule::Load;
 use write_order::orders_writes_by_time;
 
 /// Returns the sessions of a run and the knowledge about its order of writes.
@@ -30,7 +31,9 @@ pub(crate) fn derive_semantics(plan: &Plan, case: &Case, records: &Records) -> S
         semantics.start_version = starts.max();
         semantics.lowest_versions = write_order::lowest_versions(plan, case, &semantics).unwrap_or_default();
     }
-    if let Some(subject) = plan.subject.as_ref().filter(|_| !semantics.real_time_writes) {
+    if plan.subject.is_some() && plan.abilities().keeps_siblings {
+        semantics.context_slots = Some(Load::from_plan(plan).slots());
+    } else if let Some(subject) = plan.subject.as_ref().filter(|_| !semantics.real_time_writes) {
         let promised = subject.promised_models(plan.workload.name());
         semantics.causal_writes = true;
         semantics.replacements = write_order::replacements(&records.observations);

@@ -42,7 +42,7 @@ pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, records: &Records, semantic
         let mut outage = if is_aimed { Outage::default() } else { outage(plan, fault) };
         outage.period = window.from..window.to;
         outage.separates = separates_nodes(fault);
-        if may_stop_nodes(fault) {
+        if may_stop_nodes(plan, fault) {
             // A subject's node may repair its peers when it starts.
             let started = fault.processes().into_iter().chain(fault.ring_change().and_then(|it| it.joining_node()));
             let nodes =

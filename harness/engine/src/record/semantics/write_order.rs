@@ -24,9 +24,13 @@ const INCREMENTS_MAX: u64 = NS_PER_MS;
 /// Returns whether the later of two writes wins while the clocks agree.
 pub(crate) fn orders_writes_by_time(plan: &Plan) -> bool {
     match &plan.subject {
+        Some(_) if plan.abilities().keeps_siblings => false,
         Some(subject) => {
             let promised = subject.promised_models(plan.workload.name());
-            subject.write_order() == WriteOrder::RealTime || promised.iter().any(|model| implies(model, "safe"))
+            // The model `scans` has no meaning in another order.
+            subject.write_order() == WriteOrder::RealTime
+                || promised.iter().any(|model| implies(model, "safe"))
+                || plan.expect.contains_key("scans")
         }
         // Under `dcc`, a write replaces only the values that its client has read. Options are ordered
         // by version, not by time.

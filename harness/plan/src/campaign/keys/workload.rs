@@ -58,7 +58,11 @@ const GENERAL_WORKLOADS: &[KeySpec] = &[
     KeySpec::alternative("register", REGISTER_KEYS, "Clients read, write and delete registers."),
     KeySpec::alternative("set", SET_KEYS, "Clients add elements to sets, read the sets, and remove elements."),
     KeySpec::alternative("counter", COUNTER_KEYS, "Clients add to counters and read them."),
-    KeySpec::alternative("scan", SCAN_KEYS, "Clients read, write, delete and scan registers. Not for a subject."),
+    KeySpec::alternative(
+        "scan",
+        SCAN_KEYS,
+        "Clients read, write, delete and scan registers. A subject needs a client program.",
+    ),
     KeySpec::alternative(
         "broadcast",
         BROADCAST_KEYS,
@@ -156,6 +160,11 @@ pub(super) const SCAN_KEYS: &[KeySpec] = workload_keys![
         "The number of key groups. A scan usually covers one group, and occasionally all groups."),
     key!("limit", Shape::Integer(1, 1_000), default "20",
         "The maximum number of rows of a scan. Each scan uses a random limit up to this."),
+    key!("page", Shape::Integer(1, 1_000), unset "the client decides",
+        "For a subject, the number of rows that the client fetches at a time. Small pages test the paging of scans."),
+    key!("range_deletes", Shape::Integer(0, 100), derived "0",
+        "For a subject, the percentage of deletes that delete a few consecutive keys at once. The workload then has \
+         only the models `scans` and `availability`."),
     ROUTING,
     SESSIONS,
 ];

@@ -7,7 +7,7 @@ use std::path::Path;
 use hearsay_core::NodeId;
 use hearsay_core::internal::ClusterConfig;
 use hearsay_workloads::Expectation;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::internal::{ScanSpec, WorkloadSpec};
 
 use super::subject_settings::read_role_sizes;
 use crate::campaign::keys::cluster::SUBJECT_CLUSTER_KEYS;
@@ -107,6 +107,9 @@ pub(super) fn subject_expectations(
             *promised.entry("eventual").or_default() |= must_hold;
         }
     }
+    if matches!(workload, WorkloadSpec::Scan(scan) if scan.has_range_deletes()) {
+        promised.retain(|model, _| !ScanSpec::CHECKERS.contains(model) || ScanSpec::RANGE_CHECKERS.contains(model));
+    }
     if workload.load().settings.bounds_staleness() {
         promised.insert(hearsay_workloads::STALENESS, true);
     }
@@ -136,11 +139,11 @@ pub(super) fn check_subject(
     reader: &mut Reader,
 ) {
     if let Some((workload, node)) = workload
-        && matches!(workload, WorkloadSpec::Options(_) | WorkloadSpec::Scan(_))
+        && matches!(workload, WorkloadSpec::Options(_))
     {
         let message = format!("the `{}` workload runs only on Hearsay's own node, not on a subject", workload.name());
         let names = WorkloadSpec::all().map(|(name, _)| name);
-        let names = names.filter(|name| !["options", "scan", "maelstrom"].contains(name));
+        let names = names.filter(|name| !["options", "maelstrom"].contains(name));
         reader.note(Mistake::new(node.place, message).allowed(join(names)));
     }
     if let Some((subject, (workload, node))) = subject.zip(workload)
@@ -148,7 +151,7 @@ pub(super) fn check_subject(
     {
         reader.note(Diagnostic::from_released(&problem).at(node.place));
     }
-    if let Some((WorkloadSpec::Register(load), node)) = workload
+    if let Some((WorkloadSpec::Register(load) | WorkloadSpec::Scan(ScanSpec { load, .. }), node)) = workload
         && load.mix.delete > 0
         && !load.settings.has_optional_deletes()
         && subject.and_then(Subject::deletes) == Some(Deletes::Unsupported)
@@ -206,6 +209,7 @@ pub(super) fn requires_own_node(checker: &str, workload: Option<&WorkloadSpec>, 
         && subject.is_none_or(|subject| subject.client.program().is_some());
     match checker {
         "convergence" => !has_local_reads,
+        "hints-drained" => subject.is_some_and(|subject| !subject.reports_pending_work()),
         _ => checker == "acknowledged-writes" || hearsay_workloads::internal::end_checkers().any(|it| it == checker),
     }
 }

@@ -59,6 +59,17 @@ pub(super) fn read_workload(
         reader.note(error.help("remove `value_bytes`, or use the `register` workload"));
     }
 
+    for setting in [Setting::Page, Setting::RangeDeletes].map(Setting::name) {
+        let Some(node) = fields.knows(setting).then(|| fields.get(setting)).flatten() else { continue };
+        if !is_subject {
+            let error = Mistake::new(node.place, format!("Hearsay's own node does not support `{setting}`"));
+            reader.note(error.help("remove the key, or add a `subject`"));
+        } else if setting == Setting::RangeDeletes.name() && load.mix.delete == 0 {
+            let error = Mistake::new(node.place, "`range_deletes` has no effect, because `mix` has no deletes");
+            reader.note(error.help("add `delete` to `mix`, or remove the key"));
+        }
+    }
+
     if let Some(mut data) = DataType::named(name) {
         if let DataType::Maelstrom(maelstrom) = &mut data {
             *maelstrom = read_maelstrom(&fields, &load, reader)?;

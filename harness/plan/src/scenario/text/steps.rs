@@ -134,6 +134,10 @@ impl<'a> Writer<'a> {
                 keys.add("from", &value[0]);
                 keys.add("to", &value[1]);
             }
+            Arguments::Keys => {
+                keys.add_some("key", key);
+                keys.add("to", value);
+            }
             Arguments::Range => {
                 keys.add_some("key", key);
                 keys.add("limit", value);

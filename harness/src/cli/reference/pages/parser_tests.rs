@@ -309,6 +309,7 @@ fn subject_fields(document: &Value) -> BTreeSet<String> {
         "restart",
         "repair_interval",
         "local_reads",
+        "pending_work",
         "storage",
         "silent_power_cuts",
     ];

@@ -10,6 +10,8 @@ use hearsay_plan::internal::steps::{Operation, is_read};
 use hearsay_plan::internal::topology_at;
 use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
 
+use crate::execution::operator::repair;
+use crate::execution::pending_work::await_rest;
 use crate::execution::probe::convergence::{format_entry, undelivered_hints};
 use crate::execution::{Context, Copies, Deadline, NO_VALUE, Pauses, inspect};
 use crate::record::{Reply, seconds};
@@ -17,6 +19,9 @@ use crate::schedule::{Topic, keys_of, list, tombstones_collected};
 
 /// The time for which a subject's nodes may all lack an acknowledged change, before the change counts as lost.
 const VISIBLE_WITHIN: u64 = 5_000 * NS_PER_MS;
+
+/// The time that a write gets to reach all replicas before an operator repairs them.
+const IN_FLIGHT_MAX: u64 = 1_000 * NS_PER_MS;
 
 /// Two nodes agree on a value that cannot have reached both.
 #[derive(Debug, thiserror::Error)]
@@ -91,6 +96,7 @@ impl Agreement {
         if nodes.len() < plan.cluster.members.len().min(2) && Topic::from_plan(plan) != Some(Topic::Views) {
             return Err("fewer than two nodes could be compared".to_owned());
         }
+        settle_subject(context, &nodes, planned_ms, limit).await?;
         let is_unscanned = !plan.abilities().lists_entries;
         let deadline = Deadline::after(environment, limit);
         let mut previous = None;
@@ -114,6 +120,37 @@ impl Agreement {
             self.check_reach(&nodes, &probe.members()).map_err(|error| error.to_string())?;
         }
         Ok(format!("{}{} agreed", if is_indirect { "reads through " } else { "" }, list(nodes.iter())))
+    }
+}
+
+/// Waits for the pending work of a subject, and runs its repair command if the nodes still differ. During a fault, the
+/// work cannot end and the repair may fail.
+async fn settle_subject(context: Context<'_>, nodes: &[NodeId], planned_ms: u64, limit: u64) -> Result<(), String> {
+    let Context { plan, environment, probe } = context;
+    if Topic::from_plan(plan) == Some(Topic::Views) {
+        return Ok(());
+    }
+    let is_calm = probe.injector.in_force().is_empty();
+    let rest = async || match is_calm {
+        true => await_rest(context, limit, |_| false).await.map_err(|unfinished| unfinished.to_string()),
+        false => Ok(()),
+    };
+    rest().await?;
+    if !plan.abilities().needs_operator {
+        return Ok(());
+    }
+
+    let in_flight = Deadline::after(environment, IN_FLIGHT_MAX);
+    let round = async |is_late| {
+        let agree = poll(context, nodes, planned_ms).await.and_then(|copies| common_values(nodes, copies)).is_ok();
+        (agree || is_late).then_some(agree)
+    };
+    if in_flight.poll(Pauses::Every(environment.look_interval()), round).await {
+        return Ok(());
+    }
+    match repair(context, nodes, if is_calm { limit } else { 0 }).await {
+        Err(error) if is_calm => Err(error.to_string()),
+        _ => rest().await,
     }
 }
 

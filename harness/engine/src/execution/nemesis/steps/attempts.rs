@@ -113,7 +113,9 @@ impl<'a> Sender<'a> {
         {
             return Ok((Effect::Missed(format!("the request was not sent: {}", shortened(&reason))), true));
         }
-        let StepResponse { kind, function, value, error } = self.perform(operation, to).await?;
+        let response = self.perform(operation, to).await?;
+        let StepResponse { kind, function, value, error } =
+            if verb == "scan" { response.with_rows_as_map() } else { response };
         let error = error.as_deref().unwrap_or("no reason was given");
         let reason = shortened(error.trim_start_matches("unknown: ").trim_end_matches('.'));
         let is_read_only = is_read(verb, action);

@@ -33,6 +33,7 @@ use hearsay_support::internal::NS_PER_MS;
 use super::backups::repair;
 use super::{Nemesis, ScheduleEnd};
 
+use crate::execution::operator;
 use crate::record::{StepReport, StepStatus};
 use crate::schedule::list;
 use agreement::Agreement;
@@ -180,6 +181,9 @@ impl<'a> Nemesis<'a> {
 
     /// Repairs a node with each peer that the active faults let it reach.
     async fn repair_step(&mut self, step: &Step, node: NodeId) -> Effect {
+        if self.plan.abilities().needs_operator {
+            return self.operator_step(step, node).await;
+        }
         let active = self.probe.active();
         let is_away =
             |peer: &NodeId| active.absent.contains(peer) || active.cuts(Endpoint::Node(node), Endpoint::Node(*peer));
@@ -193,6 +197,18 @@ impl<'a> Nemesis<'a> {
             Some(true) if away.is_empty() => Effect::Done(String::new()),
             Some(true) => Effect::Done(format!("without {}", list(away.iter()))),
             _ => Effect::Missed(format!("{node} did not complete its repair with {}", list(reachable.iter()))),
+        }
+    }
+
+    /// Runs the repair command of a subject. During a fault, it runs once and may fail.
+    async fn operator_step(&mut self, step: &Step, node: NodeId) -> Effect {
+        let may_fail = !self.ledger.injected.is_empty();
+        let limit = if may_fail { 0 } else { self.limit_of(step) };
+        match self.wait_for(self.begin_wait(0), operator::repair(self.context(), &[node], limit)).await {
+            Some(Ok(())) => Effect::Done("the command succeeded".to_owned()),
+            Some(Err(error)) if may_fail => Effect::Done(format!("during a fault, {error}")),
+            Some(Err(error)) => Effect::Missed(error.to_string()),
+            None => Effect::Open,
         }
     }
 

@@ -3,7 +3,7 @@
 use hearsay_checkers::gossip::{Differences, State, Update};
 use hearsay_support::internal::SortedSet;
 
-use super::{Calm, Damage, Examination};
+use super::{Calm, Damage, Doubt, Examination};
 use crate::record::{Observation, SECOND};
 use crate::report::Elapsed;
 use crate::schedule::polls::setup;
@@ -12,7 +12,7 @@ use crate::schedule::{Topic, checks_agreement};
 /// The longest time after its last confirmation for which a difference is assumed to have lasted.
 const POLL_DELAY_MAX: u64 = SECOND;
 
-/// Returns the first difference that outlasted the limit.
+/// Returns the first difference that outlasted the limit, or else one that the delays of the machine leave in doubt.
 pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a>> {
     let Examination { run, plan, limit, .. } = *examination;
     let long = Vec::from_iter(examination.calms.iter().filter(|calm| calm.time.end - calm.time.start > limit));
@@ -20,6 +20,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
 
     let mut state = State::new(setup(plan));
     let mut differences = Differences::new(Topic::from_plan(plan) == Some(Topic::Views));
+    let mut doubtful = None;
     for observation in run.records.observations.iter().take_while(|it| it.time() < last.time.end) {
         let update = observation.for_checkers();
         state.apply(&update);
@@ -29,26 +30,31 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
         let Some(calm) = long.iter().find(|calm| (calm.time.start + limit..calm.time.end).contains(time)) else {
             continue;
         };
-        let overdue = differences.ages(&state).find(|(difference, since)| {
-            let start = calm.time.start.max(*since);
-            start + limit < *time && examination.deadline(start) < difference.confirmed_until(&state)
-        });
-        if let Some((difference, since)) = overdue {
-            let kind = difference.kind(&state);
-            let clause = difference.describe(&state);
-            return Some(Damage {
+        for (difference, since) in differences.ages(&state) {
+            let start = calm.time.start.max(since);
+            if *time <= start + limit {
+                continue;
+            }
+            let spans_gap = differences.spans_gap(difference);
+            let is_delayed = spans_gap && run.records.delays.lost(start..*time) > 0;
+            let damage = |doubt| Damage {
                 fault: calm.fault,
-                kind,
-                clause,
+                kind: difference.kind(&state),
+                clause: difference.describe(&state),
                 error: None,
                 operation: None,
-                since: since.max(calm.time.start),
+                since: start,
                 until: *time,
-                doubt: None,
-            });
+                doubt,
+            };
+            if is_delayed {
+                doubtful.get_or_insert_with(|| damage(Some(Doubt::Delays)));
+            } else if examination.deadline(start) < difference.confirmed_until(&state) {
+                return Some(damage(None));
+            }
         }
     }
-    None
+    doubtful
 }
 
 /// Returns whether the last polls show a difference.

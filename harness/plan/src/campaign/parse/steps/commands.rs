@@ -12,7 +12,7 @@ use regex::Regex;
 use super::{Parser, WAIT, WITHIN, expanded};
 use crate::diagnostic::Diagnostic;
 use crate::script::{COMMAND_PREFIX, Command, Step, Task, with_round};
-use crate::subject::CustomFault;
+use crate::subject::{CustomFault, Purpose};
 
 const TIMEOUT_MS: u64 = 60_000;
 const COMMAND_KEYS: &[KeySpec] = &[
@@ -66,8 +66,10 @@ impl Parser<'_> {
         let directory = self.context.directory.join(Path::new(relative));
         let directory = std::path::absolute(&directory).unwrap_or(directory).components().collect();
 
-        let name =
-            self.add_command(key, CustomFault { inject: inject?, heal: None, run_on: run_on?, timeout: timeout? })?;
+        let name = self.add_command(
+            key,
+            CustomFault { inject: inject?, heal: None, run_on: run_on?, timeout: timeout?, purpose: Purpose::Fault },
+        )?;
         let command = Command { name, target: target?, is_check: key.name == "check", directory, round, label };
         self.push(key, Step { waits: waits?, within_ms: within_ms?, ..Step::new(Task::Command(command)) })
     }

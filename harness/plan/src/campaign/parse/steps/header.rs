@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use hearsay_faults::reading::{Fields, Key, Mistake, Node, Place, Reader, Value};
-use hearsay_workloads::internal::{Level, WorkloadSpec};
+use hearsay_workloads::internal::{DELETE_RANGE, Level, Setting, WorkloadSpec};
 use hearsay_workloads::{COMMAND, Expectation, MEMBERSHIP};
 
 use super::super::subject::subject_expectations;
@@ -16,7 +16,7 @@ use crate::subject::{self, Direction, standard_workloads};
 use crate::{Phases, Subject};
 
 /// The keys of a workload that also apply to the operations of steps. The others describe generated operations.
-const KEYS_OF_STEPS: [&str; 11] = [
+const KEYS_OF_STEPS: [&str; 12] = [
     "read_level",
     "write_level",
     "read_primaries",
@@ -25,6 +25,7 @@ const KEYS_OF_STEPS: [&str; 11] = [
     "value_bytes",
     "isolation",
     "lease",
+    "page",
     "max_staleness",
     "max_stale_reads",
     "success_in_faults",
@@ -93,7 +94,12 @@ pub(in crate::campaign::parse) fn check_other_sections(
     }
 
     let has_removal = steps.iter().filter_map(Step::operation).any(|operation| operation.verb == "remove");
+    let has_range_delete = steps.iter().filter_map(Step::operation).any(|operation| operation.verb == DELETE_RANGE);
     if starts_workload(steps) {
+        if has_range_delete && workload.load().settings.get(Setting::RangeDeletes).unwrap_or(0) == 0 {
+            let message = "a step deletes a range, but the workload deletes only single keys".to_owned();
+            refuse(node.place, message, "add `range_deletes: 10` to the workload");
+        }
         if has_removal && workload.load().mix.delete == 0 {
             let message = "a step removes an element, but the workload has a set that only grows".to_owned();
             refuse(node.place, message, "add `remove` to `mix`");
@@ -103,6 +109,9 @@ pub(in crate::campaign::parse) fn check_other_sections(
 
     // The mix determines the models of a set.
     workload.load_mut().mix.delete = has_removal.into();
+    if has_range_delete {
+        workload.load_mut().settings.set(Setting::RangeDeletes, 100);
+    }
     let keys = entries(node).iter().flat_map(|(_, keys)| entries(keys)).map(|(key, _)| key);
     // An implied key has the position of the steps.
     let keys = keys.filter(|key| fields.get(STEPS).is_none_or(|steps| steps.place != key.place));

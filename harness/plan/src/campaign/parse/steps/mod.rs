@@ -179,7 +179,9 @@ impl Parser<'_> {
 
     fn read_step(&mut self, item: &Node) -> Option<()> {
         let item = with_parameters(item);
-        if let Some(error) = crate::subject_faults::name_used_as_kind(&item, self.context.subject.as_deref()) {
+        let subject = self.context.subject.as_deref();
+        let is_repair = entry(&item, "repair").is_some() && subject.is_some_and(Subject::has_repair_command);
+        if let Some(error) = crate::subject_faults::name_used_as_kind(&item, subject).filter(|_| !is_repair) {
             let name = entries(&item).first().map_or("", |(key, _)| &key.name);
             self.reader.note(error.help(format!("write `custom: {{name: {name}, target: n1}}`")));
             return None;

@@ -34,6 +34,7 @@ fn argument_keys(arguments: Arguments) -> &'static [KeySpec] {
     ];
     const RANGE: &[KeySpec] =
         &[KEY, key!("limit", Shape::Integer(1, 1_000), default "100", "The most rows to return.")];
+    const KEYS: &[KeySpec] = &[KEY, key!("to", Shape::Scalar, required, "The last key of the range.")];
     const TRANSACTION: &[KeySpec] =
         &[key!("ops", Shape::Any("list"), required, "The reads and writes, such as `[[r, x], [append, x, 1]]`.")];
     const CALL: &[KeySpec] = &[
@@ -48,6 +49,7 @@ fn argument_keys(arguments: Arguments) -> &'static [KeySpec] {
         Arguments::KeyAndValue => &[KEY, VALUE],
         Arguments::Comparison => COMPARISON,
         Arguments::Range => RANGE,
+        Arguments::Keys => KEYS,
         Arguments::Transaction => TRANSACTION,
         Arguments::Call => CALL,
     }
@@ -162,6 +164,14 @@ impl Parser<'_> {
                 json!([from?, self.take_value(Some(to?))])
             }
             Arguments::Range => fields.number::<u64>("limit", self.reader)?.into(),
+            Arguments::Keys => {
+                let node = fields.need("to", self.reader)?;
+                let last = self.read_key(node)?;
+                if key.as_ref().is_some_and(|first| last < *first) {
+                    return self.refuse(node.place, "the range ends before its first key", "exchange `key` and `to`");
+                }
+                last.into()
+            }
             Arguments::Transaction => {
                 let ops = fields.need("ops", self.reader)?;
                 self.read_transaction(ops)?

@@ -1,0 +1,46 @@
+//! The siblings that a change may replace if a client program manages the causal contexts.
+//!
+//! The history does not show such a context. It may cover every value that the client has read or written, and the
+//! values that those have replaced. Sets are positions in the list of the changes of one key.
+
+use fixedbitset::FixedBitSet;
+use hearsay_support::internal::SortedMap;
+
+use crate::history::event::Operation;
+
+/// The largest possible contexts of one key.
+pub(super) struct ClientContexts {
+    /// The number of client slots. A context can outlive a process and a session, but not its slot.
+    slots: u64,
+    of_clients: SortedMap<u64, FixedBitSet>,
+    of_changes: Vec<FixedBitSet>,
+}
+
+impl ClientContexts {
+    pub(super) fn new(slots: u64) -> ClientContexts {
+        ClientContexts { slots: slots.max(1), of_clients: SortedMap::new(), of_changes: Vec::new() }
+    }
+
+    /// Adds the next change.
+    pub(super) fn note_change(&mut self, change: &Operation) {
+        let context = self.of_clients.entry(change.process.0 % self.slots).or_default();
+        self.of_changes.push(context.clone());
+        context.grow_and_insert(self.of_changes.len() - 1);
+    }
+
+    pub(super) fn note_read(&mut self, read: &Operation, returned: &FixedBitSet) {
+        let covered = &self.replaceable_by(returned) | returned;
+        self.of_clients.entry(read.process.0 % self.slots).or_default().union_with(&covered);
+    }
+
+    /// Returns the writes that any of these changes may have replaced.
+    pub(super) fn replaceable_by(&self, changes: &FixedBitSet) -> FixedBitSet {
+        let mut writes = FixedBitSet::new();
+        changes.ones().for_each(|change| writes.union_with(&self.of_changes[change]));
+        writes
+    }
+
+    pub(super) fn may_replace(&self, change: usize, write: usize) -> bool {
+        self.of_changes[change].contains(write)
+    }
+}

@@ -1,0 +1,34 @@
+//! Checks `hints-drained` on the pending work that a subject's nodes have reported.
+
+use hearsay_checkers::{Case, CheckOptions, FinalNode, FinalState, Reason, Verdict, judge};
+use hearsay_plan::internal::members_at_end;
+
+use crate::judgment::Run;
+use crate::record::final_reads_from;
+use crate::schedule::HINTS_DRAINED;
+
+/// Returns the verdict, unless the model or the run is of another kind.
+pub(super) fn check(run: &Run<'_>, model: &str) -> Option<Verdict> {
+    let plan = run.plan.filter(|plan| model == HINTS_DRAINED && plan.abilities().reports_pending_work)?;
+    if !plan.lost_nodes.is_empty() {
+        let reason = "The nodes cannot deliver their hints for a node that a lasting fault has taken.";
+        return Some(Verdict::new(model).unknown(Reason::NotApplicable, reason));
+    }
+    if final_reads_from(run.case).is_none() {
+        return Some(Verdict::new(model).unknown(Reason::NotObserved, "The run ended before the hints were due."));
+    }
+
+    let nodes = members_at_end(plan).into_iter().filter(|node| plan.serves_clients(*node)).map(|node| {
+        let reports = run.facts.pending_work.get(&node).copied().unwrap_or_default();
+        FinalNode {
+            node: node.to_string(),
+            hints_pending: reports.hints_left,
+            hints_kept: Some(reports.hints_max),
+            dot_log: None,
+            second_exchange: None,
+            gossip: None,
+        }
+    });
+    let final_state = Some(FinalState { nodes: nodes.collect(), ..FinalState::default() });
+    judge(&Case { final_state, ..Case::default() }, &[model], &CheckOptions::default()).ok()?.pop()
+}
