@@ -30,6 +30,7 @@ class Scenario:
         self.values: dict[str, object] = {"x": None, "y": None}
         self.last_value = 0
         self.has_background = False
+        self.has_operator = False
 
     def add(self, name: str, parameters: object) -> None:
         self.steps.append({name: parameters})
@@ -167,17 +168,30 @@ class Scenario:
         if not self.is_subject:
             self.add("view", {"via": node, "returns": "all", "within": "30s"} if len(self.members) == 3 else node)
 
+    def maintenance(self) -> None:
+        node, other = self.rng.sample(self.members, 2)
+        self.add("crash", other)
+        self.operate([other])
+        self.add("repair", node)
+        self.add("heal", other)
+        self.add("custom", {"name": "flush", "target": node})
+        self.add("repair", other)
+        key = self.rng.choice(sorted(self.values))
+        self.add("read-local", {"key": key, "via": other, "returns": self.values[key]})
+
     def episodes(self) -> list[Callable[[], None]]:
         episodes = [self.outage, self.restart, self.partial_heal, self.partition, self.lost_disk, self.background_load, self.inspection]
         if not self.is_subject:
             episodes += [self.new_address, self.stalled_disk] + [self.churn] * 3 * (self.changes < CHANGES_MAX)
-        return episodes + [self.zone_outage] * bool(self.zones)
+        return episodes + [self.zone_outage] * bool(self.zones) + [self.maintenance] * 2 * self.has_operator
 
 
 def sections(seed: int, nodes_max: int, is_subject: bool) -> Section:
     rng = random.Random(f"scenarios {seed}")
     nodes = 3 if is_subject else min(rng.choice([3, 3, 4, 5, 6]), max(nodes_max, 3))
     scenario = Scenario(rng, nodes, is_subject)
+    # The scorecard gives these seeds a store that only its operator repairs.
+    scenario.has_operator = is_subject and seed % 4 == 0
     result: Section = {"phases": {"converge_within": "5m"}}
     if not is_subject:
         cluster: Section = {"nodes": nodes, "hints": rng.choice(["none", "coordinator"])}

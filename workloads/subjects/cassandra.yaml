@@ -118,7 +118,12 @@ write_order: real-time
 deletes: permanent
 pending_work: true
 promises: {register: convergence, set: eventual}
-version: [python3, "{scripts}/cassandra_node.py", version]
+version:
+  - sh
+  - -c
+  - cd "${1:-${CASSANDRA_HOME:-/usr/share/cassandra}}" && ls . lib | sed -En 's/^(apache-cassandra|cassandra-all)-([0-9].*)\.jar$/Cassandra \2/p'
+  - sh
+  - "{home}"
 requires:
   - [java, -version]
   - [python3, -c, "import cassandra.cluster"]

@@ -138,7 +138,7 @@ impl Case {
     /// Returns the correct case of a seed, with one of the designs that the generated scenarios assume.
     pub fn for_scenario(seed: u64) -> Case {
         let design = if seed.is_multiple_of(2) {
-            Design::with_leader()
+            Design { needs_operator: seed.is_multiple_of(4), ..Design::with_leader() }
         } else {
             Design { write_copies: 2, ..Design::default() }
         };

@@ -76,7 +76,7 @@ pub struct Design {
     pub outlives_node: bool,
     /// Whether the subject file declares `deletes`. Otherwise Hearsay probes for them.
     pub declares_deletes: bool,
-    /// Whether only the subject's repair command compares the replicas of running nodes. Such a store has no sessions.
+    /// Whether only the subject's repair command compares the replicas of running nodes. Its clients have no tokens.
     pub needs_operator: bool,
 }
 
@@ -221,7 +221,7 @@ impl Design {
     fn promises(&self) -> String {
         let convergence = if self.has_local_reads { ", convergence" } else { "" };
         match (self.data_type, self.coordination) {
-            _ if self.needs_operator => "register: convergence".to_owned(),
+            (_, Coordination::Leaderless) if self.needs_operator => "register: convergence".to_owned(),
             (DataType::Rows, _) => "scan: [scans, linearizable]".to_owned(),
             (DataType::Register, Coordination::Leader) => format!("register: [linearizable{convergence}]"),
             (DataType::Register, Coordination::Leaderless) | (DataType::Siblings, _) => {

@@ -10,8 +10,8 @@ steps:
       command: >-
         python3 cql.py {address} all
         "CREATE TABLE t (k int, c int, a set<int>, b set<int>, d set<int>, PRIMARY KEY (k, c))"
-        "INSERT INTO t (k, c, a, b, d) VALUES (0, 0, {1}, {1}, {1})"
-        "UPDATE t SET b = {2}, a = a + {2}, d = d + {2} WHERE k = 0 AND c = 0"
+        "INSERT INTO t (k, c, a, b, d) VALUES (0, 0, { 1 }, { 1 }, { 1 })"
+        "UPDATE t SET b = { 2 }, a = a + { 2 }, d = d + { 2 } WHERE k = 0 AND c = 0"
   - check:
       target: n1
       command: >-

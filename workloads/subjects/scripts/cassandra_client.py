@@ -141,9 +141,13 @@ class Client:
         return any(is_own for _, is_own in sorted(ring, key=lambda member: member[0] < token)[:replicas])
 
     def _pending_work(self, request: Request) -> dict[str, int]:
-        """Counts the files of hints, because the table `pending_hints` omits the files that are still open."""
+        """Counts the files of hints, because the table `pending_hints` omits the files that are still open.
+
+        The files for a node that has left the cluster stay on the disk, but they are never delivered.
+        """
         streams = self._sessions.execute(request.address, "SELECT status FROM system_views.streaming")
-        hints = list((self._disks / request.node / "hints").glob("*.hints"))
+        peers = self._sessions.execute(request.address, "SELECT host_id FROM system.peers")
+        hints = [file for peer in peers for file in (self._disks / request.node / "hints").glob(f"{peer.host_id}-*.hints")]
         return {"hints": len(hints), "transfers": sum(stream.status in ("init", "start") for stream in streams)}
 
 

@@ -4,7 +4,7 @@
     cassandra_node.py join OTHERS PREDECESSOR
     cassandra_node.py leave OTHERS SUCCESSOR
     cassandra_node.py repair full|incremental|none
-    cassandra_node.py flush | compact | version
+    cassandra_node.py flush | compact
 
 The script calls Java directly, because the jars from Maven come without Cassandra's own scripts.
 """
@@ -160,10 +160,6 @@ def main() -> None:
         case ["compact"]:
             require(node("ADDRESS"), "flush", KEYSPACE)
             require(node("ADDRESS"), "compact", KEYSPACE)
-        case ["version"]:
-            jars = [jar.name for jar in (*home().glob("*.jar"), *home().glob("lib/*.jar"))]
-            versions = (re.fullmatch(r"(?:apache-cassandra|cassandra-all)-(\d.*)\.jar", jar) for jar in jars)
-            print("Cassandra", *(version[1] for version in versions if version))
         case _:
             sys.exit(__doc__)
 

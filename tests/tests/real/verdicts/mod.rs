@@ -1,6 +1,7 @@
 //! The verdicts on correct and broken subjects.
 
 mod blame;
+mod dynamo;
 mod evidence;
 mod gossip;
 mod preload;

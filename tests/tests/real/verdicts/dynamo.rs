@@ -1,0 +1,86 @@
+//! The parts of a Dynamo-style subject that need real processes: spares, commands and the client protocol. The simulated
+//! subject tests the verdicts on siblings, scans and repairs.
+
+use hearsay_tests::{ProcessOutput, TestDirectory, require};
+
+const SUBJECT: &str = r#"
+subject: store
+start: [sh, -c, "touch {data}/joined; exec sleep 600"]
+rejoin: {start: [sh, -c, "echo predecessor={predecessor}.; sleep 2; touch {data}/joined; exec sleep 600"]}
+leave: [[sh, -c, "echo {address} successor={successor}. >&2; sleep 2"]]
+ready: {run: [test, -e, "{data}/joined"]}
+client: {program: [python3, store.py, "{data}"], shared: true}
+promises: {register: linearizable, set: eventual, scan: scans}
+"#;
+
+fn run(subject_keys: &str, campaign: &str) -> (TestDirectory, ProcessOutput) {
+    let place = TestDirectory::new();
+    place.file("store.py", include_str!("dynamo_store.py"));
+    place.file("store.yaml", &format!("{SUBJECT}{subject_keys}"));
+    place.file("test.yaml", &format!("campaign: test\nsubject: store.yaml\n{campaign}"));
+    let output = place.run_line("run test.yaml --seed 1");
+    (place, output)
+}
+
+#[test]
+fn a_replacement_begins_with_the_kill_and_its_spare_serves_only_when_ready() {
+    require!(python);
+
+    let campaign = "workload: {register: {keys: 2, clients: 3, rate: 50}}\nphases: {warmup: 1s, faults: 5s, healed: 1s}\n\
+                    faults: {between: 500ms, spares: 1, kinds: [replace: {for: 3s}]}";
+    let (place, output) = run("", campaign);
+    output.expect_code(0);
+
+    let log = |name: &str| place.run_line(&format!("logs store/latest --node {name}")).stdout;
+    let clients = std::fs::read_to_string(place.latest().join("logs/clients.log")).unwrap();
+    let (dead, successor) = clients.trim().split_once(" successor=").unwrap();
+    assert!(successor.starts_with("10.") && log("n4").contains(&format!("predecessor={dead}.")), "{clients}{}", log("n4"));
+    let fault = &hearsay_tests::reports::faults_of(&place)[0];
+    assert!(fault["to"].as_u64().unwrap() - fault["from"].as_u64().unwrap() > 4_500_000_000, "{fault}");
+}
+
+#[test]
+fn quorum_reads_are_no_evidence_of_a_repair() {
+    require!(python);
+
+    let campaign = "workload: {set: {keys: 2, clients: 3, rate: 60}}\n\
+                    phases: {warmup: 1s, faults: 4s, healed: 1s, converge_within: 2s}\n\
+                    faults: {between: 500ms, kinds: [partition: {shapes: isolate-one, for: 3s}]}";
+    run("", campaign).1.expect_code(2).expect_output("did not show any anti-entropy");
+}
+
+#[test]
+fn a_list_needs_the_key_for_siblings() {
+    require!(python);
+
+    run("", "steps: [write: list, read: list]").1.expect_code(2).expect_output("`write_order: siblings`");
+}
+
+#[test]
+fn a_scan_receives_its_limit_and_its_page_size() {
+    require!(python);
+
+    let steps = "steps: [write: g/a, write: g/b, write: g/c, scan: {key: g/, limit: 3}]";
+    run("", steps).1.expect_code(0).expect_output(r#"{"g/a":1,"g/b":2,"g/c":3}"#);
+    // The client subtracts the size of a page from the limit.
+    run("", &format!("workload: {{scan: {{page: 1}}}}\n{steps}")).1.expect_code(1).expect_output("did not return g/c");
+}
+
+#[test]
+fn equal_replicas_are_not_final_while_a_transfer_runs() {
+    require!(python);
+
+    let keys = "pending_work: true\nfaults: {rebuild: {inject: [touch, '{data}/busy'], purpose: repair}}";
+    let (_, output) = run(keys, "phases: {converge_within: 1s}\nsteps: [write: x, read: x]\nexpect: {convergence: holds}");
+    output.expect_code(2).expect_output("n1 still reported pending work (`transfers`: 1)");
+}
+
+#[test]
+fn maintenance_that_fails_on_a_healthy_cluster_is_not_excused() {
+    require!(python);
+
+    let campaign = "workload: {register: {keys: 2, clients: 3, rate: 50}}\nphases: {warmup: 1s, faults: 1s, healed: 1s}\n\
+                    faults: {between: 200ms, kinds: [custom: {name: flush, for: 100ms}]}";
+    let (_, output) = run("faults: {flush: {inject: ['false'], purpose: maintenance}}", campaign);
+    output.expect_code(2).expect_output("(flush) did not take effect");
+}
