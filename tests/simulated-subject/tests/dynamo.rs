@@ -30,7 +30,7 @@ fn operated() -> Case {
 #[test]
 fn concurrent_writes_must_both_survive() {
     let steps = "steps: [write: {key: x, value: 1, client: a}, wait: converged, write: {key: x, value: 2, client: b}, \
-        wait: converged]";
+        wait: converged]\nexpect: {convergence: holds}";
     run(&siblings(), steps).expect(AsExpected);
     run(&with_bug(Bug::DropsSiblings, siblings()), steps).expect(Violation).expect_text("no replica holds it");
 }
@@ -38,7 +38,7 @@ fn concurrent_writes_must_both_survive() {
 #[test]
 fn a_write_must_replace_the_siblings_that_its_client_has_read() {
     let steps = "steps: [write: {key: x, value: 1, client: a}, write: {key: x, value: 2, client: b}, wait: converged, \
-        read: {key: x, returns: [2, 1]}, write: {key: x, value: 3}]";
+        read: {key: x, returns: [2, 1]}, write: {key: x, value: 3}]\nexpect: {convergence: holds}";
     run(&siblings(), steps).expect(AsExpected);
     run(&with_bug(Bug::KeepsSiblings, siblings()), steps).expect(Violation).expect_text("replaced it with 3");
 }
@@ -46,7 +46,7 @@ fn a_write_must_replace_the_siblings_that_its_client_has_read() {
 #[test]
 fn a_delete_leaves_a_sibling_that_its_client_has_not_read() {
     let steps = "steps: [write: {key: x, value: 1, client: a}, read: {key: x, client: a}, write: {key: x, value: 2, client: b}, \
-        wait: converged, wait: 1s, delete: {key: x, client: a}]";
+        wait: converged, wait: 1s, delete: {key: x, client: a}]\nexpect: {convergence: holds}";
     run(&siblings(), steps).expect(AsExpected);
     run(&with_bug(Bug::DropsSiblings, siblings()), steps).expect(Violation);
 }
@@ -71,7 +71,7 @@ fn a_scan_must_not_end_at_the_tombstones_of_a_range() {
 #[test]
 fn random_range_deletes_explain_the_missing_rows() {
     let campaign = format!(
-        "workload: {{scan: {{keys: 30, clients: 4, rate: 60, range_deletes: 50, value_bytes: 20}}}}\n{PARTITIONS}"
+        "workload: {{scan: {{keys: 30, clients: 4, rate: 60, range_deletes: 50}}}}\n{PARTITIONS}"
     );
     run(&rows(), &campaign).expect(AsExpected);
     run(&with_bug(Bug::ShortScans, rows()), &campaign).expect(Violation);

@@ -1,9 +1,8 @@
 # Gives each anomaly of a pair of levels its chance. docs/guides/verify-a-consistency-level.md compares
-# Cassandra with Hearsay's node on these steps. Hints would repair the replicas between the steps.
+# Cassandra with Hearsay's node on these steps. Turn off hints and anti-entropy, which would repair the replicas.
 campaign: levels
 about: Partitions leave a write on one or two replicas, and then choose the replicas that a read asks
-subject: cassandra
-parameters: {hints: false}
+cluster: {nodes: 3}
 workload: {register: {read_level: quorum, write_level: quorum, client_timeout: 3s}}
 
 steps:
@@ -17,7 +16,7 @@ steps:
   - concurrently:
       - write: {key: x, value: 2, via: n1, client: other, outcome: any}
       - write: {key: z, value: 2, via: n1, client: main, outcome: any}
-  - wait: 2s  # The undelivered messages expire.
+  - wait: 6s  # The undelivered messages expire.
   - heal
   - wait: 3s
   # n1 and n2 answer.
@@ -31,5 +30,10 @@ steps:
   - read: {key: y, via: n3, outcome: any}
   - read: {key: z, via: n3, outcome: any}
   - heal
+  - wait: 3s
+  # All nodes answer, so reads at the level `all` succeed.
+  - read: {key: x, via: n1, client: reader}
+  - read: {key: x, via: n3, client: reader}
+  - read: {key: y, via: n3}
 
 expect: {read-your-writes: any, monotonic-reads: any, linearizable: any}

@@ -89,7 +89,8 @@ pub(crate) const HINTS_DRAINED: &str = "hints-drained";
 pub(crate) fn examines_end(plan: &Plan) -> bool {
     let needs_end = |model: &String| {
         let needs = hearsay_checkers::find(model).map(|checker| checker.properties.needs);
-        matches!(needs, Some(Needs::FinalState | Needs::FinalSetOfEachNode | Needs::NodeStatus)) || model == "eventual"
+        matches!(needs, Some(Needs::FinalState | Needs::FinalSetOfEachNode | Needs::NodeStatus))
+            || [CONVERGENCE, "eventual"].contains(&model.as_str())
     };
     plan.expect.keys().any(needs_end) || plan.preload.is_some() || plan.workload.command().is_some()
 }

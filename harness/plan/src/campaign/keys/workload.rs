@@ -162,7 +162,7 @@ pub(super) const SCAN_KEYS: &[KeySpec] = workload_keys![
         "The maximum number of rows of a scan. Each scan uses a random limit up to this."),
     key!("page", Shape::Integer(1, 1_000), unset "the client decides",
         "For a subject, the number of rows that the client fetches at a time. Small pages test the paging of scans."),
-    key!("range_deletes", Shape::Integer(0, 100), derived "0",
+    key!("range_deletes", Shape::Integer(0, 100), unset "each delete has one key",
         "For a subject, the percentage of deletes that delete a few consecutive keys at once. The workload then has \
          only the models `scans` and `availability`."),
     ROUTING,

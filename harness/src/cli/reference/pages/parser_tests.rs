@@ -460,6 +460,8 @@ fn the_campaign_and_fault_tables_match_the_parser() {
         documents.push(changed(&on_subject, json!({"workload": {definition.section.name: keys}})));
     }
     documents.push(changed(&on_subject, json!({"workload": {"set": {}}})));
+    let scan = load(json!({"read": 1, "delete": 1}));
+    documents.push(changed(&on_subject, json!({"workload": {"scan": scan}, "expect": {"availability": "holds"}})));
 
     let mut custom = changed(&load(json!({})), json!({"model": ["model"], "operations": {"get": {}}}));
     custom.as_object_mut().unwrap().remove("mix");

@@ -43,7 +43,7 @@ fn an_invalid_step_is_reported_with_its_line() {
         ("run: ls ; wait: converged", ETCD, 4, "no step names a key"),
         ("workload: start ; wait: converged", OWN, 4, "no step names a key"),
         ("add: x ; wait: converged", "subject: redis-sentinel", 4, "reads from the leader"),
-        ("repair: n1", ETCD, 3, "own node"),
+        ("repair: n1", ETCD, 3, "no repair command"),
         ("release: x", ETCD, 3, "does not certainly hold"),
         ("read: x ; enqueue: x", "subject: etcd\nworkload: {register: {}}", 4, "has no `enqueue` step"),
         ("kill: n1", OWN, 3, "`crash: n1`"),
