@@ -31,8 +31,7 @@ def members(address: str) -> dict[str, str]:
 
 def settled(addresses: list[str]) -> bool:
     return all(
-        members(address) == dict.fromkeys(addresses, "valid") and (call(address, "ring") or {}).get("settled")
-        for address in addresses
+        members(address) == dict.fromkeys(addresses, "valid") and (call(address, "ring") or {}).get("settled") for address in addresses
     )
 
 
@@ -40,7 +39,7 @@ def form(addresses: str) -> None:
     first, *others = nodes = addresses.split(",")
     until(lambda: call(first, "create-types"))
     for node in others:
-        until(lambda: first in members(node) or call(node, f"join/{first}"))
+        join(node, first)
     until(lambda: len(members(first)) == len(nodes))
     until(lambda: "joining" not in members(first).values() or call(first, "commit"))
     until(lambda: settled(nodes))

@@ -156,7 +156,7 @@ def answer(request: Request) -> None:
         response = {"fail": str(error)}
     except Corrupt as error:
         response = {"corrupt": str(error)}
-    except Exception as error:
+    except (Indeterminate, KeyError, ValueError) as error:
         response = {"unknown": repr(error)}
     with output:
         print(json.dumps({"id": request["id"], **response}), flush=True)

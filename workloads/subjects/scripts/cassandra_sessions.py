@@ -4,7 +4,12 @@ import threading
 from typing import Any
 
 from cassandra import ConsistencyLevel  # type: ignore[import-untyped]
-from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile, NoHostAvailable  # type: ignore[import-untyped]
+from cassandra.cluster import (  # type: ignore[import-untyped]
+    EXEC_PROFILE_DEFAULT,
+    Cluster,
+    ExecutionProfile,
+    NoHostAvailable,
+)
 from cassandra.policies import FallthroughRetryPolicy, WhiteListRoundRobinPolicy  # type: ignore[import-untyped]
 from cassandra.query import SimpleStatement  # type: ignore[import-untyped]
 from cassandra.timestamps import MonotonicTimestampGenerator  # type: ignore[import-untyped]
@@ -73,6 +78,7 @@ class Sessions:
         return session
 
     def _discard(self, address: str, session: Any) -> None:
+        shut_down = session.cluster.shutdown
         if self._sessions.get(address) is session:
             self._sessions.pop(address, None)
-            threading.Thread(target=session.cluster.shutdown, daemon=True).start()
+            threading.Thread(target=shut_down, daemon=True).start()

@@ -4,14 +4,15 @@ import json
 import sys
 from collections import defaultdict
 from pathlib import Path
+from typing import Any
 
 disks = Path(sys.argv[1]).parent
-registers = defaultdict(dict)
-sets = defaultdict(set)
+registers: dict[str, dict[str, int]] = defaultdict(dict)
+sets: dict[tuple[str, str], set[int]] = defaultdict(set)
 NEXT = {"n1": "n2", "n2": "n3", "n3": "n1"}
 
 
-def execute(request):
+def execute(request: dict[str, Any]) -> object:
     node, key, value = request["node"], request["key"], request["value"]
     # A node that has not joined is an empty cluster of its own.
     data = registers["main" if (disks / node / "joined").exists() else node]
