@@ -6,13 +6,15 @@
 campaign: cassandra-monotonic-reads
 about: Cassandra's quorum reads never go back in time, and a repair makes the replicas converge
 subject: cassandra
+# Without hints, only a read or the final repair brings a missed write to a replica.
+parameters: {hints: false}
 
 workload:
   register:
     keys: 12
     clients: 8
     rate: 100
-    cold_keys: 30
+    cold_keys: 90
     mix: {read: 85, write: 12, delete: 3}
 
 phases:

@@ -53,6 +53,8 @@ struct KeyChanges<'h> {
     seen: SortedMap<u64, Vec<u64>>,
     /// The values that a client had seen before one of its changes.
     seen_before_change: SortedSet<u64>,
+    /// The clients whose latest read was unanswered. A late reply may have given them any context.
+    unanswered: SortedSet<u64>,
 }
 
 impl KeyChanges<'_> {
@@ -69,12 +71,17 @@ impl KeyChanges<'_> {
 
 fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> SortedMap<&'h str, KeyChanges<'h>> {
     let (mut keys, mut scans) = (SortedMap::<&str, KeyChanges<'_>>::new(), SortedMap::new());
-    for operation in
-        history.operations.iter().filter(|operation| !operation.f.is_read() || operation.outcome == Outcome::Ok)
-    {
+    for operation in &history.operations {
         let process = operation.process.0;
         let client = facts.client_slots.and_then(|slots| process.checked_rem(slots)).unwrap_or(process);
         let (name, ended) = (operation.key.as_str(), operation.acknowledged().unwrap_or(u64::MAX));
+        if operation.f == Function::Read && operation.outcome == Outcome::Info && facts.semantics.has_client_contexts()
+        {
+            keys.entry(name).or_default().unanswered.insert(client);
+        }
+        if operation.f.is_read() && operation.outcome != Outcome::Ok {
+            continue;
+        }
         if operation.f == Function::Scan {
             scans.insert(client, operation);
             continue;
@@ -86,6 +93,7 @@ fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> SortedMap<&'h 
             key.note_seen(client, operation);
         }
         if operation.f == Function::Read {
+            key.unanswered.remove(&client);
             for value in facts.client_slots.map_or_else(|| values_read(operation), |_| Vec::new()) {
                 key.first_reads.entry(value).and_modify(|first| *first = ended.min(*first)).or_insert(ended);
             }
@@ -97,9 +105,11 @@ fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> SortedMap<&'h 
                 !facts.semantics.has_client_contexts()
                     || facts.semantics.session(read) == facts.semantics.session(operation)
             };
+            let is_unknown = key.unanswered.contains(&client);
             let context = previous.filter(|read| read.f == Function::Read && scan.is_none() && is_remembered(read));
+            let context = context.filter(|_| !is_unknown);
             key.written_by = key.written_by.max(scan.and_then(|scan| scan.completed));
-            if operation.f == Function::Delete && context.is_none() {
+            if is_unknown || (operation.f == Function::Delete && context.is_none()) {
                 key.written_by = key.written_by.max(Some(ended));
             }
             // The process may continue any client.

@@ -13,6 +13,7 @@ use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, TimeOrder};
+use crate::datatypes::key_value::scans;
 use crate::history::recording::Process;
 use crate::history::recording::interpretation::NilReads;
 use crate::history::registers::{Registers, Sessions};
@@ -54,6 +55,9 @@ pub fn judge_with_semantics(
     semantics: &Semantics,
 ) -> Result<Verdict, UnknownChecker> {
     let plain = |case: &Case| Ok(judge(case, &[model], options)?.remove(0));
+    if semantics.has_client_contexts() && model == scans::CHECKER.name && options.clock_error == 0 {
+        return Ok(scans::check(case, options, semantics));
+    }
     let applies =
         |checker: &&Checker| depends_on_sessions(model) || checker.name == monotonic_quorum_reads::CHECKER.name;
     let Some(checker) = find(model).filter(applies) else { return plain(case) };

@@ -70,9 +70,7 @@ fn a_scan_must_not_end_at_the_tombstones_of_a_range() {
 
 #[test]
 fn random_range_deletes_explain_the_missing_rows() {
-    let campaign = format!(
-        "workload: {{scan: {{keys: 30, clients: 4, rate: 60, range_deletes: 50}}}}\n{PARTITIONS}"
-    );
+    let campaign = format!("workload: {{scan: {{keys: 30, clients: 4, rate: 60, range_deletes: 50}}}}\n{PARTITIONS}");
     run(&rows(), &campaign).expect(AsExpected);
     run(&with_bug(Bug::ShortScans, rows()), &campaign).expect(Violation);
 }
@@ -130,4 +128,27 @@ fn a_repair_that_never_succeeds_is_no_violation_of_convergence() {
     );
     let run = run(&of(Design { write_copies: 2, ..operated().design }), &campaign);
     run.expect(Unknown).expect_problems(&[ProblemKind::HealNotProven]).expect_text("did not succeed");
+}
+
+#[test]
+fn a_scan_returns_exactly_the_siblings_that_no_client_has_replaced() {
+    let steps = "steps: [write: {key: g/a, client: a}, write: {key: g/a, client: b}, write: g/b, read: g/b, write: g/b, \
+        write: g/c, read: g/c, delete: g/c, wait: 1s, scan: {key: g/, limit: 9}]\nexpect: {scans: holds}";
+    run(&siblings(), steps).expect(AsExpected);
+    run(&with_bug(Bug::DropsSiblings, siblings()), steps).expect(Violation).expect_text("that sibling of g/a");
+    let kept = run(&with_bug(Bug::KeepsSiblings, siblings()), steps);
+    kept.expect(Violation).expect_text("had read and replaced").expect_text("had read and deleted");
+
+    let ranges =
+        "steps: [write: g/a, delete-range: {key: g/a, to: g/b}, scan: {key: g/, limit: 9}]\nexpect: {scans: holds}";
+    assert!(siblings().plan(ranges).unwrap_err().to_string().contains("a range delete has no causal context"));
+}
+
+#[test]
+fn a_late_reply_to_a_read_may_set_the_context() {
+    let steps = "workload: {register: {client_timeout: 1s}}\n\
+        steps: [write: {key: x, client: a}, wait: converged, pause: n2, read: {key: x, via: n2, client: b, outcome: any}, \
+        heal, write: {key: x, client: b}]\nexpect: {convergence: holds}";
+    // The history cannot tell this bug from a client that has received the late reply.
+    run(&with_bug(Bug::DropsSiblings, siblings()), steps).expect(AsExpected);
 }

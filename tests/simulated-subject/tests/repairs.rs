@@ -63,7 +63,9 @@ fn read_repair_is_no_evidence_of_anti_entropy_in_a_set_or_a_counter() {
 fn a_read_that_may_merge_replicas_is_no_evidence_of_a_repair() {
     let (case, workload) = storing(DataType::Set, Case { design: Design::with_leader(), ..Case::default() });
     let campaign = campaign(&workload, "", "5s", PARTITION) + "\nexpect: {eventual: holds, set-full: holds}";
-    run(&case, &campaign).expect(Outcome::AsExpected).expect_text("Not tested: repair (eventual). The reads may have merged");
+    run(&case, &campaign)
+        .expect(Outcome::AsExpected)
+        .expect_text("Not tested: repair (eventual). The reads may have merged");
 }
 
 #[test]

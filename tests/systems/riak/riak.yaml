@@ -14,6 +14,8 @@ parameters:
   leveled_sync: none
   # `backend` (Riak's default) does not sync a write. `one` and `all` sync it on those replicas.
   sync_on_write: all
+  # The same setting as a property of the registers' bucket type. A delete ignores the option of its request.
+  bucket_sync_on_write: all
   # `keep`, `immediate`, or the milliseconds until a tombstone is removed. Riak's default is 3000.
   delete_mode: keep
   anti_entropy: active
@@ -24,6 +26,7 @@ parameters:
 start: [sh, node.sh, "{files}", "{address}"]
 environment:
   HOME: "{files}"
+  BUCKET_SYNC_ON_WRITE: "{bucket_sync_on_write}"
   ERL_CRASH_DUMP_SECONDS: "0"
   ERL_FLAGS: >-
     -name riak@{address} -setcookie hearsay -start_epmd false -erl_epmd_port 4370
@@ -48,7 +51,7 @@ files:
     transfer_limit = 8
   advanced.config: |
     [{riak_core, [{vnode_inactivity_timeout, {handoff_ms}}, {claimant_tick, 1000}, {gossip_interval, 2000},
-                  {capability_tick, 1000}, {broadcast_exchange_timer, 2000}, {gossip_limit, {1000, 1000}}]},
+                  {broadcast_exchange_timer, 2000}, {gossip_limit, {1000, 1000}}]},
      {riak_kv, [{delete_mode, {delete_mode}}, {tictacaae_stepinitialtick, false}, {tictacaae_exchangepause, 100}]},
      {setup, [{home, "{files}"}, {verify_directories, false}]}].
 ready: {http: "http://{address}:8097/types"}

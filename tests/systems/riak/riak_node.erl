@@ -60,7 +60,7 @@ call(["types"]) ->
     [true = is_list(riak_core_bucket_type:get(Type)) || {Type, _} <- types()].
 
 types() ->
-    [{<<"siblings">>, [{allow_mult, true}]},
+    [{<<"siblings">>, [{allow_mult, true}, {sync_on_write, list_to_atom(os:getenv("BUCKET_SYNC_ON_WRITE"))}]},
      {<<"set">>, [{datatype, set}]},
      {<<"counter">>, [{datatype, counter}]}].
 

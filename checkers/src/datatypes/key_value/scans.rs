@@ -18,16 +18,19 @@
 //!
 //! The model relies on the real-time order of changes (writes and deletes), which it takes from the
 //! order of the recording. A store with *siblings* retains concurrent values of a key, so an older
-//! value may survive a newer change. No row of such a store is stale or resurrected, but missing
-//! rows are still violations.
+//! value may survive a newer change. A row may list several siblings. If a client program manages
+//! the contexts, the history shows which siblings are replaced or missing. Otherwise only missing
+//! rows are violations.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use hearsay_support::internal::SortedMap;
 
+use super::scanned_siblings::{Replacements, siblings_of};
 use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
+use crate::checker::semantics::Semantics;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::history::event::Outcome;
@@ -47,7 +50,7 @@ pub(crate) const CHECKER: Checker = Checker {
     domain: Domain::Data(|workload| workload.has("scan"), &OPERATIONS),
     order: TimeOrder::Needed,
     properties: Properties { counts: &[("scans", "wrong-scan")], ..Properties::DEFAULT },
-    check,
+    check: |case, options| check(case, options, &Semantics::default()),
 };
 
 const DELETE_RANGE: &str = "delete-range";
@@ -84,7 +87,7 @@ struct Violation<'o, 'r> {
 }
 
 /// Groups the changes by key, and checks every successful scan against the keys in its range.
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
+pub(crate) fn check(case: &Case, options: &CheckOptions, semantics: &Semantics) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let Some(recording) = &case.recording else {
         return verdict.unknown(
@@ -121,6 +124,8 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let scans = operations.iter().filter(|operation| operation.f() == "scan" && operation.is_ok());
     let (mut checked, mut row_count, mut absent, mut scans_at_limit) = (0_u64, 0_u64, 0_u64, 0_u64);
     let mut violations = Vec::new();
+    let replacements = Replacements::find(&operations, semantics).filter(|_| options.siblings);
+    let mut has_deleted_row = false;
     for scan in scans {
         let (Some(prefix), Some(rows)) = (scan.key().and_then(Datum::as_name), parse_rows(scan)) else {
             let reason = format!(
@@ -143,10 +148,25 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         let returned: SortedMap<&str, &Datum> = rows.iter().copied().collect();
         for (key, changes) in in_range {
             let ended = scan.ended.expect("a successful scan has ended");
-            match returned.get(key) {
-                Some(value) => violations.extend(check_row_value(scan, key, value, changes, (ended, options.siblings))),
+            let values = returned.get(key).map(|&value| match options.siblings {
+                true => siblings_of(value),
+                false => std::slice::from_ref(value),
+            });
+            let earlier = violations.len();
+            match values {
+                Some(values) => {
+                    let check = |value| check_row_value(scan, key, value, changes, (ended, options.siblings));
+                    violations.extend(values.iter().find_map(check));
+                }
                 None => {
                     absent += u64::from(!changes.is_empty());
+                    let is_removed = |value| match &replacements {
+                        Some(replacements) => replacements.replacement(key, value, scan).is_some(),
+                        None => check_row_value(scan, key, value, changes, (ended, options.siblings))
+                            .is_some_and(|violation| violation.change.is_some()),
+                    };
+                    has_deleted_row =
+                        has_deleted_row || changes.iter().rev().find_map(|it| it.value).is_some_and(is_removed);
                     violations.extend(find_surviving_write(changes, scan.began, ended).map(|write| Violation {
                         kind: "missing",
                         scan,
@@ -154,6 +174,9 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
                         description: format!("did not return {key}, although no delete could have removed it"),
                     }));
                 }
+            }
+            if let Some(replacements) = replacements.as_ref().filter(|_| violations.len() == earlier) {
+                violations.extend(check_siblings(scan, key, values.unwrap_or_default(), changes, replacements));
             }
         }
 
@@ -179,14 +202,15 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         return verdict;
     }
 
-    if row_count == 0 {
+    if row_count == 0 && !has_deleted_row {
         return verdict.unknown(
             Reason::NothingToJudge,
             format!("{} returned no rows, so there is nothing to check.", capitalized(&counted(checked, "scan"))),
         );
     }
 
-    let none = if options.siblings { "none was missing" } else { "none was missing, stale or previously deleted" };
+    let is_order_known = !options.siblings || replacements.is_some();
+    let none = if is_order_known { "none was missing, stale or previously deleted" } else { "none was missing" };
     let message = format!(
         "Checked {} ({scans_at_limit} reached the row limit) with {}: {none}.",
         counted(checked, "scan"),
@@ -196,7 +220,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 }
 
 /// Groups the writes and deletes that may have taken effect by key.
-fn group_changes_by_key<'o, 'r>(operations: &'o [RecordedOperation<'r>]) -> BTreeMap<&'o str, Vec<Change<'o, 'r>>> {
+fn group_changes_by_key<'o, 'r>(operations: &'o [RecordedOperation<'r>]) -> BTreeMap<&'r str, Vec<Change<'o, 'r>>> {
     let mut changes_by_key: BTreeMap<&str, Vec<Change<'_, '_>>> = BTreeMap::new();
     for operation in operations {
         let Some(key) = operation.key().and_then(Datum::as_name) else { continue };
@@ -249,7 +273,7 @@ fn report_violations(violations: &[Violation<'_, '_>], verdict: &mut Verdict) {
 }
 
 /// Parses a scan's result as keys and values.
-fn parse_rows<'r>(scan: &RecordedOperation<'r>) -> Option<Vec<(&'r str, &'r Datum)>> {
+pub(super) fn parse_rows<'r>(scan: &RecordedOperation<'r>) -> Option<Vec<(&'r str, &'r Datum)>> {
     let row = |row: &'r Datum| match row.as_list()? {
         [key, value] => Some((key.as_name()?, value)),
         _ => None,
@@ -305,6 +329,29 @@ fn check_row_value<'o, 'r>(
     let (kind, verb) = if is_delete { ("resurrected", "deleted") } else { ("stale", "overwritten") };
     let description = format!("returned {key} = {value}, which was {verb} before the scan began");
     Some(Violation { kind, scan, change: Some(newer.operation), description })
+}
+
+/// Returns a violation if a row has a sibling that a client has replaced, or lacks a sibling that no client has replaced.
+fn check_siblings<'o, 'r>(
+    scan: &'o RecordedOperation<'r>,
+    key: &'r str,
+    values: &[Datum],
+    changes: &[Change<'o, 'r>],
+    replacements: &Replacements<'o, 'r>,
+) -> Option<Violation<'o, 'r>> {
+    if let Some((value, change)) = values.iter().find_map(|it| Some((it, replacements.replacement(key, it, scan)?))) {
+        let (kind, verb) = if change.f() == "write" { ("stale", "replaced") } else { ("resurrected", "deleted") };
+        let description =
+            format!("returned {key} = {value}, which that client had read and {verb} before the scan began");
+        return Some(Violation { kind, scan, change: Some(change), description });
+    }
+    let write = changes.iter().find(|write| {
+        write.value.is_some_and(|value| !values.contains(value))
+            && write.is_acknowledged_before(scan.began)
+            && replacements.survives(key, write.operation, scan)
+    })?;
+    let description = format!("did not return that sibling of {key}, although no client could have replaced it");
+    Some(Violation { kind: "missing", scan, change: Some(write.operation), description })
 }
 
 /// Adds a violation's operations and their descriptions to the verdict.

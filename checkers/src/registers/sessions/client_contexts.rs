@@ -4,7 +4,7 @@
 //! values that those have replaced. Sets are positions in the list of the changes of one key.
 
 use fixedbitset::FixedBitSet;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use crate::history::event::Operation;
 
@@ -14,21 +14,38 @@ pub(super) struct ClientContexts {
     slots: u64,
     of_clients: SortedMap<u64, FixedBitSet>,
     of_changes: Vec<FixedBitSet>,
+    /// The clients whose latest read was unanswered. A late reply may have given them any context.
+    unanswered: SortedSet<u64>,
 }
 
 impl ClientContexts {
     pub(super) fn new(slots: u64) -> ClientContexts {
-        ClientContexts { slots: slots.max(1), of_clients: SortedMap::new(), of_changes: Vec::new() }
+        ClientContexts {
+            slots: slots.max(1),
+            of_clients: SortedMap::new(),
+            of_changes: Vec::new(),
+            unanswered: SortedSet::new(),
+        }
     }
 
     /// Adds the next change.
     pub(super) fn note_change(&mut self, change: &Operation) {
-        let context = self.of_clients.entry(change.process.0 % self.slots).or_default();
+        let client = change.process.0 % self.slots;
+        let context = self.of_clients.entry(client).or_default();
+        if self.unanswered.contains(&client) {
+            context.grow(self.of_changes.len());
+            context.insert_range(..self.of_changes.len());
+        }
         self.of_changes.push(context.clone());
         context.grow_and_insert(self.of_changes.len() - 1);
     }
 
+    pub(super) fn note_unanswered_read(&mut self, read: &Operation) {
+        self.unanswered.insert(read.process.0 % self.slots);
+    }
+
     pub(super) fn note_read(&mut self, read: &Operation, returned: &FixedBitSet) {
+        self.unanswered.remove(&(read.process.0 % self.slots));
         let covered = &self.replaceable_by(returned) | returned;
         self.of_clients.entry(read.process.0 % self.slots).or_default().union_with(&covered);
     }

@@ -233,6 +233,11 @@ impl<'h> Replay<'h> {
     fn apply(&mut self, key: &str, step: &Step<'h>, scope: Scope, semantics: &Semantics) {
         let (operation, id) = (step.operation, semantics.session(step.operation));
         let mut session = self.sessions.remove(&id).unwrap_or_default();
+        let is_unanswered = operation.f == Function::Read && operation.outcome == Outcome::Info && operation.key == key;
+        if let Some(contexts) = self.client_contexts.as_mut().filter(|_| is_unanswered) {
+            contexts.note_unanswered_read(operation);
+            session.context = None;
+        }
         match (operation.f, &step.values) {
             (Function::Read, None) if scope == Scope::AllReads => session.from_reads.add(&self.all_reads),
             (Function::Read, None) => {}

@@ -5,7 +5,7 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_faults::Step;
 
-use super::pending_work::await_rest;
+use super::pending_work::{Unfinished, await_rest};
 use super::{Context, Deadline, Execution, Pauses, Stop};
 use crate::record::facts::HINTS;
 use crate::record::{ProblemKind, RunOutcome, seconds};
@@ -82,11 +82,16 @@ impl Execution<'_> {
             self.environment.phase("waiting for pending work", Some(limit));
             let has_model = |name: &str| name == HINTS && self.plan.expect.contains_key(HINTS_DRAINED);
             if let Err(unfinished) = self.unless_ended(await_rest(context, limit.as_nanos() as u64, has_model)).await? {
-                let help = "if the system needs longer, raise `phases.converge_within`";
+                let help = match unfinished {
+                    Unfinished::Work { .. } => "if the system needs longer, raise `phases.converge_within`",
+                    Unfinished::Unreported { .. } => "the client program must answer the operation `pending`",
+                };
                 outcome.problem(
                     ProblemKind::HealNotProven,
                     format!("the replicas may still change: {unfinished}; {help}"),
                 );
+                // A check would mistake the unfinished work for a violation.
+                return Err(Stop::Ended);
             }
         }
         Ok(began)

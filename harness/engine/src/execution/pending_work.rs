@@ -3,9 +3,10 @@
 //! Equal replicas are no final state while such work can still change them.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join_all, select};
 use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
 
@@ -51,6 +52,15 @@ pub(super) async fn watch_hints(context @ Context { plan, environment, .. }: Con
     while plan.abilities().reports_pending_work && plan.expect.contains_key(HINTS_DRAINED) {
         poll(context).await;
         environment.primitives().sleep(INTERVAL).await;
+    }
+}
+
+/// Polls the nodes once, unless a hint is already known. A heal can end the life of a hint between two regular polls.
+pub(super) async fn look_for_hints(context @ Context { plan, environment, .. }: Context<'_>) {
+    let is_wanted = plan.abilities().reports_pending_work && plan.expect.contains_key(HINTS_DRAINED);
+    if is_wanted && environment.facts().pending_work.values().all(|reports| reports.hints_max == 0) {
+        // A paused node must not delay the heal for long.
+        select(pin!(poll(context)), pin!(environment.primitives().sleep(INTERVAL))).await;
     }
 }
 

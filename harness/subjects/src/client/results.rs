@@ -98,8 +98,8 @@ pub(super) fn record_corruption(record: &mut Record, request: &Request, workload
     }
 }
 
-/// Stores the result of a read or a scan of registers. As for Hearsay's own node, the greatest sibling stands for its
-/// key, and the error text of a read lists all siblings.
+/// Stores the result of a read or a scan of registers. As for Hearsay's own node, a read has the greatest sibling as its
+/// value, and its error text lists all siblings. A row has one value or a list of siblings.
 pub(super) fn record_registers(record: &mut Record, result: &Value) {
     let siblings = |value: &Value| {
         let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
@@ -107,7 +107,10 @@ pub(super) fn record_registers(record: &mut Record, result: &Value) {
         Vec::from_iter(BTreeSet::from_iter(values.iter().filter_map(number)))
     };
     if record.f.as_ref() == "scan" {
-        let rows = result.as_array().into_iter().flatten().map(|row| json!([row[0], siblings(&row[1]).last()]));
+        let rows = result.as_array().into_iter().flatten().map(|row| match &siblings(&row[1])[..] {
+            [value] => json!([row[0], value]),
+            values => json!([row[0], values]),
+        });
         record.value = datum(&rows.collect());
         return;
     }

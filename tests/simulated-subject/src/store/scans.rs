@@ -8,6 +8,7 @@ use super::Store;
 use super::node::{Key, Token};
 use super::requests::Failure;
 use crate::bug::Bug;
+use crate::design::DataType;
 
 impl Store {
     pub(super) fn scan(&mut self, node: NodeId, request: &Request) -> Result<Value, Failure> {
@@ -18,8 +19,11 @@ impl Store {
             if rows.len() == limit {
                 break;
             }
-            let response = self.read_through_leader(node, key)?;
-            if response.result.is_null() {
+            let response = match self.case.design.data_type {
+                DataType::Siblings => self.siblings(node, key),
+                _ => self.read_through_leader(node, key)?,
+            };
+            if response.result.is_null() || response.result == json!([]) {
                 tombstones += usize::from(response.version.is_some());
             } else if self.has(Bug::ShortScans) && rows.len() + tombstones >= limit {
                 self.note_effect(format!("a scan through {node} ended before {name}"));

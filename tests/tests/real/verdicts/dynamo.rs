@@ -34,7 +34,11 @@ fn a_replacement_begins_with_the_kill_and_its_spare_serves_only_when_ready() {
     let log = |name: &str| place.run_line(&format!("logs store/latest --node {name}")).stdout;
     let clients = std::fs::read_to_string(place.latest().join("logs/clients.log")).unwrap();
     let (dead, successor) = clients.trim().split_once(" successor=").unwrap();
-    assert!(successor.starts_with("10.") && log("n4").contains(&format!("predecessor={dead}.")), "{clients}{}", log("n4"));
+    assert!(
+        successor.starts_with("10.") && log("n4").contains(&format!("predecessor={dead}.")),
+        "{clients}{}",
+        log("n4")
+    );
     let fault = &hearsay_tests::reports::faults_of(&place)[0];
     assert!(fault["to"].as_u64().unwrap() - fault["from"].as_u64().unwrap() > 4_500_000_000, "{fault}");
 }
@@ -71,7 +75,8 @@ fn equal_replicas_are_not_final_while_a_transfer_runs() {
     require!(python);
 
     let keys = "pending_work: true\nfaults: {rebuild: {inject: [touch, '{data}/busy'], purpose: repair}}";
-    let (_, output) = run(keys, "phases: {converge_within: 1s}\nsteps: [write: x, read: x]\nexpect: {convergence: holds}");
+    let (_, output) =
+        run(keys, "phases: {converge_within: 1s}\nsteps: [write: x, read: x]\nexpect: {convergence: holds}");
     output.expect_code(2).expect_output("n1 still reported pending work (`transfers`: 1)");
 }
 

@@ -8,6 +8,7 @@ use hearsay_plan::subject::Purpose;
 
 use super::ring_changes::note_phases;
 use super::{LIMIT_HELP, Nemesis, PlannedStep, Verification};
+use crate::execution::pending_work::look_for_hints;
 use crate::execution::{alongside, unless_ended};
 use crate::schedule::{FaultStep, NodeRoles, left_before, list};
 
@@ -140,6 +141,7 @@ impl Nemesis<'_> {
         }
         let Some(injected) = self.ledger.injected.remove(&index) else { return Ok(()) };
         let (id, fault) = (&self.plan.faults[index].id, &self.fault(index).clone());
+        look_for_hints(self.context()).await;
         let mut evidence = self.probe.injector.heal(self.environment.primitives(), id).await?;
         self.resume_calm();
         self.note_transfers(index, true);

@@ -18,6 +18,16 @@ pub(super) fn check(run: &Run<'_>, model: &str) -> Option<Verdict> {
         return Some(Verdict::new(model).unknown(Reason::NotObserved, "The run ended before the hints were due."));
     }
 
+    let reports = || run.facts.pending_work.values();
+    if reports().all(|it| it.hints_max == 0) {
+        let sentence = if reports().any(|it| it.hints_left.is_some()) {
+            "No poll found a hint, so hinted handoff was not tested. Write while a replica is down, and keep it down for longer."
+        } else {
+            "No node reported a count with the name `hints` in its pending work."
+        };
+        return Some(Verdict::new(model).unknown(Reason::NotObserved, sentence));
+    }
+
     let nodes = members_at_end(plan).into_iter().filter(|node| plan.serves_clients(*node)).map(|node| {
         let reports = run.facts.pending_work.get(&node).copied().unwrap_or_default();
         FinalNode {

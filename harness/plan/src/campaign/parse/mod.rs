@@ -503,6 +503,12 @@ fn read_expectations(
                     client program and runs the `register` or `broadcast` workload"
                         .to_owned()
                 }
+                true if checker.name == "hints-drained" => {
+                    "`hints-drained` is not applicable to a subject unless it has `pending_work: true`".to_owned()
+                }
+                false if matches!(workload, WorkloadSpec::Scan(scan) if scan.has_range_deletes()) => {
+                    format!("with range deletes, the `scan` workload has no model `{}`", checker.name)
+                }
                 true => {
                     format!("`{}` is not applicable to a subject, whose nodes do not report their data", checker.name)
                 }

@@ -13,7 +13,7 @@ use super::subject_settings::read_role_sizes;
 use crate::campaign::keys::cluster::SUBJECT_CLUSTER_KEYS;
 use crate::campaign::types::FaultSchedule;
 use crate::diagnostic::Diagnostic;
-use crate::subject::{self, Deletes, Subject};
+use crate::subject::{self, Deletes, Subject, WriteOrder};
 use hearsay_faults::internal::{FaultKind, Variant};
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value, join};
 
@@ -122,7 +122,12 @@ pub(super) fn subject_expectations(
         return None;
     }
     if let Some(model) = promised.keys().find(|model| !available.contains(model)) {
-        let message = format!("the subject {system} promises `{model}`, but the `{data}` workload has no such model");
+        let message = match *model {
+            "hints-drained" if !subject.reports_pending_work() => {
+                format!("the subject {system} promises `{model}`, which needs `pending_work: true`")
+            }
+            _ => format!("the subject {system} promises `{model}`, but the `{data}` workload has no such model"),
+        };
         reader.note_nearest(error_with_choices(message), model, &available);
         return None;
     }
@@ -150,6 +155,13 @@ pub(super) fn check_subject(
         && let Some(problem) = subject.missing_client(workload)
     {
         reader.note(Diagnostic::from_released(&problem).at(node.place));
+    }
+    if let Some((WorkloadSpec::Scan(scan), node)) = workload
+        && scan.has_range_deletes()
+        && subject.is_some_and(|subject| subject.write_order() == WriteOrder::Siblings)
+    {
+        let message = "a range delete has no causal context, so it cannot be checked with `write_order: siblings`";
+        reader.note(Mistake::new(node.place, message).help("remove `range_deletes` and the steps `delete-range`"));
     }
     if let Some((WorkloadSpec::Register(load) | WorkloadSpec::Scan(ScanSpec { load, .. }), node)) = workload
         && load.mix.delete > 0
