@@ -52,7 +52,9 @@ files:
   advanced.config: |
     [{riak_core, [{vnode_inactivity_timeout, {handoff_ms}}, {claimant_tick, 1000}, {gossip_interval, 2000},
                   {broadcast_exchange_timer, 2000}, {gossip_limit, {1000, 1000}}]},
-     {riak_kv, [{delete_mode, {delete_mode}}, {tictacaae_stepinitialtick, false}, {tictacaae_exchangepause, 100}]},
+     {riak_kv, [{delete_mode, {delete_mode}}, {tictacaae_stepinitialtick, false}, {tictacaae_exchangepause, 100},
+                % Until a restarted node has negotiated this capability, it stores siblings without a dot.
+                {override_capability, [{vnode_vclocks, [{use, true}]}]}]},
      {setup, [{home, "{files}"}, {verify_directories, false}]}].
 ready: {http: "http://{address}:8097/types"}
 setup:

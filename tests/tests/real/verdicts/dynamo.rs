@@ -57,7 +57,8 @@ fn quorum_reads_are_no_evidence_of_a_repair() {
 fn a_list_needs_the_key_for_siblings() {
     require!(python);
 
-    run("", "steps: [write: list, read: list]").1.expect_code(2).expect_output("`write_order: siblings`");
+    let campaign = "phases: {converge_within: 2s}\nsteps: [write: list, read: list]";
+    run("", campaign).1.expect_code(2).expect_output("`write_order: siblings`");
 }
 
 #[test]

@@ -35,4 +35,6 @@ def execute(request: dict[str, Any]) -> object:
 
 for line in sys.stdin:
     request = json.loads(line)
-    print(json.dumps({"id": request["id"], "ok": execute(request)}), flush=True)
+    is_replaced = request["node"] in NEXT and not (disks / request["node"] / "joined").exists()
+    response = {"fail": "the node is dead"} if is_replaced else {"ok": execute(request)}
+    print(json.dumps({"id": request["id"], **response}), flush=True)
