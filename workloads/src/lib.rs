@@ -10,6 +10,7 @@
 
 mod action;
 mod campaigns;
+mod cold_keys;
 mod collections;
 mod command;
 mod contention;

@@ -11,6 +11,7 @@
 use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 
+use crate::cold_keys::add_cold_keys;
 use crate::contention::{KeyPool, by_time, form_bursts, slot_of};
 use crate::level::Level;
 use crate::settings::Setting;
@@ -168,35 +169,9 @@ impl RegisterSpec {
 
         form_bursts(self, seed, &mut operations);
         self.retire_keys(&mut operations);
-        self.add_cold_keys(&mut operations);
+        add_cold_keys(self, &mut operations);
         assign_write_values(&mut operations, self.settings.first_value());
         operations
-    }
-
-    /// Adds `cold_keys` keys whose last changes are spread over the run. Each of their operations takes
-    /// the time, the client and the node of an existing one.
-    fn add_cold_keys(&self, operations: &mut Vec<GeneratedOperation>) {
-        let Some(count @ 1..) = self.settings.get(Setting::ColdKeys) else { return };
-        let Some(last_key) = operations.iter().map(|operation| key_number(operation.action.key())).max() else {
-            return;
-        };
-        let (existing, mut added) = (by_time(operations), Vec::new());
-        for number in 0..count {
-            let (key, position) = (key_name(last_key + 1 + number), (number * existing.len() as u64 / count) as usize);
-            let mut add = |position: usize, action| added.push(GeneratedOperation { action, ..*existing[position] });
-            let (write, delete) = (Action::Write { key: key.clone(), value: 0 }, Action::Delete { key });
-            // The long gaps let each change reach all replicas before the next one replaces it.
-            let changes = match (number % 6, self.mix.delete > 0) {
-                (1 | 3 | 5, true) => vec![write, delete],
-                (4, true) => vec![write.clone(), delete, write],
-                (2, _) => vec![write.clone(), write],
-                _ => vec![write],
-            };
-            let steps = changes.len();
-            (1..).zip(changes).for_each(|(step, change)| add(position * step / steps, change));
-        }
-        operations.extend(added);
-        operations.sort_by_key(|operation| (operation.client, operation.at_ms));
     }
 
     /// Replaces each key with a fresh one after `writes_per_key` writes.

@@ -42,6 +42,8 @@ pub enum Setting {
     RangeDeletes,
     /// The maximum number of sessions of each client.
     Sessions,
+    /// Whether the registers keep concurrent values. The plan derives it from its system, so no file has this setting.
+    Siblings,
     /// The maximum number of steps in a transaction.
     TxnLength,
     /// The number of writes after which a key is replaced.
@@ -60,6 +62,7 @@ impl Setting {
             Setting::Page => "page",
             Setting::RangeDeletes => "range_deletes",
             Setting::Sessions => "sessions",
+            Setting::Siblings => "siblings",
             Setting::TxnLength => "txn_length",
             Setting::WritesPerKey => "writes_per_key",
         }

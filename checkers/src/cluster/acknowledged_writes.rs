@@ -113,14 +113,14 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
 
 /// Completes the verdict for a final state with siblings.
 fn check_siblings(case: &Case, state: &FinalState, facts: &Facts<'_>, mut verdict: Verdict) -> Verdict {
-    let (wrong, required) = siblings::find_wrong_siblings(&case.history, state, facts, true);
+    let (wrong, counts) = siblings::find_wrong_siblings(&case.history, state, facts, true);
     verdict.assumptions = vec![siblings::ASSUMPTION.to_owned()];
     verdict.violations = wrong.len() as u64;
     verdict.count("lost", verdict.violations);
     wrong.iter().for_each(|sibling| verdict.found(sibling.kind, 1));
 
     let Some(first) = wrong.into_iter().next() else {
-        let kept = counted(required, "write");
+        let kept = counted(counts.required, "write");
         let message =
             format!("No acknowledged write was lost: the final siblings include the {kept} that no client replaced.");
         return verdict.because(Judgement::Holds, message);

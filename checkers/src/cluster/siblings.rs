@@ -123,7 +123,32 @@ fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> SortedMap<&'h 
     keys
 }
 
-/// Returns the wrong siblings, and the number of acknowledged writes that had to survive.
+/// The numbers of acknowledged writes that the final state had to hold or to lack.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct SiblingCounts {
+    /// The writes that had to survive.
+    pub(crate) required: u64,
+    /// Those of them that had to survive a later write.
+    before_write: u64,
+    /// Those of them that had to survive a later delete.
+    before_delete: u64,
+    /// The writes that a change had to replace.
+    replaced: u64,
+}
+
+impl SiblingCounts {
+    /// Returns the counts under their names in the evidence of a verdict.
+    pub(crate) fn evidence(self) -> impl Iterator<Item = (String, f64)> {
+        let counts = [
+            ("siblings_before_write", self.before_write),
+            ("siblings_before_delete", self.before_delete),
+            ("siblings_replaced", self.replaced),
+        ];
+        counts.into_iter().map(|(name, count)| (name.to_owned(), count as f64))
+    }
+}
+
+/// Returns the wrong siblings, and the numbers of those that could have been wrong.
 ///
 /// A value is lost if no replica holds it, and it is back if every replica holds it. It is also back
 /// if every replica that holds its final replacement holds both values. Unless `only_acknowledged`
@@ -133,7 +158,7 @@ pub(crate) fn find_wrong_siblings<'h>(
     state: &FinalState,
     facts: &Facts<'_>,
     only_acknowledged: bool,
-) -> (Vec<WrongSibling<'h>>, u64) {
+) -> (Vec<WrongSibling<'h>>, SiblingCounts) {
     let (mut holders, nobody) = (SortedMap::<(&str, u64), SortedSet<&str>>::new(), SortedSet::new());
     for entry in &state.entries {
         for value in siblings(entry).into_iter().flatten() {
@@ -141,11 +166,18 @@ pub(crate) fn find_wrong_siblings<'h>(
         }
     }
 
-    let (mut wrong, mut required) = (Vec::new(), 0);
+    let mut wrong = Vec::new();
+    let mut counts = SiblingCounts::default();
     for (key, known) in changes_by_key(history, facts) {
         let (mut maybe_replaced, mut replaced) = (SortedSet::new(), SortedMap::new());
         let holders = |change: &Operation| change.value.and_then(|value| holders.get(&(key, value))).unwrap_or(&nobody);
         let mut final_writes = SortedSet::new();
+        let last_start = |f: Function| {
+            let mut changes = known.changes.iter().map(|(change, _)| change);
+            changes.rfind(|change| change.f == f && change.outcome == Outcome::Ok).map(|change| change.invoked)
+        };
+        let last_write = last_start(Function::Write);
+        let last_delete = last_start(Function::Delete);
         // A value is replaced only by a change that began after its write.
         for &(change, context) in known.changes.iter().rev() {
             let copies = holders(change).len() as u64;
@@ -169,6 +201,7 @@ pub(crate) fn find_wrong_siblings<'h>(
             }
 
             let Operation { process, index, value: Some(value), .. } = *change else { continue };
+            counts.replaced += u64::from(replacement.is_some());
             let is_everywhere = copies >= state.replication;
             let is_next_to =
                 |later: &Operation| final_writes.contains(&later.index) && holders(later).is_subset(holders(change));
@@ -191,7 +224,9 @@ pub(crate) fn find_wrong_siblings<'h>(
             if change.outcome != Outcome::Ok || may_be_gone {
                 continue;
             }
-            required += 1;
+            counts.required += 1;
+            counts.before_write += u64::from(last_write > change.acknowledged());
+            counts.before_delete += u64::from(last_delete > change.acknowledged());
             if copies == 0 {
                 let sentence = format!(
                     "Key {key}: {process} wrote {value} ({index}), and the write was acknowledged. No client replaced or \
@@ -203,5 +238,5 @@ pub(crate) fn find_wrong_siblings<'h>(
             }
         }
     }
-    (wrong, required)
+    (wrong, counts)
 }

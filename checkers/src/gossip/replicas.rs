@@ -16,7 +16,7 @@ use crate::checker::semantics::{ClockFault, Semantics};
 use crate::cluster::facts::{Facts, Outage};
 use crate::cluster::final_state::{READ_DIFFERS, find_differing_read, find_lost_changes, format_values};
 use crate::cluster::repairs::{Arrival, Repairs};
-use crate::cluster::siblings::{self, WrongSibling, find_wrong_siblings};
+use crate::cluster::siblings::{self, SiblingCounts, WrongSibling, find_wrong_siblings};
 use crate::cluster::write_order::WriteOrder;
 use crate::history::by_key::{KeyHistory, Origin, by_key};
 use crate::history::event::{OpIndex, Operation, Outcome};
@@ -118,11 +118,12 @@ struct Comparison<'a> {
     facts: &'a Facts<'a>,
     /// If the registers keep siblings, a wrong sibling of each key that has any.
     wrong_siblings: Option<SortedMap<&'a str, WrongSibling<'a>>>,
+    sibling_counts: Option<SiblingCounts>,
 }
 
 impl<'a> Comparison<'a> {
     fn new(state: &'a State, changes: &'a Changes, facts: &'a Facts<'a>, keys: &[KeyHistory<'_>]) -> Comparison<'a> {
-        let wrong_siblings = facts.semantics.has_client_contexts().then(|| {
+        let siblings = facts.semantics.has_client_contexts().then(|| {
             // Only the keys whose replicas agree are examined, so one replica stands for all.
             let entry = |history: &KeyHistory<'_>| {
                 let content = Some(encode_siblings(replicas(state.members(), history.key).first()?.1));
@@ -130,10 +131,11 @@ impl<'a> Comparison<'a> {
             };
             let entries = keys.iter().filter_map(entry).collect();
             let agreed = FinalState { entries, replication: 1, ..FinalState::default() };
-            let (wrong, _) = find_wrong_siblings(&changes.history, &agreed, facts, false);
-            wrong.into_iter().map(|sibling| (sibling.key, sibling)).collect()
+            let (wrong, counts) = find_wrong_siblings(&changes.history, &agreed, facts, false);
+            (wrong.into_iter().map(|sibling| (sibling.key, sibling)).collect(), counts)
         });
-        Comparison { state, changes, facts, wrong_siblings }
+        let (wrong_siblings, sibling_counts) = siblings.unzip();
+        Comparison { state, changes, facts, wrong_siblings, sibling_counts }
     }
 }
 
@@ -256,6 +258,7 @@ fn compare(state: &State, changes: &Changes, facts: &Facts<'_>, keys: &[KeyHisto
         compare_key(&comparison, history, &replicas, &mut conclusion);
     }
 
+    conclusion.evidence.extend(comparison.sibling_counts.into_iter().flat_map(SiblingCounts::evidence));
     conclusion.count("keys_compared", compared);
     conclusion.count("keys_differing", differing);
     if has_key_without_replica {

@@ -85,7 +85,8 @@ impl Operator for SubjectOperator {
         let all = async move {
             let mut removal = Ok(());
             for arguments in commands {
-                removal = self.run(node, arguments, LEAVE_WITHIN, Stdio::null()).await;
+                let log = hearsay_sandbox::logs::writer(&self.log).map_or_else(|_| Stdio::null(), Into::into);
+                removal = self.run(node, arguments, LEAVE_WITHIN, log).await;
                 if removal.is_err() {
                     break;
                 }

@@ -63,6 +63,8 @@ pub enum Bug {
     DropsSiblings,
     /// A write does not replace the siblings that its client has read.
     KeepsSiblings,
+    /// A delete removes all siblings that its replica has, including those that its client has not seen.
+    DeletesSiblings,
     /// A scan counts tombstones toward its limit, and so ends early.
     ShortScans,
     /// The operator's repair reports success, but it does not copy tombstones.
@@ -78,7 +80,7 @@ impl Bug {
         let has_views = design.data_type == DataType::Membership;
         match self {
             Bug::StaysSplit | Bug::ViewFlaps => has_views,
-            Bug::DropsSiblings | Bug::KeepsSiblings => design.data_type == DataType::Siblings,
+            Bug::DropsSiblings | Bug::KeepsSiblings | Bug::DeletesSiblings => design.data_type == DataType::Siblings,
             Bug::ShortScans => design.data_type == DataType::Rows,
             Bug::RepairSkipsTombstones => design.needs_operator,
             _ if has_views => self == Bug::HangsAtRestart,

@@ -46,6 +46,8 @@ pub struct Timing {
     pub repair_interval: Duration,
     /// The age at which the hint of [`Bug::HintFlaps`] expires, if it ever does.
     pub hint_life: Option<Duration>,
+    /// The time for which the transfers of an operator's repair continue after its command has returned.
+    pub transfer: Duration,
 }
 
 /// The behavior of a machine. The default is a machine that does everything correctly and at once.
@@ -83,6 +85,7 @@ impl Default for Timing {
             commit: Duration::ZERO,
             repair_interval: Duration::from_millis(500),
             hint_life: None,
+            transfer: Duration::ZERO,
         }
     }
 }
@@ -125,6 +128,7 @@ impl Case {
             latency: Duration::from_micros(spread(random, 300..300_000)),
             commit: if random.random_ratio(1, 4) { milliseconds(random, 1..300) } else { Duration::ZERO },
             repair_interval: mostly_brief(random, 25..2_000),
+            transfer: Duration::ZERO,
             hint_life: None,
         };
         let keys = spread(random, 10..10_000) as u32;

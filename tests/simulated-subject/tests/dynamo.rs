@@ -152,3 +152,35 @@ fn a_late_reply_to_a_read_may_set_the_context() {
     // The history cannot tell this bug from a client that has received the late reply.
     run(&with_bug(Bug::DropsSiblings, siblings()), steps).expect(AsExpected);
 }
+
+#[test]
+fn cold_keys_show_a_delete_that_removes_an_unseen_sibling() {
+    let campaign = |cold_keys: u32| {
+        format!(
+            "workload: {{register: {{keys: 1, clients: 4, rate: 40, cold_keys: {cold_keys}, mix: {{read: 2, write: 1, delete: 4}}}}}}\n\
+             {PARTITIONS}\nexpect: {{convergence: holds}}"
+        )
+    };
+    run(&siblings(), &campaign(50)).expect(AsExpected);
+    run(&with_bug(Bug::DeletesSiblings, siblings()), &campaign(50))
+        .expect(Violation)
+        .expect_text("no replica holds it");
+    run(&with_bug(Bug::KeepsSiblings, siblings()), &campaign(50)).expect(Violation).expect_text("deleted it");
+    run(&siblings(), &campaign(3)).expect_text("deleted-sibling (convergence)");
+}
+
+#[test]
+fn a_hint_that_a_heal_delivers_at_once_is_seen() {
+    let steps = "steps: [wait: 100ms, pause: n3, write: {key: x, via: n1}, heal]\nexpect: {hints-drained: holds}";
+    run(&operated(), steps).expect(AsExpected);
+}
+
+#[test]
+fn replicas_may_differ_while_a_transfer_runs() {
+    let campaign =
+        "phases: {converge_within: 5s}\nsteps: [partition: n3, write: x, heal]\nexpect: {convergence: holds}";
+    let with_transfer =
+        |time| Case { timing: Timing { transfer: milliseconds(time), ..Timing::default() }, ..operated() };
+    run(&with_transfer(3_000), campaign).expect(AsExpected);
+    run(&with_transfer(60_000), campaign).expect(Unknown).expect_text("still reported pending work");
+}

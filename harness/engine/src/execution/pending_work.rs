@@ -31,13 +31,15 @@ pub(super) enum Unfinished {
 /// Polls the nodes that are up, and returns their counts. The facts keep the hints that were seen.
 async fn poll(
     Context { plan, environment, probe }: Context<'_>,
-) -> Vec<(NodeId, Result<BTreeMap<String, u64>, String>)> {
+) -> Vec<(NodeId, Result<BTreeMap<String, u64>, Unfinished>)> {
     let timeout = Duration::from_millis(plan.workload.client_timeout_ms()) + TIMEOUT_MARGIN;
     let count = |item| if let Item::Value(name, count) = item { Some((name, count)) } else { None };
     let ask = async |node| {
         let counts: BTreeMap<String, u64> = match environment.inspect(node, Topic::PendingWork, &[], timeout).await {
             Reply::Items(items) => items.into_iter().filter_map(count).collect(),
-            Reply::Silent(reason) | Reply::Invalid(reason) => return (node, Err(reason)),
+            Reply::Silent(reason) | Reply::Invalid(reason) => {
+                return (node, Err(Unfinished::Unreported { node, reason }));
+            }
         };
         let mut facts = environment.facts();
         let known: &mut PendingWork = facts.pending_work.entry(node).or_default();
@@ -91,7 +93,7 @@ pub(super) async fn await_rest(
             result = result.and(match pending.map(|pending| pending.into_iter().find(|(name, _)| !ignores(name))) {
                 Ok(None) => Ok(()),
                 Ok(Some((name, count))) => Err(Unfinished::Work { node, name, count, waited: deadline.elapsed() }),
-                Err(reason) => Err(Unfinished::Unreported { node, reason }),
+                Err(unreported) => Err(unreported),
             });
         }
         (is_late || (std::mem::replace(&mut was_at_rest, is_at_rest) && is_at_rest)).then_some(result)

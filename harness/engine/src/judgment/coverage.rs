@@ -14,13 +14,16 @@ use super::models::{OPPORTUNITIES_PREFIX, lacks_opportunity, properties};
 use crate::report::{Coverage, Gap, JudgedVerdict, ModelCoverage};
 
 /// The other evidence that counts opportunities, and the name of each count.
-const COUNTS: [(&str, &str); 7] = [
+const COUNTS: [(&str, &str); 10] = [
     ("reads_possibly_stale", "stale-read"),
     ("reads_possibly_stale_near_faults", "stale-read-near-fault"),
     ("acknowledged_writes", "lost-write"),
     ("keys_repaired", "repair"),
     ("keys_caught_up", "catch-up"),
     ("deletes_repaired", "missed-delete"),
+    ("siblings_before_write", "overwritten-sibling"),
+    ("siblings_before_delete", "deleted-sibling"),
+    ("siblings_replaced", "kept-sibling"),
     ("phase.faults.ok", "outage"),
 ];
 
@@ -33,6 +36,9 @@ const NO_STALE_READ: &str = "No read near a fault could have been stale. Raise `
 const LATE_AGREEMENT: &str = "The nodes or the machine were too slow to show the agreement within `converge_within`, \
     so a repair may have been late. Raise `phases.converge_within`.";
 const NO_MISSED_DELETE: &str = "No replica is known to have missed a delete. Raise `cold_keys` or `mix.delete`.";
+const NO_UNSEEN_SIBLING: &str = "No such change had to leave a value that its client had not read. Raise `cold_keys` \
+    and `clients`.";
+const NO_SEEN_SIBLING: &str = "No change had to replace a value that its client had read. Raise `cold_keys`.";
 const NO_EXPIRY: &str = "Add faults, or set `hold` above `lease`.";
 const BLIND_WRITES: &str =
     "This model allows the loss of a write whose transaction did not read the key; `list-append` finds it.";
@@ -120,6 +126,9 @@ fn blind_spots(plan: &Plan, case: &Case, verdict: &Verdict, counts: &BTreeMap<St
     let without_final_state = [
         (evidence.get("converged_after_ms") > Some(&(deadline_ms as f64)), "deadline", LATE_AGREEMENT),
         (lacks("missed-delete") && has_deletes(case) && model == "convergence", "missed-delete", NO_MISSED_DELETE),
+        (lacks("overwritten-sibling"), "overwritten-sibling", NO_UNSEEN_SIBLING),
+        (lacks("deleted-sibling") && has_deletes(case), "deleted-sibling", NO_UNSEEN_SIBLING),
+        (lacks("kept-sibling"), "kept-sibling", NO_SEEN_SIBLING),
         (plan.faults.is_empty() && has_long_lease, "lease-expiry", NO_EXPIRY),
         (has_blind_writes && checks_values && write_order != OrderOfWrites::RealTime, "lost-blind-write", BLIND_WRITES),
         (ignores_refusals && records.any(is_refusal), "wrong-refusal", NO_REFUSAL),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use hearsay_checkers::gossip::{BROADCAST, CONVERGENCE, Node, Setup};
-use hearsay_checkers::internal::Needs;
+use hearsay_checkers::internal::{Needs, Timing};
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::internal::{Fault, Plan};
@@ -88,9 +88,10 @@ pub(crate) const HINTS_DRAINED: &str = "hints-drained";
 /// Returns whether a model examines the state after the workload, so that the replicas must be at rest by then.
 pub(crate) fn examines_end(plan: &Plan) -> bool {
     let needs_end = |model: &String| {
-        let needs = hearsay_checkers::find(model).map(|checker| checker.properties.needs);
-        matches!(needs, Some(Needs::FinalState | Needs::FinalSetOfEachNode | Needs::NodeStatus))
-            || [CONVERGENCE, "eventual"].contains(&model.as_str())
+        hearsay_checkers::find(model).map(|checker| checker.properties).is_some_and(|model| {
+            matches!(model.needs, Needs::FinalState | Needs::FinalSetOfEachNode | Needs::NodeStatus)
+                || matches!(model.timing, Timing::Deadline(_))
+        })
     };
     plan.expect.keys().any(needs_end) || plan.preload.is_some() || plan.workload.command().is_some()
 }

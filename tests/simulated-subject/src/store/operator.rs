@@ -4,6 +4,7 @@ use hearsay_core::NodeId;
 use serde_json::{Value, json};
 
 use super::Store;
+use super::network::Push;
 use super::node::Write;
 use super::requests::Failure;
 use crate::bug::Bug;
@@ -35,16 +36,21 @@ impl Store {
         if !self.is_replica(replica, write.cell.key) || !disk.lacks(write) {
             return;
         }
-        if !(self.has(Bug::RepairSkipsTombstones) && write.value.is_null()) {
+        if self.has(Bug::RepairSkipsTombstones) && write.value.is_null() {
+            if !disk.value(write.cell).is_null() {
+                self.note_effect(format!("a repair left a deleted value on {replica}"));
+            }
+        } else if self.case.timing.transfer.is_zero() {
             self.merge(replica, write);
-        } else if !disk.value(write.cell).is_null() {
-            self.note_effect(format!("a repair left a deleted value on {replica}"));
+        } else {
+            let due = self.now + self.case.timing.transfer;
+            self.network.pushes.push(Push { to: replica, due, write: write.clone() });
         }
     }
 
-    /// Counts the writes that are on their way to a node as its hints.
+    /// Counts the writes that are on their way to the other nodes as the hints of a node.
     pub(super) fn pending_work(&self, node: NodeId) -> Value {
-        let hints = self.network.pushes.iter().filter(|push| push.to == node).count();
+        let hints = self.network.pushes.iter().filter(|push| push.to != node).count();
         json!({"hints": hints, "transfers": u64::from(!self.node(node).disk.has_joined)})
     }
 }

@@ -160,7 +160,11 @@ impl Store {
         self.last_stamp = (self.now.as_micros() as u64).max(self.last_stamp + 1);
         let has_siblings = self.case.design.data_type == DataType::Siblings;
         let cell = Cell { key, element: if request.f == "add" || has_siblings { self.last_stamp } else { 0 } };
-        let replaced = if has_siblings { self.siblings_to_replace(available[0], key, token) } else { BTreeSet::new() };
+        let replaced = if has_siblings {
+            self.siblings_to_replace(available[0], key, token, request.value.is_null())
+        } else {
+            BTreeSet::new()
+        };
         let write = Write { cell, stamp: self.last_stamp, value: request.value.clone(), replaced };
         if self.has(Bug::DropsOldUpdates)
             && Preload::index_of(request.key.as_bytes()).is_some()

@@ -26,12 +26,18 @@ impl Store {
     }
 
     /// Returns the stamps that a write through `replica` replaces.
-    pub(super) fn siblings_to_replace(&mut self, replica: NodeId, key: Key, token: &Token) -> BTreeSet<u64> {
+    pub(super) fn siblings_to_replace(
+        &mut self,
+        replica: NodeId,
+        key: Key,
+        token: &Token,
+        is_delete: bool,
+    ) -> BTreeSet<u64> {
         if self.has(Bug::KeepsSiblings) && !token.context.is_empty() {
             self.note_effect(format!("{replica} kept a sibling that a client had replaced"));
             return BTreeSet::new();
         }
-        if !self.has(Bug::DropsSiblings) {
+        if !(self.has(Bug::DropsSiblings) || (is_delete && self.has(Bug::DeletesSiblings))) {
             return token.context.clone();
         }
         if self.live_siblings(replica, key).iter().any(|write| !token.context.contains(&write.stamp)) {

@@ -10,8 +10,8 @@ use hearsay_plan::internal::steps::{Operation, is_read};
 use hearsay_plan::internal::topology_at;
 use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
 
-use crate::execution::operator::repair;
-use crate::execution::pending_work::await_rest;
+use crate::execution::operator::{RepairError, repair};
+use crate::execution::pending_work::{Unfinished, await_rest};
 use crate::execution::probe::convergence::{format_entry, undelivered_hints};
 use crate::execution::{Context, Copies, Deadline, NO_VALUE, Pauses, inspect};
 use crate::record::{Reply, seconds};
@@ -29,10 +29,40 @@ const IN_FLIGHT_MAX: u64 = 1_000 * NS_PER_MS;
     "reads of {key} through {one} and {other} agreed although the nodes are separated, so such reads do not show the \
      replicas; give the client `read-local`, and set `local_reads: true`"
 )]
-struct ForwardedReads {
+pub(super) struct ForwardedReads {
     key: String,
     one: NodeId,
     other: NodeId,
+}
+
+/// The reason why one poll did not find the same data on all nodes.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Difference {
+    #[error("{node} could not be read: {reason}")]
+    Unreadable { node: NodeId, reason: String },
+    #[error("none of the nodes was a replica of {key}")]
+    NoReplica { key: String },
+    #[error("{first} had {expected} and {node} had {value} for {key}")]
+    Values { key: String, first: NodeId, expected: String, node: NodeId, value: String },
+    #[error("the view of {node} was {view}")]
+    View { node: NodeId, view: String },
+    #[error("{}", .sentence.trim_end_matches('.'))]
+    Hints { sentence: String },
+}
+
+/// The reason why a wait for agreement failed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NotAgreed {
+    #[error("fewer than two nodes could be compared")]
+    TooFewNodes,
+    #[error("after {}, {difference}", seconds(*.waited))]
+    Late { waited: u64, difference: Difference },
+    #[error(transparent)]
+    Unfinished(#[from] Unfinished),
+    #[error(transparent)]
+    Repair(#[from] RepairError),
+    #[error(transparent)]
+    Forwarded(#[from] ForwardedReads),
 }
 
 /// The changes of the steps so far.
@@ -82,19 +112,19 @@ impl Agreement {
         Ok(())
     }
 
-    /// Waits for at most `limit` nanoseconds until two polls in a row find the same data on all of `nodes`. Both
-    /// results are a description.
+    /// Waits for at most `limit` nanoseconds until two polls in a row find the same data on all of `nodes`. Returns
+    /// a description.
     pub(super) async fn await_next(
         &mut self,
         context @ Context { plan, environment, probe }: Context<'_>,
         nodes: &[NodeId],
         planned_ms: u64,
         limit: u64,
-    ) -> Result<String, String> {
+    ) -> Result<String, NotAgreed> {
         let present = || Vec::from_iter(probe.present().into_iter().filter(|node| plan.serves_clients(*node)));
         let nodes = if nodes.is_empty() { present() } else { nodes.to_vec() };
         if nodes.len() < plan.cluster.members.len().min(2) && Topic::from_plan(plan) != Some(Topic::Views) {
-            return Err("fewer than two nodes could be compared".to_owned());
+            return Err(NotAgreed::TooFewNodes);
         }
         settle_subject(context, &nodes, planned_ms, limit).await?;
         let is_unscanned = !plan.abilities().lists_entries;
@@ -109,15 +139,14 @@ impl Agreement {
                 previous.as_ref() == Some(values) && !may_be_early
             });
             previous = values.as_ref().ok().cloned();
-            (is_late || is_confirmed)
-                .then(|| values.map_err(|difference| format!("after {}, {difference}", seconds(waited))))
+            (is_late || is_confirmed).then(|| values.map_err(|difference| NotAgreed::Late { waited, difference }))
         };
         self.values = deadline.poll(Pauses::Every(environment.look_interval()), round).await?;
         self.changed = SortedSet::new();
 
         let is_indirect = is_unscanned && !plan.has_local_reads() && Topic::from_plan(plan).is_none();
         if is_indirect {
-            self.check_reach(&nodes, &probe.members()).map_err(|error| error.to_string())?;
+            self.check_reach(&nodes, &probe.members())?;
         }
         Ok(format!("{}{} agreed", if is_indirect { "reads through " } else { "" }, list(nodes.iter())))
     }
@@ -125,14 +154,14 @@ impl Agreement {
 
 /// Waits for the pending work of a subject, and runs its repair command if the nodes still differ. During a fault, the
 /// work cannot end and the repair may fail.
-async fn settle_subject(context: Context<'_>, nodes: &[NodeId], planned_ms: u64, limit: u64) -> Result<(), String> {
+async fn settle_subject(context: Context<'_>, nodes: &[NodeId], planned_ms: u64, limit: u64) -> Result<(), NotAgreed> {
     let Context { plan, environment, probe } = context;
     if Topic::from_plan(plan) == Some(Topic::Views) {
         return Ok(());
     }
     let is_calm = probe.injector.in_force().is_empty();
     let rest = async || match is_calm {
-        true => await_rest(context, limit, |_| false).await.map_err(|unfinished| unfinished.to_string()),
+        true => await_rest(context, limit, |_| false).await.map_err(NotAgreed::from),
         false => Ok(()),
     };
     rest().await?;
@@ -149,13 +178,13 @@ async fn settle_subject(context: Context<'_>, nodes: &[NodeId], planned_ms: u64,
         return Ok(());
     }
     match repair(context, nodes, if is_calm { limit } else { 0 }).await {
-        Err(error) if is_calm => Err(error.to_string()),
+        Err(error) if is_calm => Err(error.into()),
         _ => rest().await,
     }
 }
 
 /// Returns the data of each node.
-async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result<Vec<Copies>, String> {
+async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result<Vec<Copies>, Difference> {
     let Context { plan, environment, .. } = context;
     // The keys of a running workload never rest.
     let pace = environment.pace().filter(|_| plan.runs_workload());
@@ -177,11 +206,11 @@ async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
     let keys: SortedSet<&str> = step_keys.into_iter().chain(of_workload.iter().flatten().map(String::as_str)).collect();
     let keys = &Vec::from_iter(keys);
     let read = |node: NodeId| async move {
-        environment.read_copies(node, keys).await.map_err(|reason| format!("{node} could not be read: {reason}"))
+        environment.read_copies(node, keys).await.map_err(|reason| Difference::Unreadable { node, reason })
     };
     let copies: Vec<Copies> = join_all(nodes.iter().copied().map(read)).await.into_iter().collect::<Result<_, _>>()?;
     match keys.first().filter(|_| copies.iter().all(|copies| copies.is_empty())) {
-        Some(key) => Err(format!("none of the nodes was a replica of {key}")),
+        Some(key) => Err(Difference::NoReplica { key: (*key).to_owned() }),
         None => Ok(copies),
     }
 }
@@ -191,13 +220,13 @@ fn value_in<'a>(values: &'a Copies, key: &String) -> &'a str {
 }
 
 /// Returns the value of each key, or describes the first difference.
-fn common_values(nodes: &[NodeId], copies: Vec<Copies>) -> Result<Copies, String> {
+fn common_values(nodes: &[NodeId], copies: Vec<Copies>) -> Result<Copies, Difference> {
     let mut first: SortedMap<String, (NodeId, String)> = SortedMap::new();
     for (node, copies) in nodes.iter().zip(copies) {
         for (key, value) in copies {
             let (other, expected) = first.entry(key.clone()).or_insert_with(|| (*node, value.clone()));
             if *expected != value {
-                return Err(format!("{other} had {expected} and {node} had {value} for {key}"));
+                return Err(Difference::Values { key, first: *other, expected: expected.clone(), node: *node, value });
             }
         }
     }
@@ -205,11 +234,11 @@ fn common_values(nodes: &[NodeId], copies: Vec<Copies>) -> Result<Copies, String
 }
 
 /// Returns the messages that a node has delivered. A view is returned only if it has exactly the given `nodes`.
-async fn items(context: Context<'_>, topic: Topic, node: NodeId, nodes: &[NodeId]) -> Result<Copies, String> {
+async fn items(context: Context<'_>, topic: Topic, node: NodeId, nodes: &[NodeId]) -> Result<Copies, Difference> {
     let timeout = std::time::Duration::from_millis(context.plan.workload.client_timeout_ms());
     let items = match inspect(context, node, topic, &[], timeout).await {
         Reply::Items(items) => items,
-        Reply::Silent(reason) | Reply::Invalid(reason) => return Err(format!("{node} could not be read: {reason}")),
+        Reply::Silent(reason) | Reply::Invalid(reason) => return Err(Difference::Unreadable { node, reason }),
     };
     let number = |item: Item| if let Item::Number(number) = item { Some(number) } else { None };
     let mut numbers: SortedSet<u64> = items.into_iter().filter_map(number).collect();
@@ -217,26 +246,26 @@ async fn items(context: Context<'_>, topic: Topic, node: NodeId, nodes: &[NodeId
         numbers.insert(node.0.into());
         if numbers != nodes.iter().map(|node| u64::from(node.0)).collect() {
             let view = Vec::from_iter(numbers.iter().map(|number| format!("n{number}"))).join(", ");
-            return Err(format!("the view of {node} was {view}"));
+            return Err(Difference::View { node, view });
         }
     }
     Ok([("the messages".to_owned(), format!("{:?}", Vec::from_iter(numbers)))].into_iter().collect())
 }
 
 /// Returns the data of Hearsay's own nodes. Each node has an entry for every key of which it is a replica.
-async fn scan(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result<Vec<Copies>, String> {
+async fn scan(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result<Vec<Copies>, Difference> {
     let Context { plan, environment, probe } = context;
     let kind = plan.workload.kind();
     let is_whole = probe.injector.in_force().is_empty() && nodes.len() == probe.members().len();
     if is_whole && plan.cluster.stores_hints() {
         let hints = undelivered_hints(&probe.statuses(nodes.iter().copied()).await);
-        hints.first().map_or(Ok(()), |sentence| Err(sentence.trim_end_matches('.').to_owned()))?;
+        hints.into_iter().next().map_or(Ok(()), |sentence| Err(Difference::Hints { sentence }))?;
     }
 
     let is_collected = tombstones_collected(plan, environment.now());
     let mut by_key: SortedMap<_, SortedMap<NodeId, String>> = SortedMap::new();
     for (node, entries) in probe.scans(nodes.iter().copied(), kind).await {
-        let entries = entries.map_err(|reason| format!("{node} could not be read: {reason}"))?;
+        let entries = entries.map_err(|reason| Difference::Unreadable { node, reason })?;
         for entry in entries.into_iter().filter(|entry| !is_collected || entry.value.is_some()) {
             let text = format_entry(&entry);
             by_key.entry(entry.key).or_default().insert(node, text);

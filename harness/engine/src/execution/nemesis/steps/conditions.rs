@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::TryFutureExt;
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use hearsay_plan::internal::steps::{Condition, NodeChoice, Step};
@@ -31,6 +32,7 @@ impl<'a> Nemesis<'a> {
                 let limit = step.within_ms.unwrap_or(plan.phases.converge_within_ms) * NS_PER_MS;
                 let mut agreement = script.agreement.take();
                 let awaited = agreement.await_next(self.context(), nodes, at.planned_ms, limit);
+                let awaited = awaited.map_err(|reason| reason.to_string());
                 let result = self.wait_for(wait, awaited).await;
                 script.agreement.replace(agreement);
                 result
