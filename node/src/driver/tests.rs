@@ -158,8 +158,9 @@ async fn responses_wait_for_the_disk_and_keep_their_order() {
 
     rig.disk.send(true).unwrap();
     assert_eq!(rig.until_group().await, 2, "both later writes go in one commit");
+    // The second group can reach the disk before its thread has reported the first.
+    assert!(matches!(first.await, Ok(ClientResponse::Written { .. })));
     rig.settle().await;
-    assert!(matches!(first.try_recv(), Ok(ClientResponse::Written { .. })));
     assert!(matches!(later[0].try_recv(), Ok(ClientResponse::Read { value: Some(_), .. })));
     assert!(matches!(later[1].try_recv(), Ok(ClientResponse::Read { value: None, .. })));
     assert!(second.iter_mut().all(|write| write.try_recv().is_err()));
