@@ -135,8 +135,19 @@ fn load(subject: &Subject, workload: &str, needs: Needs) -> String {
                 "keys: 60, groups: 3, page: 3, clients: 6, rate: 100, mix: {{read: 10, scan: 30, write: 40, delete: {deletes}}}"
             )
         }
+        "set" | "counter" if may_skip_cold_keys(subject, workload) && !needs.sessions => {
+            "keys: 5, clients: 6, sessions: 4, rate: 100".to_owned()
+        }
         _ => "keys: 5, clients: 6, rate: 100".to_owned(),
     }
+}
+
+/// Only the cold keys of the last partition can show the repair of a collection. A client that waits for a quorum would
+/// skip their adds, unless it has further sessions. Those of a shared program need no further process.
+fn may_skip_cold_keys(subject: &Subject, workload: &str) -> bool {
+    subject.promised_checkers(workload).contains_key("eventual")
+        && !subject.levels.names(super::Direction::Write).is_empty()
+        && matches!(subject.client, super::Client::Program { shared: true, .. })
 }
 
 /// The length of the fault phase, and the lines of the `faults` section.
