@@ -87,7 +87,7 @@ impl TestDirectory {
     /// Runs `hearsay` with these arguments and waits for it to exit.
     pub fn run(&self, arguments: &[&str]) -> ProcessOutput {
         let output = self.hearsay(arguments).output().expect("the program starts");
-        ProcessOutput::from(output)
+        ProcessOutput::from(output).with_details(self.path())
     }
 
     /// Runs `hearsay` with the arguments in `line`, which whitespace separates.
@@ -122,12 +122,19 @@ pub struct ProcessOutput {
     pub stdout: String,
     /// The standard error, which contains progress and error messages.
     pub stderr: String,
+    /// The complete reports of the runs whose overviews are in `stdout`.
+    pub details: String,
 }
 
 impl From<Output> for ProcessOutput {
     fn from(output: Output) -> ProcessOutput {
         let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
-        ProcessOutput { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
+        ProcessOutput {
+            code: output.status.code(),
+            stdout: text(output.stdout),
+            stderr: text(output.stderr),
+            details: String::new(),
+        }
     }
 }
 
@@ -144,13 +151,31 @@ impl ProcessOutput {
         self
     }
 
-    /// Asserts that standard output or standard error contains `expected`, ignoring line wrapping.
+    /// Asserts that the output or the details of a printed run contain `expected`, ignoring line wrapping.
     #[track_caller]
     pub fn expect_output(&self, expected: &str) -> &ProcessOutput {
-        let found = [&self.stdout, &self.stderr]
-            .iter()
-            .any(|text| text.contains(expected) || unwrapped(text).contains(expected));
+        self.expect_in(&[&self.stdout, &self.stderr, &self.details], expected)
+    }
+
+    /// Asserts that standard output or standard error contains `expected`, ignoring line wrapping.
+    #[track_caller]
+    pub fn expect_printed(&self, expected: &str) -> &ProcessOutput {
+        self.expect_in(&[&self.stdout, &self.stderr], expected)
+    }
+
+    #[track_caller]
+    fn expect_in(&self, texts: &[&String], expected: &str) -> &ProcessOutput {
+        let found = texts.iter().any(|text| text.contains(expected) || unwrapped(text).contains(expected));
         assert!(found, "the output does not contain `{expected}`. stdout:\n{}\nstderr:\n{}", self.stdout, self.stderr);
+        self
+    }
+
+    /// Adds the reports of the runs for which the output offers `hearsay show`. Their paths start at `directory`.
+    pub fn with_details(mut self, directory: &Path) -> ProcessOutput {
+        let runs = self.stdout.lines().filter_map(|line| line.strip_prefix("details: hearsay show "));
+        let report =
+            |run: &str| std::fs::read_to_string(directory.join(run.trim_matches('\'')).join("report.txt")).ok();
+        self.details = runs.filter_map(report).collect();
         self
     }
 }

@@ -3,7 +3,7 @@ description: Installs or builds the hearsay binary, adds it to the PATH for late
 inputs:
   arguments:
     description: >-
-      The arguments to pass to `hearsay`, such as `run quickstart --sim --seeds 100`. They are split
+      The arguments to pass to `hearsay`, such as `run quickstart --for 1h --jobs auto`. They are split
       at spaces and line breaks, and quotes have no special meaning. If this input is empty, the
       action only installs the binary.
     required: false

@@ -27,7 +27,7 @@ jobs:
           # --at-least to test real processes.
           arguments: >-
             run quickstart stale-reads --sim --seed ${{ github.run_id }} --seeds 3000 --for 1h --at-least 100
-            --shard ${{ matrix.shard }}/3 --require-faults --results results
+            --jobs auto --shard ${{ matrix.shard }}/3 --require-faults --results results
       - uses: actions/upload-artifact@v4
         if: always()
         with:

@@ -111,7 +111,9 @@ impl Conclusion {
             verdict.kinds.push(KindCount { kind: kind.to_owned(), count });
             verdict.explanation.push(sentence);
         }
-        if let Some(waited) = state.waited.filter(|waited| is_overdue && *waited >= state.setup.converge_within) {
+        // More time cannot undo a loss, or an agreement that did not last.
+        let may_be_slow = is_overdue && verdict.liveness && verdict.kinds.iter().all(|it| it.kind != "replicas-change");
+        if let Some(waited) = state.waited.filter(|waited| may_be_slow && *waited >= state.setup.converge_within) {
             verdict.explanation.push(format!(
                 "The last poll began {} after the workload ended. If the system needs more time, raise \
                  `phases.converge_within`.",

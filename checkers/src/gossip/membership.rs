@@ -19,6 +19,9 @@ use crate::verdict::Verdict;
 /// may report a real failure shortly after it has ended.
 const GRACE_NS: u64 = 5_000 * NS_PER_MS;
 
+/// The evidence with the start of the first failure that a node did not notice in time.
+const UNDETECTED_SINCE: &str = "undetected_since_ms";
+
 /// A node and one of its peers.
 type Pair = (Node, Node);
 
@@ -143,6 +146,8 @@ struct Measurement {
     recoveries: Vec<u64>,
     false_suspicions: usize,
     overdue: Findings,
+    /// The start of the first failure that was overdue.
+    overdue_since: Option<u64>,
 }
 
 impl Measurement {
@@ -260,6 +265,7 @@ impl Measurement {
             unnoticed.is_late = true;
             if !unnoticed.is_overdue && self.state.usable(since, asked) >= limit {
                 unnoticed.is_overdue = true;
+                self.overdue_since.get_or_insert(since);
                 self.overdue.add("undetected", None, || {
                     format!(
                         "{peer} was down, paused or cut off from {node} from {} on, but was still in its view {} \
@@ -285,6 +291,12 @@ impl Measurement {
     }
 }
 
+/// Returns the start of the first failure that a node did not notice in time, in nanoseconds.
+#[doc(hidden)]
+pub fn undetected_since(verdict: &Verdict) -> Option<u64> {
+    verdict.evidence.get(UNDETECTED_SINCE).map(|since_ms| *since_ms as u64 * NS_PER_MS)
+}
+
 /// Returns the verdict of `membership`, with the figures of the failure detector as evidence.
 pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
     let mut measurement = Measurement {
@@ -303,6 +315,7 @@ pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
         recoveries: Vec::new(),
         false_suspicions: 0,
         overdue: Findings::default(),
+        overdue_since: None,
     };
     for update in updates {
         match &update {
@@ -316,6 +329,7 @@ pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
     }
 
     let untested = measurement.untested();
+    let overdue_since = measurement.overdue_since;
     let Measurement { state, mut failures, unnoticed, heals, recoveries, false_suspicions, overdue, .. } = measurement;
     for unnoticed in unnoticed.values() {
         failures.entry(unnoticed.since).or_default().was_missed = true;
@@ -337,6 +351,9 @@ pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
     conclusion.count("failures", failures.len());
     conclusion.count("failures_detected", detections.len());
     conclusion.durations("detect", detections);
+    conclusion
+        .evidence
+        .extend(overdue_since.map(|since| (UNDETECTED_SINCE.to_owned(), since.div_ceil(NS_PER_MS) as f64)));
     conclusion.count("heals", heals);
     conclusion.count("recoveries", recoveries.len());
     conclusion.durations("recover", recoveries);

@@ -43,7 +43,7 @@ pub mod internal {
     pub use crate::judgment::keys::{KeyViolation, violating_keys};
     pub use crate::judgment::models::assertions::{GOAL_PREFIX, goals};
     pub use crate::judgment::models::forbidden_logs::{LogChecker, first_match_line, first_match_time, visible_text};
-    pub use crate::judgment::models::recovery::{LastingOutage, damaged_at};
+    pub use crate::judgment::models::recovery::{LastingOutage, damaged_at, overdue_at};
     pub use crate::judgment::models::repairs::{Witness, needs_witnesses, reads_witnesses_at_one, witnesses};
     pub use crate::judgment::models::{needs_more_than_case, validate};
     pub use crate::judgment::rules::evidence::needs_run_evidence;
@@ -60,12 +60,14 @@ pub mod internal {
     pub use crate::record::reply_error::{CANNOT_CONNECT, ReplyError, is_unsupported};
     pub use crate::record::resources::{ResourceSample, UsagePoint, load_resources, usage};
     pub use crate::record::semantics::sessions::likely_sessions;
+    pub use crate::record::timelines::{Period, Timeline, timelines};
     pub use crate::record::{RunRecord, escape_controls, shell_word};
     pub use crate::report::about::about;
     pub use crate::report::coverage::{Coverage, Gap, ModelCoverage, describe_opportunities};
     pub use crate::report::curves::{Curve, curves};
     pub use crate::report::expectations::outcome_of;
     pub use crate::report::legacy::reports_data_loss;
+    pub use crate::report::onset::{Onset, explains_each_kind};
     pub use crate::report::recoveries::{Elapsed, RecoveryTimes};
     pub use crate::report::results::{Results, StalenessMeasurement};
     pub use crate::report::types::{AppliedRule, PreventedOperations, RuleEffect, RunReport};

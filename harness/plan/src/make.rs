@@ -137,7 +137,9 @@ pub(crate) fn generate_operations(plan: &Plan, workload: &WorkloadSpec, load_ms:
     let servers: Vec<NodeId> = nodes.filter(|node| plan.serves_clients(*node)).collect();
     let server_count = u16::try_from(servers.len()).expect("the number of nodes fits in a u16");
     let mut workload = workload.clone();
-    let has_siblings = matches!(workload, WorkloadSpec::Register(_)) && plan.abilities().keeps_siblings;
+    // The seeds of Hearsay's own node keep their operations, because its regression tests depend on them.
+    let has_siblings =
+        matches!(workload, WorkloadSpec::Register(_)) && plan.subject.is_some() && plan.abilities().keeps_siblings;
     let settings = &mut workload.load_mut().settings;
     if has_siblings {
         settings.set(Setting::Siblings, 1);

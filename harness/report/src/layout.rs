@@ -7,7 +7,7 @@ const DEFAULT_WIDTH: usize = 100;
 /// Narrower terminals get this width, because less leaves no space for text next to an indent.
 const MIN_WIDTH: usize = 40;
 /// Lines that start with one of these labels hold a single path or command.
-const VERBATIM_LABELS: [&str; 3] = ["logs:", "evidence:", "replay:"];
+const VERBATIM_LABELS: [&str; 6] = ["details:", "page:", "logs:", "shrink:", "evidence:", "replay:"];
 /// These units stay on the same line as the number before them.
 const UNITS: [&str; 4] = ["s", "ms", "us", "ns"];
 
@@ -46,7 +46,7 @@ impl Layout {
     /// even if they exceed the width:
     ///
     /// - a span in backticks
-    /// - a line that starts with `logs:`, `evidence:` or `replay:`
+    /// - a line that starts with a label such as `logs:`, `evidence:` or `replay:`
     /// - a command that follows a colon, from `hearsay` to the end of the line
     pub fn wrap(self, text: &str) -> String {
         let lines = text.split('\n').map(|line| {

@@ -2,6 +2,7 @@
 //! `JudgedVerdict` is a checker's verdict together with the verdict that the campaign expects. The
 //! `marks` of a report are the hit counts of its coverage probes.
 
+mod overview;
 mod table;
 
 use hearsay_checkers::{Judgement, Verdict};
@@ -31,6 +32,8 @@ const LABELED_NODES_CHARS_MAX: usize = 36;
 
 /// The number of operations in a phase of a scenario from which their statistics are worth showing.
 const STEP_OPERATIONS_MAX: u64 = 40;
+
+const INTERRUPTED_NOTE: &str = "note: the run was interrupted, so only the operations recorded until then were checked";
 
 pub(crate) const OPPORTUNITIES_HEADING: &str = "Opportunities to fail";
 
@@ -105,45 +108,6 @@ impl Layout {
             report.pending.iter().for_each(|sentence| text.item(sentence));
         }
         text.end_run(report, verbose)
-    }
-
-    /// Renders the report of a run on one screen, without the evidence for faults and verdicts. A run that
-    /// needs an explanation is rendered by [`Layout::details`] instead.
-    #[doc(hidden)]
-    pub fn overview(self, report: &RunReport) -> String {
-        let is_verified = report.faults.iter().all(|fault| fault.bit && fault.healed);
-        let needs_details = report.verdicts.iter().any(needs_explanation)
-            || !report.problems.is_empty()
-            || !report.rules.is_empty()
-            || !report.unavailable.kinds.is_empty();
-        if report.outcome != Outcome::AsExpected || !is_verified || needs_details {
-            return self.details(report, false);
-        }
-
-        let mut text = ReportWriter::new(self);
-        let mut faults = Table::new(&["", "fault", "time (s)"], "nodes");
-        for fault in &report.faults {
-            faults.add_row(
-                vec![fault.id.clone(), fault.name.clone(), fault_window(fault)],
-                vec![report.roles.label(&fault.nodes)],
-            );
-        }
-        text.steps(&report.steps);
-        if !report.faults.is_empty() && report.steps.is_empty() {
-            text.table("Faults (each took effect, and the cluster recovered)", &faults);
-        }
-        text.operations(report);
-        text.gossip(&report.verdicts);
-        // The overview must fit on one screen, so it omits a measurement that found nothing.
-        let has_stale_reads =
-            |measured: &StalenessMeasurement| measured.figures.as_ref().is_ok_and(|it| it.reads().stale > 0);
-        text.staleness(report.results().any_staleness().filter(has_stale_reads), false);
-
-        let models: Vec<&str> = report.verdicts.iter().map(|judged| judged.verdict.checker.as_str()).collect();
-        text.add_section("Verdicts (see report.txt or use --verbose for the evidence)");
-        text.item(&format!("holds: {}", models.join(", ")));
-        text.gaps(&report.coverage);
-        text.end_run(report, false)
     }
 
     /// Renders the section on staleness, which is empty if no verdict measured it.
@@ -239,21 +203,33 @@ impl ReportWriter {
             self.add_section(&format!("note: {}", report.roles.label(note)));
         }
         if report.interrupted {
-            self.add_section("note: the run was interrupted, so only the operations recorded until then were checked");
+            self.add_section(INTERRUPTED_NOTE);
         }
         self.line("");
         if let Some(line) = if verbose { marks_line(&report.marks) } else { marks_count(&report.marks) } {
             self.line(&line);
         }
+        self.end_with_commands(report)
+    }
+
+    /// Adds the identity of a simulation, the files and commands for the next step, and the verdict.
+    fn end_with_commands(mut self, report: &RunReport) -> String {
         if let Some(Simulation { run_hash, events, virtual_ns }) = &report.simulation {
             self.line(&format!("simulated: {events} events in {} s of virtual time", seconds(*virtual_ns)));
             self.line(&format!("run hash: {run_hash}"));
         }
+        let directory = shell_word(report.directory.as_ref());
+        let has_exit = report.problems.iter().any(|problem| problem.kind == ProblemKind::NodeDied);
+        let mut violated = report.verdicts.iter().filter(|judged| judged.verdict.judgement == Judgement::Violated);
+        if report.outcome != Outcome::AsExpected {
+            self.line(&format!("page: {}/report.html", report.directory));
+        }
         if report.simulation.is_none() && report.outcome != Outcome::AsExpected {
-            let has_violation = report.problems.iter().any(|problem| problem.kind == ProblemKind::NodeDied)
-                || report.verdicts.iter().any(|judged| judged.verdict.judgement == Judgement::Violated);
-            let option = if has_violation { " --violation" } else { "" };
-            self.line(&format!("logs: hearsay logs {}{option}", shell_word(report.directory.as_ref())));
+            let option = if has_exit || violated.clone().next().is_some() { " --violation" } else { "" };
+            self.line(&format!("logs: hearsay logs {directory}{option}"));
+        }
+        if has_exit || violated.any(|judged| judged.outcome != Outcome::AsExpected) {
+            self.line(&format!("shrink: hearsay shrink {directory}"));
         }
         self.line(&format!("evidence: {}", report.directory));
         self.line(&format!("replay: {}", report.replay));

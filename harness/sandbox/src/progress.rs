@@ -104,6 +104,12 @@ impl Progress {
         }
     }
 
+    /// Returns the name of the current phase.
+    #[doc(hidden)]
+    pub fn status(&self) -> String {
+        self.lock().phase.clone()
+    }
+
     /// Removes the status line.
     pub fn clear(&self) {
         if let Some(bar) = &self.bar {
@@ -137,7 +143,8 @@ impl Default for Progress {
 impl State {
     fn line(&mut self, now: Instant, counts: Option<Counts>) -> String {
         let mut parts = vec![self.phase.clone()];
-        if let Some(ends) = self.ends {
+        // A wait for the cluster can extend a phase.
+        if let Some(ends) = self.ends.filter(|ends| now < *ends) {
             parts[0].push_str(&format!(", {:.0} s left", ends.saturating_duration_since(now).as_secs_f64()));
         }
         if let Some((percent, _)) = self.advance {

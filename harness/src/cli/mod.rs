@@ -280,7 +280,7 @@ fn dispatch() -> ExitCode {
     }
 }
 
-/// The number of CPU cores that this process may use, which is the default of `--jobs`.
+/// The number of CPU cores that this process may use.
 fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }

@@ -2,8 +2,9 @@
 
 use std::io::{ErrorKind, IsTerminal, Write};
 use std::process::ExitCode;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, OnceLock, PoisonError};
+use std::time::Instant;
 
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_engine::internal::RunReport;
@@ -102,16 +103,25 @@ fn one_line(summary: &str) -> String {
     parts.join("; ") + "\n"
 }
 
-/// The report of a larger cluster is an overview by default.
-const DETAILED_NODES_MAX: usize = 50;
-
-/// Prints the report of a run whose heading was already announced.
-pub(crate) fn print_report(report: &RunReport, nodes: usize) {
+/// Prints the report of a run whose heading was already announced. The default is an overview, unless `is_detailed`.
+pub(crate) fn print_report(report: &RunReport, is_detailed: bool) {
     print(&match verbosity() {
         Verbosity::Quiet => verdict_line(report),
-        Verbosity::Normal if nodes > DETAILED_NODES_MAX => Layout::terminal().overview(report),
+        Verbosity::Normal if !is_detailed => Layout::terminal().overview(report),
         level => Layout::terminal().details(report, level == Verbosity::Verbose),
     });
+}
+
+/// The time at which this process last printed anything.
+static LAST_OUTPUT: Mutex<Option<Instant>> = Mutex::new(None);
+
+/// Returns the time at which this process last printed anything.
+pub(crate) fn last_output() -> Option<Instant> {
+    *LAST_OUTPUT.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn note_output() {
+    *LAST_OUTPUT.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
 }
 
 /// Prints to stdout, with control characters and workflow commands escaped.
@@ -122,6 +132,7 @@ pub(crate) fn print(text: &str) {
 /// Prints text that is already safe, such as an annotation. A closed pipe (`| head`) is not an
 /// error.
 pub(crate) fn print_verbatim(text: &str) {
+    note_output();
     let mut out = std::io::stdout().lock();
     check_printed(out.write_all(text.as_bytes()).and_then(|()| out.flush()));
 }
@@ -143,6 +154,7 @@ pub(crate) fn print_json<T: serde::Serialize>(value: &T) {
 
 /// Prints a line to stderr, with control characters and workflow commands escaped.
 pub(crate) fn print_stderr(line: &str) {
+    note_output();
     // If stderr is closed, there is no other channel to report that on.
     let _ = std::io::stderr().write_all((escape::text(line) + "\n").as_bytes());
 }

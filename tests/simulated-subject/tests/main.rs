@@ -6,6 +6,7 @@ mod dynamo;
 mod final_reads;
 mod lasting;
 mod nemesis;
+mod onsets;
 mod recovery;
 mod repairs;
 mod standard;

@@ -119,3 +119,14 @@ fn a_wipe_waits_until_the_previous_one_is_repaired() {
     let run = run(&case, campaign);
     assert!(gaps_ms(run.expect(Outcome::AsExpected))[0] > 1_000, "{}", run.text());
 }
+
+#[test]
+fn the_checks_of_the_replicas_and_of_the_preload_share_one_deadline() {
+    let campaign = "preload: {keys: 200, changes: 100}\nworkload: {register: {keys: 20, rate: 50}}\n\
+                    phases: {warmup: 1s, faults: 8s, converge_within: 100s}\n\
+                    faults: {between: 500ms, kinds: [partition: {shapes: isolate-one, for: 6s}]}\n\
+                    expect: {convergence: holds, preload: holds}";
+    let run = run(&with_bug(Bug::NoAntiEntropy, Case::default()), campaign);
+    run.expect_text("convergence: violated").expect_text("preload: violated");
+    assert!((100..150).contains(&run.duration.as_secs()), "{:?}", run.duration);
+}

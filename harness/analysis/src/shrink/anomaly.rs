@@ -126,8 +126,8 @@ pub enum NothingToShrink {
     },
 }
 
-/// Returns all anomalies of a run, most important first: node crashes, safety violations, liveness
-/// violations, and a failure to recover.
+/// Returns all anomalies of a run, most important first: node crashes, violations whose onset is
+/// known, other safety and liveness violations, and a failure to recover.
 pub fn anomalies_of(report: &RunReport, facts: &Facts) -> Vec<Found> {
     let problems = |kind| report.problems.iter().filter(move |problem| problem.kind == kind);
     let deaths = problems(ProblemKind::NodeDied).enumerate().map(|(index, _)| {
@@ -136,7 +136,8 @@ pub fn anomalies_of(report: &RunReport, facts: &Facts) -> Vec<Found> {
     });
     let mut violated: Vec<_> =
         report.verdicts.iter().filter(|judged| judged.verdict.judgement == Judgement::Violated).collect();
-    violated.order_by_key(|judged| judged.verdict.liveness);
+    let is_located = |model: &str| report.onset_of(model).is_some_and(|onset| onset.node.is_some());
+    violated.order_by_key(|judged| (!is_located(&judged.verdict.checker), judged.verdict.liveness));
     let violations = violated.into_iter().flat_map(|judged| {
         let verdict = &judged.verdict;
         verdict.kinds.iter().map(|found| Found {

@@ -47,9 +47,9 @@ impl Search<'_> {
         // long as its plan. So try short windows with full load first.
         if self.variations_max() == 1 {
             let last = retain_smaller(&best, final_window_candidates(&best, &witness));
-            if last.iter().any(|candidate| self.accept_first(1, &|_, _| Some(candidate.clone())).is_some()) {
-                return true;
-            }
+            let small = retain_smaller(&best, candidates_around_focuses(&best, &witness));
+            let all = [last, small, retain_smaller(&best, candidates_until_witness(&best, &witness))].concat();
+            return self.accept_first(all.len(), &|_, number| Some(all[number].clone())).is_some();
         }
         let small = retain_smaller(&best, candidates_around_focuses(&best, &witness));
         for variations in ROUNDS {

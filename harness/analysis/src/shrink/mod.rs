@@ -30,6 +30,7 @@ mod fault_parts;
 mod jump;
 mod outcome;
 mod passes;
+mod race;
 mod real;
 mod scenario;
 mod search;
@@ -60,6 +61,7 @@ pub use witness::{Focus, Witness};
 pub mod internal {
     pub use super::anomaly::{anomalies_of, choose};
     pub use super::outcome::{ScenarioResult, render, render_with};
+    pub use super::race::RaceResult;
     pub use super::scenario::{FailedRun, Seeds};
     pub use super::search::Search;
     pub use super::times::with_more_time;

@@ -1,14 +1,12 @@
 //! Tries plans on real processes. Each run is a `hearsay` child process with its own sandbox.
 //!
-//! Real runs are not deterministic, so a plan runs several times and is accepted if enough runs
-//! reproduce the anomaly. Runs mostly wait, so several run in parallel, and the rest are killed
-//! once the result is decided. A run that cannot be executed counts as not reproducing. Its error
+//! Runs mostly wait, so several plans and their repetitions run in parallel (`race`). A run that cannot be executed counts as not reproducing. Its error
 //! is saved, so that the caller can explain why nothing reproduced.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
@@ -18,8 +16,10 @@ use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
 use hearsay_plan::internal::Plan;
+use hearsay_pool::Workers;
 use tempfile::TempDir;
 
+use super::race::{Race, RaceResult};
 use super::witness::{needs_report, witness_from_report, witness_of_exit, witness_with_records};
 use super::{Anomaly, Witness};
 use crate::shrink::internal::Trial;
@@ -46,6 +46,8 @@ pub struct RealProcesses {
     broken: Mutex<Option<String>>,
     /// A plan that was run before, and where that run is stored.
     stored: Option<(Plan, PathBuf)>,
+    /// The pool that replaces `at_once`.
+    workers: Option<Arc<Workers>>,
     has_reproduced: AtomicBool,
     /// The latest new run that had the anomaly, and the temporary directory that contains it.
     reproduction: Mutex<Option<(PathBuf, TempDir)>>,
@@ -65,6 +67,7 @@ impl RealProcesses {
             folder,
             broken: Mutex::new(None),
             stored: None,
+            workers: None,
             has_reproduced: AtomicBool::new(false),
             reproduction: Mutex::new(None),
         }
@@ -88,6 +91,33 @@ impl RealProcesses {
     /// Sets the number of runs in parallel.
     pub fn with_at_once(self, at_once: u32) -> Self {
         RealProcesses { at_once: at_once.max(1), ..self }
+    }
+
+    /// Runs the plans in a pool that several trials share.
+    #[doc(hidden)]
+    pub fn with_workers(self, workers: Arc<Workers>) -> Self {
+        RealProcesses { workers: Some(workers), ..self }
+    }
+
+    fn workers(&self) -> Arc<Workers> {
+        self.workers.clone().unwrap_or_else(|| Workers::new(self.at_once.max(1) as usize).into())
+    }
+
+    /// Runs the candidates in parallel, until the first that reproduces the anomaly is known.
+    #[doc(hidden)]
+    pub fn race(&self, candidates: &[Plan], anomaly: &Anomaly) -> RaceResult {
+        let cancelled = Vec::from_iter(candidates.iter().map(|_| AtomicBool::new(false)));
+        let mut race = Race::new((self.repeats, self.needed), self.until, &cancelled);
+        self.workers()
+            .run(&mut race, |index, _| (index, self.try_once(&candidates[index], anomaly, &cancelled[index])));
+
+        let (mut result, winner) = race.finish();
+        if let Some((index, Reproduction { witness, path, temporary })) = winner {
+            result.winner = Some((index, witness));
+            self.has_reproduced.store(true, Ordering::Relaxed);
+            *self.reproduction.lock().expect("the lock is not poisoned") = Some((path, temporary));
+        }
+        result
     }
 
     /// Returns whether new runs of any plan have reproduced the anomaly. A stored run does not count.
@@ -139,6 +169,10 @@ impl RealProcesses {
         let _ = fs::remove_file(&stderr_path);
         // After a kill, `latest` may still be the previous run of this store.
         let report = report.filter(|_| !matches!(ended, Ok(None)));
+        report
+            .as_ref()
+            .zip(self.workers.as_ref())
+            .inspect(|((_, report), workers)| workers.note_run(report.overloaded));
         if reason.is_some() {
             *self.broken.lock().expect("the lock is not poisoned") = reason;
         }
@@ -169,21 +203,29 @@ impl RealProcesses {
         }
     }
 
-    /// Runs the plan once and returns a witness if the anomaly occurs.
-    fn try_once(&self, plan: &Plan, anomaly: &Anomaly, decided: &AtomicBool) -> Option<Witness> {
+    /// Runs the plan once and returns the run if the anomaly occurs.
+    fn try_once(&self, plan: &Plan, anomaly: &Anomaly, decided: &AtomicBool) -> Option<Reproduction> {
         let temporary = tempfile::Builder::new().prefix("try-").tempdir_in(&self.folder).ok()?;
         let file = temporary.path().join("plan.yaml");
         plan.save(&file).ok()?;
         let (directory, report) = self.run_unless(&file, &temporary.path().join("store"), decided)?;
         let witness = stored_witness(plan, &directory, &report, anomaly)?;
-        *self.reproduction.lock().expect("the lock is not poisoned") = Some((directory.path().to_owned(), temporary));
-        Some(witness)
+        Some(Reproduction { witness, path: directory.path().to_owned(), temporary })
     }
+}
+
+/// A run that had the anomaly.
+struct Reproduction {
+    witness: Witness,
+    path: PathBuf,
+    /// The directory that contains the run.
+    temporary: TempDir,
 }
 
 /// Locates the anomaly in a stored run. Returns `None` if the run does not have it.
 fn stored_witness(plan: &Plan, directory: &RunDirectory, report: &RunReport, anomaly: &Anomaly) -> Option<Witness> {
-    if needs_report(plan, anomaly) {
+    // A violation of any kind has no single place.
+    if needs_report(plan, anomaly) || matches!(anomaly, Anomaly::Violation { kind, .. } if kind.is_empty()) {
         return witness_from_report(plan, report, anomaly);
     }
     let case = load_case(directory.path()).ok();
@@ -210,32 +252,12 @@ fn message_of(problem: &Problem) -> String {
 impl Trial for RealProcesses {
     /// Runs the plan up to `repeats` times and returns a witness if `needed` runs have the anomaly.
     fn shows(&self, plan: &Plan, anomaly: &Anomaly) -> Option<Witness> {
-        if let Some(witness) = self.witness_from_stored_run(plan, anomaly) {
-            return Some(witness);
-        }
-        let (started, shown, missed) = (AtomicU32::new(0), AtomicU32::new(0), AtomicU32::new(0));
-        let (decided, last) = (AtomicBool::new(false), Mutex::new(None));
-        let work = || {
-            while !decided.load(Ordering::Relaxed) && started.fetch_add(1, Ordering::Relaxed) < self.repeats {
-                let witness = self.try_once(plan, anomaly, &decided);
-                let is_past_deadline = self.until.is_some_and(|until| Instant::now() >= until);
-                let count = if witness.is_some() { &shown } else { &missed };
-                let count = count.fetch_add(1, Ordering::Relaxed) + 1;
-                let is_decided = match witness {
-                    Some(witness) => {
-                        *last.lock().expect("the lock is not poisoned") = Some(witness);
-                        count >= self.needed
-                    }
-                    None => is_past_deadline || count > self.repeats - self.needed,
-                };
-                decided.fetch_or(is_decided, Ordering::Relaxed);
-            }
-        };
-        thread::scope(|scope| (0..self.at_once.min(self.repeats)).for_each(|_| drop(scope.spawn(work))));
-        let witness = last.into_inner().expect("the lock is not poisoned");
-        let is_reproduced = shown.into_inner() >= self.needed;
-        self.has_reproduced.fetch_or(is_reproduced, Ordering::Relaxed);
-        witness.filter(|_| is_reproduced)
+        let run_again = || Some(self.race(std::slice::from_ref(plan), anomaly).winner?.1);
+        self.witness_from_stored_run(plan, anomaly).or_else(run_again)
+    }
+
+    fn on_real_processes(&self) -> Option<&RealProcesses> {
+        Some(self)
     }
 
     fn variations_max(&self) -> u64 {

@@ -3,17 +3,24 @@
 //! A witness records where in a run the anomaly occurred.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
-use std::thread;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use hearsay_plan::internal::Plan;
+use hearsay_pool::Workers;
 use hearsay_support::internal::SortedSet;
 use nix::time::{ClockId, clock_gettime};
 
+use super::race::RaceResult;
 use super::vary::varied;
-use super::{Anomaly, Witness};
+use super::{Anomaly, RealProcesses, Witness};
 use crate::shrink::internal::Trial;
+
+/// The number of candidates in one race on real processes.
+const RACERS_MAX: usize = 32;
+
+/// The index of a candidate that has reproduced the anomaly, its plan, and the place of the anomaly.
+type Accepted = (usize, Plan, Witness);
 
 /// The limits at which a search stops, even if the plan could shrink further.
 #[derive(Clone, Copy, Debug)]
@@ -205,57 +212,82 @@ impl<'a> Search<'a> {
 
     /// Tries `count` plans, accepts the first that reproduces the anomaly, and returns its index.
     fn accept_first_plan(&mut self, count: usize, make: &(dyn Fn(usize) -> Option<Plan> + Sync)) -> Option<usize> {
-        let (next, winner) = (AtomicUsize::new(0), AtomicUsize::new(usize::MAX));
-        let earliest_success: Mutex<Option<(usize, Plan, Witness)>> = Mutex::new(None);
-        let this = &*self;
-        let work = || {
-            while !this.should_stop() {
-                let number = next.fetch_add(1, Ordering::Relaxed);
-                if number >= count || number > winner.load(Ordering::Relaxed) {
-                    return;
-                }
-                let Some(mut candidate) = make(number) else { continue };
-                candidate.remove_unused_triggers();
-                if let Some(witness) = this.try_plan(&candidate) {
-                    winner.fetch_min(number, Ordering::Relaxed);
-                    let mut earliest_success = earliest_success.lock().expect("the lock is not poisoned");
-                    if earliest_success.as_ref().is_none_or(|(earliest, ..)| number < *earliest) {
-                        *earliest_success = Some((number, candidate, witness));
-                    }
-                }
-            }
-        };
-
-        if self.jobs == 1 || count == 1 {
-            work();
-        } else {
-            thread::scope(|scope| {
-                for _ in 0..self.jobs.min(count) {
-                    scope.spawn(work);
-                }
-            });
-        }
-
-        let (number, plan, witness) = earliest_success.into_inner().expect("the lock is not poisoned")?;
-        (self.best, self.witness) = (plan, witness);
+        let make = |number| Some(make(number)?.changed(Plan::remove_unused_triggers));
+        let (number, plan, witness) = match self.trial.on_real_processes() {
+            Some(real) => self.race(real, count, &make),
+            None => self.try_in_order(count, &make),
+        }?;
+        self.best = plan;
+        self.witness = witness;
         self.kept += 1;
         (self.on_kept)(&self.best, self.tried());
         Some(number)
     }
 
+    /// Runs the candidates on real processes, some at a time.
+    fn race(&self, real: &RealProcesses, count: usize, make: &dyn Fn(usize) -> Option<Plan>) -> Option<Accepted> {
+        let mut open = (0..count).filter_map(|number| Some((number, make(number)?))).filter(|(_, it)| self.is_open(it));
+        while !self.should_stop() {
+            let (numbers, mut plans): (Vec<_>, Vec<_>) = open.by_ref().take(RACERS_MAX).unzip();
+            if plans.is_empty() {
+                break;
+            }
+            let RaceResult { winner, rejected, tried } = real.race(&plans, self.anomaly);
+            self.tried.fetch_add(tried, Ordering::Relaxed);
+            rejected.into_iter().for_each(|index| self.reject(&plans[index]));
+            if let Some((index, witness)) = winner {
+                return Some((numbers[index], plans.swap_remove(index), witness));
+            }
+        }
+        None
+    }
+
+    /// Tries the candidates on `jobs` threads. A single job stays on this thread, whose CPU time may be limited.
+    fn try_in_order(&self, count: usize, make: &(dyn Fn(usize) -> Option<Plan> + Sync)) -> Option<Accepted> {
+        let winner = AtomicUsize::new(usize::MAX);
+        let mut numbers =
+            (0..count).take_while(|number| *number < winner.load(Ordering::Relaxed) && !self.should_stop());
+        let attempt = |number| {
+            let candidate = make(number)?;
+            let witness = self.try_plan(&candidate)?;
+            winner.fetch_min(number, Ordering::Relaxed);
+            Some((number, candidate, witness))
+        };
+        if self.jobs == 1 || count == 1 {
+            return numbers.find_map(attempt);
+        }
+        let accepted = Workers::new(self.jobs).collect(|| numbers.next(), attempt);
+        accepted.into_iter().flatten().min_by_key(|(number, ..)| *number)
+    }
+
     /// Runs a candidate, unless it is invalid or was already rejected.
     fn try_plan(&self, candidate: &Plan) -> Option<Witness> {
-        let bytes = serde_json::to_vec(candidate).expect("a plan always serializes");
-        let hash = *blake3::hash(&bytes).as_bytes();
-        let lock = || self.rejected_hashes.lock().expect("the lock is not poisoned");
-        if lock().contains(&hash) || !candidate.validate().is_empty() {
+        let hash = hash_of(candidate);
+        if self.rejected().contains(&hash) || !candidate.validate().is_empty() {
             return None;
         }
         self.tried.fetch_add(1, Ordering::Relaxed);
         let witness = self.trial.shows(candidate, self.anomaly);
         if witness.is_none() {
-            lock().insert(hash);
+            self.rejected().insert(hash);
         }
         witness
     }
+
+    /// Returns whether a candidate is valid and has not been rejected.
+    fn is_open(&self, candidate: &Plan) -> bool {
+        !self.rejected().contains(&hash_of(candidate)) && candidate.validate().is_empty()
+    }
+
+    fn reject(&self, candidate: &Plan) {
+        self.rejected().insert(hash_of(candidate));
+    }
+
+    fn rejected(&self) -> MutexGuard<'_, SortedSet<[u8; 32]>> {
+        self.rejected_hashes.lock().expect("the lock is not poisoned")
+    }
+}
+
+fn hash_of(plan: &Plan) -> [u8; 32] {
+    *blake3::hash(&serde_json::to_vec(plan).expect("a plan always serializes")).as_bytes()
 }

@@ -5,12 +5,17 @@ use hearsay_sim::Settings;
 use hearsay_sim::internal::simulate;
 
 use super::witness::{needs_report, witness_from_report, witness_with_records};
-use super::{Anomaly, Witness};
+use super::{Anomaly, RealProcesses, Witness};
 
 /// An environment in which candidate plans run.
 pub trait Trial: Sync {
     /// Runs the plan and returns a witness if the anomaly occurs.
     fn shows(&self, plan: &Plan, anomaly: &Anomaly) -> Option<Witness>;
+
+    /// Returns this trial if it runs plans on real processes, where several candidates race each other.
+    fn on_real_processes(&self) -> Option<&RealProcesses> {
+        None
+    }
 
     /// The maximum useful number of variations of a candidate.
     fn variations_max(&self) -> u64 {

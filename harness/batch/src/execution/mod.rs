@@ -55,6 +55,9 @@ pub trait Frontend {
     /// Reports a campaign that printed no result of its own.
     fn no_result(&self, campaign: &str, outcome: Outcome, reason: &str);
 
+    /// Reports a campaign whose process has ended. `printed` is its standard output, if that was piped.
+    fn ended(&self, _tally: &CampaignTally, _printed: &[u8]) {}
+
     /// Prints a notice.
     fn show(&self, notice: Notice<'_>);
 }
@@ -187,7 +190,13 @@ impl Runner<'_> {
         });
 
         named(match ended {
-            Ok(Some(ended)) => self.tally(campaign, received, &ended, processes.is_interrupted()),
+            Ok(Some(ended)) => {
+                let tally = named(self.tally(campaign, received, &ended, processes.is_interrupted()));
+                // A killed batch must have saved every campaign that it printed.
+                save(tally.clone());
+                self.frontend.ended(&tally, &ended.printed);
+                tally
+            }
             Ok(None) => self.skip_after_signal(campaign),
             Err(error) => self.skip_campaign(campaign, HARNESS_FAILED, Outcome::HarnessFailed, &error.to_string()),
         })

@@ -60,6 +60,9 @@ pub struct Options {
     pub time: Duration,
     /// The number of runs in parallel.
     pub jobs: usize,
+    /// Whether fewer than `jobs` runs execute while the machine has no resources for more.
+    #[doc(hidden)]
+    pub is_throttled: bool,
     /// The part of the pairs that this search tries.
     pub shard: Shard,
     /// No new site is tried after this many findings.
@@ -101,6 +104,7 @@ impl Options {
             seed: 0,
             time,
             jobs: 1,
+            is_throttled: false,
             shard,
             stop_after: None,
             store: store.to_owned(),

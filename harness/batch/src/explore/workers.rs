@@ -1,8 +1,8 @@
 //! Executes the runs of a search in parallel, and keeps its files up to date.
 
 use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::Outcome;
@@ -11,6 +11,7 @@ use hearsay_engine::internal::RunReport;
 use hearsay_engine::sightings::Sightings;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::internal::Plan;
+use hearsay_pool::Workers;
 use hearsay_report::batch::matrix::Matrix;
 
 use super::diagnosis::{Diagnosis, Replay};
@@ -45,6 +46,9 @@ pub struct Explorer<'a> {
     executor: &'a dyn Executor,
     show: &'a (dyn Fn(Progress<'_>) + Sync),
     began: Instant,
+    workers: Workers,
+    /// The number of tasks in progress.
+    running: AtomicUsize,
 }
 
 enum Task {
@@ -63,9 +67,11 @@ impl<'a> Explorer<'a> {
         show: &'a (dyn Fn(Progress<'_>) + Sync),
     ) -> Summary {
         let (options, began) = (search.options.clone(), Instant::now());
-        let explorer = Explorer { shared: Mutex::new((search, outputs)), options, executor, show, began };
+        let workers = Workers::new(options.jobs).throttled(options.is_throttled);
+        let shared = Mutex::new((search, outputs));
+        let explorer = Explorer { shared, options, executor, show, began, workers, running: AtomicUsize::new(0) };
         explorer.update(|_| Vec::new());
-        thread::scope(|scope| (0..explorer.options.jobs).for_each(|_| drop(scope.spawn(|| explorer.work()))));
+        explorer.workers.collect(|| explorer.next_task(), |task| explorer.work(task));
 
         let (search, outputs) = &mut *explorer.lock();
         let mut summary = search.final_summary(began.elapsed(), executor.is_interrupted());
@@ -83,13 +89,13 @@ impl<'a> Explorer<'a> {
         self.shared.lock().expect("the lock is not poisoned")
     }
 
-    fn work(&self) {
-        while let Some(task) = self.next_task() {
-            match task {
-                Task::Try(trial) => self.try_sites(&trial),
-                Task::Diagnose(failure) => self.diagnose(*failure),
-            }
+    fn work(&self, task: Task) {
+        self.running.fetch_add(1, Ordering::Relaxed);
+        match task {
+            Task::Try(trial) => self.try_sites(&trial),
+            Task::Diagnose(failure) => self.diagnose(*failure),
         }
+        self.running.fetch_sub(1, Ordering::Relaxed);
     }
 
     fn next_task(&self) -> Option<Task> {
@@ -100,8 +106,8 @@ impl<'a> Explorer<'a> {
         let search = &mut self.lock().0;
         let remaining = self.options.time.checked_sub(self.began.elapsed()).filter(|_| !search.is_over());
         // Most jobs keep searching while the others diagnose.
-        let has_capacity =
-            remaining.is_none() || search.findings.diagnoses_in_progress() < self.options.jobs.div_ceil(3);
+        let jobs = self.running.load(Ordering::Relaxed) + 1;
+        let has_capacity = remaining.is_none() || search.findings.diagnoses_in_progress() < jobs.div_ceil(3);
         if has_capacity && let Some(failure) = search.findings.begin_diagnosis(remaining.is_none()) {
             return Some(Task::Diagnose(Box::new(failure)));
         }
@@ -190,6 +196,7 @@ impl<'a> Explorer<'a> {
         let job = Job { series: 0, seed: plan.seed, plan: Some(file.path().to_owned()) };
         match self.executor.execute(&job).map_err(|error| error.to_string())? {
             JobResult::Reported(report, _) => {
+                self.workers.note_run(report.overloaded);
                 // The run itself reports an error in writing this file.
                 let sightings = Sightings::load(&RunDirectory::open(Path::new(&report.directory))).unwrap_or_default();
                 Ok(Some((*report, sightings)))

@@ -1,18 +1,18 @@
 //! Loops that run campaigns with many seeds.
 //!
 //! [`pool`] runs real processes and matrices. [`simulated`] runs one campaign in the simulator, and
-//! also reports coverage and a hash of all runs. Both use one scheduler.
+//! also reports coverage and a hash of all runs. Both use the workers of `hearsay-pool`.
 
 mod findings;
 pub(crate) mod jobs;
 pub mod pool;
-mod scheduler;
 pub mod series;
 pub mod simulated;
 mod stop_on;
 
 use std::time::{Duration, Instant};
 
+use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
 use hearsay_report::counted;
@@ -78,9 +78,16 @@ fn failure_reason(report: &RunReport) -> String {
     let reason = match (verdict, problem) {
         (Some(judged), _) => {
             // The further lines of a paragraph quote a log or a history.
-            let first_lines = judged.verdict.explanation.iter().filter_map(|paragraph| paragraph.lines().next());
-            let explained = Vec::from_iter(first_lines).join(" ");
-            format!("{} {}: {}", judged.verdict.checker, judged.verdict.judgement, truncate(&explained))
+            let verdict = &judged.verdict;
+            let faults = report.onset_of(&verdict.checker).map(|onset| onset.describe_faults(&report.faults));
+            let faults = faults.filter(|sentence| verdict.explanation.contains(sentence));
+            let paragraphs = verdict.explanation.iter().take_while(|paragraph| Some(*paragraph) != faults.as_ref());
+            let explained = Vec::from_iter(paragraphs.filter_map(|paragraph| paragraph.lines().next())).join(" ");
+            let faults = faults.map(|sentence| format!(" {sentence}")).unwrap_or_default();
+            match verdict.judgement {
+                Judgement::Holds => format!("{} holds: The expected violation did not occur.", verdict.checker),
+                judgement => format!("{} {judgement}: {}{faults}", verdict.checker, truncate(&explained)),
+            }
         }
         (None, Some(problem)) => problem.message.lines().next().unwrap_or_default().to_owned(),
         (None, None) => report.unavailable.failure().unwrap_or_default(),

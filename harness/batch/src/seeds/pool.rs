@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::RunDirectory;
+use hearsay_pool::{Coordinator, Workers};
 
 use super::jobs::{Executor, Job, JobResult};
-use super::scheduler::{self, Capacity, Coordinator};
 use super::series::Series;
 use crate::BatchError;
 
@@ -27,6 +27,9 @@ pub struct Pool {
     /// Whether a round that has begun is completed after the time limit, so that all series get the
     /// same seeds.
     pub completes_rounds: bool,
+    /// Whether fewer than `jobs` runs execute while the machine has no resources for more.
+    #[doc(hidden)]
+    pub is_throttled: bool,
 }
 
 /// The state of the loop. The observer receives it after each run, and periodically.
@@ -68,7 +71,7 @@ enum Event {
 impl Pool {
     /// Returns the options for `jobs` parallel runs without retries.
     pub fn new(jobs: usize) -> Pool {
-        Pool { jobs, retries: 0, completes_rounds: false }
+        Pool { jobs, retries: 0, completes_rounds: false, is_throttled: false }
     }
 
     /// Runs the seeds of every series. After a signal or an error, no run starts, and the runs in
@@ -82,9 +85,15 @@ impl Pool {
     ) -> Result<(), BatchError> {
         let schedule = Schedule { began: Instant::now(), round: 0, next: 0, completes_rounds: self.completes_rounds };
         let mut batch = Batch { series, schedule, executor, observe, first_error: None };
-        scheduler::run(&mut batch, Capacity { threads: self.jobs, queued: 0 }, |job, send| {
+        let workers = Workers::new(self.jobs).throttled(self.is_throttled);
+        workers.run(&mut batch, |job, send| {
             let began = Instant::now();
-            let attempts = self.attempt(executor, &job, |result| send((job.clone(), Event::Ran(result.clone()))));
+            let attempts = self.attempt(executor, &job, |result| {
+                if let JobResult::Reported(report, _) = result {
+                    workers.note_run(report.overloaded);
+                }
+                send((job.clone(), Event::Ran(result.clone())));
+            });
             (job, Event::Done(began.elapsed(), attempts))
         });
 

@@ -144,8 +144,14 @@ impl Series {
 
     /// Renders the summary as text.
     pub fn text(&self) -> String {
+        self.text_with(true)
+    }
+
+    /// Renders the summary as text. Without `verbose`, it only names the parts that were not tested.
+    #[doc(hidden)]
+    pub fn text_with(&self, verbose: bool) -> String {
         let Series { summary, seed_loop, .. } = self;
-        let coverage = summary.coverage.text(&summary.campaign, summary.finished);
+        let coverage = summary.coverage.text(&summary.campaign, summary.finished, verbose);
         coverage + &text(summary, seed_loop.seeds.count(), &seed_loop.replay, &unavailable_clause(&[self.tally()]))
     }
 

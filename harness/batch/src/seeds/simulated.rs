@@ -10,6 +10,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::marks::{marks_count, marks_line, never_hit};
 use hearsay_plan::internal::Plan;
+use hearsay_pool::Coordinator;
 use hearsay_report::counted;
 use hearsay_report::internal::CoverageTally;
 use hearsay_sim::internal::simulate;
@@ -17,7 +18,6 @@ use hearsay_sim::{Settings, Simulated};
 use serde::Serialize;
 
 use super::findings::{Findings, Shortest};
-use super::scheduler::{self, Capacity, Coordinator};
 use super::{SeedLoop, failure_reason};
 use crate::{BatchError, Recorder, watch_signals};
 
@@ -135,7 +135,7 @@ impl Workers {
             error: None,
         };
         // The queued seeds keep the threads busy while a run is stored.
-        scheduler::run(&mut batch, Capacity { threads: self.jobs, queued: 2 * self.jobs }, |seed, _| {
+        hearsay_pool::Workers::new(self.jobs).with_queue(2 * self.jobs).run(&mut batch, |seed, _| {
             let run = || self.run_seed(plan_of(seed), format!("{} {seed}", seed_loop.replay));
             self.may_start_run(seed_loop, began).then(run)
         });
@@ -322,7 +322,7 @@ fn write_text(
     if summary.interrupted {
         writeln!(out, "interrupted after {} of {requested_runs} runs", summary.runs)?;
     }
-    out.push_str(&summary.coverage.text(&summary.campaign, summary.runs));
+    out.push_str(&summary.coverage.text(&summary.campaign, summary.runs, verbose));
     summary.findings.write(out, replay_prefix)?;
     if let Some(reason) = &summary.stopped {
         writeln!(out, "\nstopped early: {reason}")?;

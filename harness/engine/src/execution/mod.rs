@@ -94,6 +94,8 @@ struct Execution<'a> {
     stage: Cell<Stage>,
     /// The nanoseconds for which the workload continued because of damage.
     overtime: Cell<u64>,
+    /// Whether a check has waited in vain for all of `converge_within`. The later checks share that deadline.
+    is_overdue: Cell<bool>,
 }
 
 /// Executes a plan. Failures are reported in [`RunOutcome::problems`].
@@ -135,6 +137,7 @@ async fn execute<'a>(
         startup,
         stage: Cell::new(Stage::Faults),
         overtime: Cell::new(0),
+        is_overdue: Cell::new(false),
     };
     environment.begin_load()?;
     probe.restart_clock().await;
@@ -152,7 +155,7 @@ async fn execute<'a>(
 
     // The counters that a campaign limits do not include this idle time.
     run.confirm_convergence(outcome).await?;
-    unless_ended(environment, OptionFuture::from(run.preloader.map(Preloader::check))).await;
+    unless_ended(environment, OptionFuture::from(run.preloader.map(|it| it.check(run.is_overdue.get())))).await;
     Ok(())
 }
 
@@ -261,12 +264,13 @@ impl<'a> Execution<'a> {
     async fn compare_replicas(&self, observer: Option<&Observer<'_>>, outcome: &mut RunOutcome) -> Result<(), Stop> {
         let began = self.bring_to_rest(outcome).await?;
         if let Some(observer) = observer {
-            self.unless_ended(observer.await_agreement(began)).await??;
+            self.is_overdue.set(self.unless_ended(observer.await_agreement(began)).await??);
         }
         if self.environment.primitives().nodes_tell() {
             let deadline = Deadline::of_convergence(self.environment, self.plan);
             let (mut state, explanation) = self.unless_ended(self.await_convergence(&deadline)).await?;
             state.nodes = self.unless_ended(self.collect_end_state(state.converged_after.is_some())).await?;
+            self.is_overdue.update(|is_overdue| is_overdue || state.converged_after.is_none());
             self.environment.keep_final_state(&state)?;
             outcome.final_state = Some(state);
             outcome.pending = explanation;

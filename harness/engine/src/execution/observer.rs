@@ -269,8 +269,8 @@ impl<'a> Observer<'a> {
     }
 
     /// Polls all nodes in rounds until their agreement has lasted, or until they disagree after the deadline.
-    /// The deadline counts from the time `began`.
-    pub(crate) async fn await_agreement(&self, began: u64) -> HarnessResult<()> {
+    /// The deadline counts from the time `began`. Returns whether they still disagreed at the deadline.
+    pub(crate) async fn await_agreement(&self, began: u64) -> HarnessResult<bool> {
         let deadline = Deadline::of_convergence(self.environment, self.plan);
         deadline.count_from(began);
         self.environment.phase("waiting for the nodes to agree", Some(Duration::from_nanos(deadline.limit)));
@@ -320,7 +320,8 @@ impl<'a> Observer<'a> {
             HarnessResult::Ok(None)
         };
         let waited = deadline.try_poll(Pauses::UpToDeadline(self.interval), round).await?;
-        self.record(&Observation::End { time: self.environment.now(), waited })
+        self.record(&Observation::End { time: self.environment.now(), waited })?;
+        Ok(!watch.was_agreed && deadline.has_passed())
     }
 
     /// Returns whether an agreement has lasted until the start of a `round`. The nodes are not polled at the same

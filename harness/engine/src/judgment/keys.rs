@@ -59,7 +59,12 @@ pub fn violating_keys(
 }
 
 /// Returns each key that violates a model alone, with its verdict.
-fn check_each_key(plan: &Plan, run: &Run<'_>, model: &str, options: &CheckOptions) -> Vec<(String, Verdict)> {
+pub(super) fn check_each_key(
+    plan: &Plan,
+    run: &Run<'_>,
+    model: &str,
+    options: &CheckOptions,
+) -> Vec<(String, Verdict)> {
     let is_polled = model == CONVERGENCE && Topic::from_plan(plan) == Some(Topic::Replicas);
     let is_of_history = !needs_more_than_case(plan, model) && properties(model).timing != Timing::Rate;
     if !WITH_INDEPENDENT_KEYS.contains(&plan.workload.name()) || !(is_polled || is_of_history) {

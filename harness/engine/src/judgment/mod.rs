@@ -3,6 +3,7 @@
 //! ```text
 //! models/   the verdict of each model
 //! rules/    the table of the rules that can change a verdict
+//! onsets/   the time at which each violation arose
 //! notes.rs  the remarks, which change no verdict
 //! ```
 
@@ -11,6 +12,7 @@ mod degradation;
 pub(crate) mod keys;
 pub(crate) mod models;
 pub(crate) mod notes;
+mod onsets;
 mod phases;
 mod prevented;
 pub(crate) mod rules;
@@ -60,9 +62,10 @@ pub fn judge(plan: Option<&Plan>, mut record: RunRecord<'_>, request: Request<'_
         Run { is_entire: request.models.is_none(), ..Run::new(plan, &record).with_options(&expect, request.options) };
     let mut findings = Findings::new(&run, models::check_all(&run, &expect), &record.outcome.problems);
     rules::apply(&run, &mut findings, |_| true);
+    let onsets = if run.is_entire { onsets::locate(&run, &mut findings) } else { Vec::new() };
     notes::explain(&run, &mut findings);
 
-    let mut report = describe(&run, findings);
+    let mut report = RunReport { onsets, ..describe(&run, findings) };
     plan.filter(|_| record.case.is_some() && !request.omits_statistics)
         .inspect(|it| add_statistics(it, &run, &mut report));
     report
@@ -89,6 +92,7 @@ fn describe(run: &Run<'_>, Findings { verdicts, problems, notes, rules, is_delay
         phases: executed.phases.clone(),
         faults: executed.faults.clone(),
         recoveries: Vec::new(),
+        onsets: Vec::new(),
         steps: run.facts.steps.clone(),
         versions: executed.versions.clone(),
         operations: Vec::new(),

@@ -34,7 +34,11 @@ pub(crate) fn explain(run: &Run<'_>, findings: &mut Findings) {
     let Some(plan) = run.plan else { return };
     for JudgedVerdict { verdict, .. } in findings.verdicts.iter_mut().filter(|it| is_of_clients(run, &it.verdict)) {
         if let Some(subject) = plan.subject.as_ref().filter(|_| properties(&verdict.checker).checks_values) {
-            advise_on_semantics(run, plan, subject, verdict);
+            for note in advise_on_semantics(run, plan, subject, verdict) {
+                add_note(verdict, note);
+                // The overview of a run shows its notes, but not the explanation of a pass.
+                findings.notes.push(format!("{}: {note}", verdict.checker));
+            }
             explain_clients(run, plan, subject, verdict);
         }
         name_serving_nodes(run.case, run.spans(), verdict);
@@ -62,10 +66,11 @@ pub(crate) fn overload_note(run: &Run<'_>, findings: &Findings) -> Option<String
     run.records.delays.overload.map(|overload| overload.note()).or_else(|| findings.is_delayed.then(brief))
 }
 
-/// Notes in a pass that the subject's file could demand more.
-fn advise_on_semantics(run: &Run<'_>, plan: &Plan, subject: &Subject, verdict: &mut Verdict) {
+/// Returns the ways in which the subject's file could demand more than this pass has shown.
+fn advise_on_semantics(run: &Run<'_>, plan: &Plan, subject: &Subject, verdict: &Verdict) -> Vec<&'static str> {
+    let mut notes = Vec::new();
     if verdict.judgement != Judgement::Holds {
-        return;
+        return notes;
     }
     let model = verdict.checker.clone();
     let fails_with = |change: &dyn Fn(&mut Semantics)| {
@@ -79,19 +84,20 @@ fn advise_on_semantics(run: &Run<'_>, plan: &Plan, subject: &Subject, verdict: &
         if clients != run.semantics().sessions && fails_with(&|stricter| stricter.sessions.clone_from(&clients)) {
             let note = "The model does not hold across restarts of the client. If it should, set `session: client` \
                 in the subject file.";
-            add_note(verdict, note);
+            notes.push(note);
         }
     }
     if !uses_write_order(plan, &model) || matches!(subject.write_order(), WriteOrder::Version | WriteOrder::Siblings) {
-        return;
+        return notes;
     }
     if !run.records.versions.is_empty() {
-        add_note(verdict, "To use the client's versions, set `write_order: version`.");
+        notes.push("To use the client's versions, set `write_order: version`.");
     } else if run.semantics().causal_writes && fails_with(&|stricter| stricter.real_time_writes = true) {
         let note = "This run passes only because an earlier write may win. If the later write must win, set \
             `write_order: real-time` in the subject file.";
-        add_note(verdict, note);
+        notes.push(note);
     }
+    notes
 }
 
 /// Notes the limits of a subject's clients.

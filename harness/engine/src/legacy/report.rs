@@ -144,6 +144,7 @@ impl From<RunReport> for current::RunReport {
             roles: Default::default(),
             steps: Vec::new(),
             recoveries: Vec::new(),
+            onsets: Vec::new(),
         }
     }
 }
@@ -188,6 +189,7 @@ impl From<current::RunReport> for RunReport {
             roles: _,
             steps: _,
             recoveries: _,
+            onsets: _,
             rules,
             overloaded: _,
         } = value;

@@ -16,6 +16,7 @@ pub(crate) mod semantics;
 mod service;
 pub mod sightings;
 pub(crate) mod spans;
+pub(crate) mod timelines;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -55,6 +56,7 @@ pub(crate) use semantics::derive_semantics;
 pub(crate) use semantics::replicas::facts_of;
 pub(crate) use service::{CONFIRMATION, Service};
 pub(crate) use spans::{Span, final_reads_from, is_write, load_end, spans};
+pub(crate) use timelines::{Period, Timeline, timelines};
 
 /// The record of a complete or partial run.
 #[derive(Debug, Default)]

@@ -6,6 +6,7 @@ pub(crate) mod curves;
 pub(crate) mod expectations;
 pub(crate) mod legacy;
 pub mod marks;
+pub(crate) mod onset;
 pub(crate) mod operations;
 pub(crate) mod recoveries;
 pub(crate) mod results;
@@ -23,6 +24,7 @@ pub use types::JudgedVerdict;
 pub use crate::legacy::report::{RunReport, operations_by_phase, operations_of_case, outcome_of};
 
 pub(crate) use coverage::{Coverage, Gap, ModelCoverage};
+pub(crate) use onset::{Onset, describe_loss, explains_each_kind};
 pub(crate) use operations::count_by_phase;
 pub(crate) use recoveries::{Elapsed, RecoveryTimes};
 pub(crate) use results::StalenessMeasurement;

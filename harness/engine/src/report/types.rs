@@ -72,6 +72,9 @@ pub struct RunReport {
     pub coverage: Coverage,
     /// The checkers' verdicts.
     pub verdicts: Vec<JudgedVerdict>,
+    /// The periods in which the violations arose. A model's first entry belongs to the kind that it explains first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub onsets: Vec<super::Onset>,
     /// The kinds of faults that the machine could not inject.
     #[serde(skip)]
     pub unavailable: UnavailableFaults,

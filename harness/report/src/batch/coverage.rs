@@ -83,8 +83,17 @@ impl CoverageTally {
     }
 
     /// Renders the account of the `runs` of one campaign for a terminal.
-    pub fn text(&self, campaign: &str, runs: u64) -> String {
-        self.text_with(&self.gaps(campaign, runs))
+    pub fn text(&self, campaign: &str, runs: u64, verbose: bool) -> String {
+        if verbose { self.text_with(&self.gaps(campaign, runs)) } else { self.brief_text(runs) }
+    }
+
+    /// Names the parts that some of the `runs` did not test.
+    pub(super) fn brief_text(&self, runs: u64) -> String {
+        let describe = |(title, part): (&String, &Untested)| {
+            if part.runs >= runs { title.clone() } else { format!("{title} in {}", counted(part.runs, "run")) }
+        };
+        let parts = Vec::from_iter(self.untested.iter().map(describe));
+        if parts.is_empty() { String::new() } else { format!("\nNot tested: {}.\n", parts.join("; ")) }
     }
 
     pub(super) fn text_with(&self, gaps: &[String]) -> String {

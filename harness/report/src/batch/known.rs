@@ -2,21 +2,26 @@
 //! batch (a [`BatchTally`]) can list new findings first.
 //!
 //! A finding is identified by campaign, checker and kind. Problems with the execution of a batch,
-//! such as an interruption, are not tracked.
+//! such as an interruption, are not tracked. A known finding is new again if it follows a new kind of fault.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_engine::internal::FAULT_INJECTION;
 use hearsay_support::internal::OrderBy;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::causes::Causes;
 use super::{Check, Finding, RUNS};
 use crate::batch::tally::{BatchTally, CampaignTally};
 
 /// The maximum number of findings. Beyond it, the least recently seen are dropped.
 const FINDINGS_MAX: usize = 10_000;
+
+/// The field of an entry that lists the kinds of faults which the finding has followed. [`KnownFinding`] keeps it among
+/// the user's fields, and so do earlier releases.
+const AFTER_FAULTS: &str = "after_faults";
 
 /// The findings of earlier batches, sorted by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +52,34 @@ impl KnownFinding {
     fn name(&self) -> (&str, &str, &str) {
         (&self.campaign, &self.check, &self.kind)
     }
+
+    /// Returns the kinds of faults that the finding has followed, or `None` if the field has another form.
+    fn fault_kinds(&self) -> Option<BTreeSet<String>> {
+        self.notes.get(AFTER_FAULTS).map_or(Some(BTreeSet::new()), |kinds| Deserialize::deserialize(kinds).ok())
+    }
+
+    /// Describes a run in which the finding followed none of its known kinds of faults.
+    fn describe_new_cause(&self, causes: &Causes) -> Option<String> {
+        let known = self.fault_kinds().filter(|kinds| !kinds.is_empty())?;
+        let (faults, seed) = causes.unknown_to((&self.check, &self.kind), &known).next()?;
+        let quoted = |kinds: &[String]| format!("`{}`", kinds.join("` or `"));
+        Some(format!(
+            "{}: {}: {} is known since {} after {}. With seed {seed} it followed {}, so it may be another bug.",
+            self.campaign,
+            self.check,
+            self.kind,
+            self.first,
+            quoted(&Vec::from_iter(known.iter().cloned())),
+            quoted(faults)
+        ))
+    }
+
+    fn learn(&mut self, causes: &Causes) {
+        let Some(known) = self.fault_kinds() else { return };
+        let new = causes.unknown_to((&self.check, &self.kind), &known).flat_map(|(faults, _)| faults);
+        let all = BTreeSet::from_iter(new.chain(&known).cloned());
+        self.notes.extend((!all.is_empty()).then(|| (AFTER_FAULTS.to_owned(), Value::from_iter(all))));
+    }
 }
 
 impl KnownFindings {
@@ -57,11 +90,15 @@ impl KnownFindings {
         let (mut new, mut known) = (0, 0);
         for tally in &mut batch.campaigns {
             let campaign = tally.campaign.clone();
+            let causes = tally.causes.clone();
             for (check, kind, finding) in findings_mut(tally) {
                 let earlier = self.findings.iter().find(|known| known.name() == (campaign.as_str(), check, kind));
                 // A shard may have marked the finding already.
                 let dates = finding.known_since.take().into_iter().chain(earlier.map(|known| known.first.clone()));
-                finding.known_since = dates.min();
+                let new_cause = earlier.and_then(|known| known.describe_new_cause(&causes));
+                finding.known_since = dates.min().filter(|_| new_cause.is_none());
+                let note = new_cause.filter(|note| !batch.notes.contains(note));
+                batch.notes.extend(note);
                 if finding.known_since.is_some() {
                     known += 1;
                 } else {
@@ -83,16 +120,19 @@ impl KnownFindings {
                 let name = (campaign.as_str(), check, kind);
                 if let Some(known) = self.findings.iter_mut().find(|known| known.name() == name) {
                     known.last = date.to_owned().max(std::mem::take(&mut known.last));
+                    known.learn(&tally.causes);
                     continue;
                 }
-                self.findings.push(KnownFinding {
+                let mut new = KnownFinding {
                     campaign: campaign.clone(),
                     check: check.to_owned(),
                     kind: kind.to_owned(),
                     first: finding.known_since.clone().unwrap_or_else(|| date.to_owned()),
                     last: date.to_owned(),
                     notes: BTreeMap::new(),
-                });
+                };
+                new.learn(&tally.causes);
+                self.findings.push(new);
             }
         }
         if self.findings.len() > FINDINGS_MAX {

@@ -2,6 +2,7 @@
 //! Markdown, HTML and GitHub annotations.
 
 pub(crate) mod annotations;
+mod causes;
 pub(crate) mod coverage;
 pub(crate) mod html;
 pub(crate) mod junit;

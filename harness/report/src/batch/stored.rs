@@ -6,6 +6,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::GOAL_PREFIX;
 use serde::{Deserialize, Serialize};
 
+use super::causes::Causes;
 use super::coverage::CoverageTally;
 use super::tally::{CampaignTally, Check};
 
@@ -21,6 +22,8 @@ pub(crate) struct StoredTally {
     pub(crate) problems: BTreeMap<String, Check>,
     #[serde(default, skip_serializing_if = "CoverageTally::is_empty")]
     pub(crate) coverage: CoverageTally,
+    #[serde(default, skip_serializing_if = "Causes::is_empty")]
+    pub(crate) causes: Causes,
 }
 
 impl From<CampaignTally> for StoredTally {
@@ -36,24 +39,47 @@ impl From<CampaignTally> for StoredTally {
             problems,
             goals,
             coverage,
+            causes,
         } = tally;
         for (message, runs) in goals {
             checkers.insert(format!("{GOAL_PREFIX}{message}"), Check { runs, ..Check::default() });
         }
-        StoredTally { campaign, command, outcome, finished, by_outcome, real_s, checkers, problems, coverage }
+        StoredTally { campaign, command, outcome, finished, by_outcome, real_s, checkers, problems, coverage, causes }
     }
 }
 
 impl From<StoredTally> for CampaignTally {
     fn from(stored: StoredTally) -> CampaignTally {
-        let StoredTally { campaign, command, outcome, finished, by_outcome, real_s, mut checkers, problems, coverage } =
-            stored;
+        let StoredTally {
+            campaign,
+            command,
+            outcome,
+            finished,
+            by_outcome,
+            real_s,
+            mut checkers,
+            problems,
+            coverage,
+            causes,
+        } = stored;
         let mut goals = BTreeMap::new();
         checkers.retain(|name, check| {
             let message = name.strip_prefix(GOAL_PREFIX).filter(|_| check.findings.is_empty());
             goals.extend(message.map(|message| (message.to_owned(), check.runs)));
             message.is_none()
         });
-        CampaignTally { campaign, command, outcome, finished, by_outcome, real_s, checkers, problems, goals, coverage }
+        CampaignTally {
+            campaign,
+            command,
+            outcome,
+            finished,
+            by_outcome,
+            real_s,
+            checkers,
+            problems,
+            goals,
+            coverage,
+            causes,
+        }
     }
 }

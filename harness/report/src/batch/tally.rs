@@ -6,15 +6,15 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use hearsay_checkers::Judgement;
+use hearsay_checkers::{Judgement, Verdict};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::{FAULT_INJECTION, RunReport};
-use hearsay_engine::internal::{GOAL_PREFIX, goals};
+use hearsay_engine::internal::{GOAL_PREFIX, explains_each_kind, goals};
 use hearsay_engine::report::ProblemKind;
 use hearsay_support::internal::OrderBy;
-use hearsay_workloads::{ASSERTIONS, COMMAND};
 use serde::{Deserialize, Serialize};
 
+use super::causes::Causes;
 use super::coverage::CoverageTally;
 use super::labels::label;
 use super::stored::StoredTally;
@@ -65,6 +65,8 @@ pub struct CampaignTally {
     pub goals: BTreeMap<String, u64>,
     /// The account of what the runs tested.
     pub coverage: CoverageTally,
+    /// The kinds of faults that the findings followed.
+    pub causes: Causes,
 }
 
 /// The results of one checker, or one kind of problem, across runs.
@@ -220,6 +222,7 @@ impl CampaignTally {
             problems: [(RUNS.to_owned(), Check::default())].into(),
             goals: BTreeMap::new(),
             coverage: CoverageTally::default(),
+            causes: Causes::default(),
         }
     }
 
@@ -242,21 +245,14 @@ impl CampaignTally {
                 continue;
             }
 
-            let said = verdict.explanation.join("\n");
             let kinds: Vec<&str> = match verdict.judgement {
                 Judgement::Violated if verdict.kinds.is_empty() => vec!["violated"],
                 Judgement::Violated => verdict.kinds.iter().map(|found| found.kind.as_str()).collect(),
                 Judgement::Unknown => vec!["unknown"],
                 Judgement::Holds => vec!["not violated, though expected"],
             };
-            // Each failed test and each failed assertion has its own paragraph.
-            let has_paragraphs = [COMMAND, ASSERTIONS].contains(&verdict.checker.as_str()) && kinds.len() > 1;
             for (index, kind) in kinds.into_iter().enumerate() {
-                let explanation = match has_paragraphs {
-                    true => verdict.explanation.get(index).map_or("The message is in facts.json.", String::as_str),
-                    false => &said,
-                };
-                check.record_finding(kind, judged.outcome, example(explanation));
+                check.record_finding(kind, judged.outcome, example(&explain_kind(report, verdict, index)));
             }
         }
 
@@ -269,6 +265,7 @@ impl CampaignTally {
         }
 
         self.coverage.record(&report.coverage);
+        self.causes.record(report);
         for (goal, is_reached) in goals(&report.verdicts) {
             *self.goals.entry(goal[GOAL_PREFIX.len()..].to_owned()).or_default() += u64::from(is_reached);
         }
@@ -368,6 +365,7 @@ impl CampaignTally {
             *self.by_outcome.entry(outcome).or_default() += runs;
         }
         self.coverage.add(&other.coverage);
+        self.causes.add(other.causes);
         for (message, runs) in other.goals {
             *self.goals.entry(message).or_default() += runs;
         }
@@ -378,6 +376,23 @@ impl CampaignTally {
             self.problems.entry(name).or_default().add(check);
         }
     }
+}
+
+/// Returns the explanation of the kind of violation at `index`. It begins with the sentence that states that kind.
+fn explain_kind(report: &RunReport, verdict: &Verdict, index: usize) -> String {
+    let Some(found) = verdict.kinds.get(index).filter(|_| verdict.judgement == Judgement::Violated) else {
+        return verdict.explanation.join("\n");
+    };
+    let paragraphs = if explains_each_kind(verdict) { verdict.kinds.len() } else { 1 };
+    let Some(own) = verdict.explanation.get(index).filter(|_| index < paragraphs) else {
+        let count = crate::counted(found.count, "violation");
+        return format!("The run had {count} of this kind. Its report explains `{}`.", verdict.kinds[0].kind);
+    };
+    let rest = match report.onsets.iter().find(|it| it.model == verdict.checker && it.kind == found.kind) {
+        _ if index == 0 => verdict.explanation.iter().skip(paragraphs).cloned().collect(),
+        onset => Vec::from_iter(onset.map(|onset| onset.describe_faults(&report.faults))),
+    };
+    [vec![own.clone()], rest].concat().join("\n")
 }
 
 /// A finding with its campaign and checker, as one row of a report.
@@ -432,8 +447,8 @@ impl BatchTally {
     }
 
     /// Renders the account of what the runs tested, for a terminal.
-    pub fn coverage_text(&self) -> String {
-        self.coverage().text_with(&self.gaps())
+    pub fn coverage_text(&self, verbose: bool) -> String {
+        if verbose { self.coverage().text_with(&self.gaps()) } else { self.coverage().brief_text(self.runs()) }
     }
 
     /// Returns the new findings, worst first, followed by the known findings, most frequent first.
@@ -485,7 +500,8 @@ impl Row<'_> {
     /// observation. Otherwise it is the last, which states what was missing.
     pub fn gist(&self) -> &str {
         let mut lines = self.said.lines();
-        if self.outcome == Outcome::Violation { lines.next() } else { lines.last() }.unwrap_or_default()
+        let is_violation = matches!(self.outcome, Outcome::Violation | Outcome::NotConverged);
+        if is_violation { lines.next() } else { lines.last() }.unwrap_or_default()
     }
 
     /// Returns a title such as `small: monotonic-reads: stale-read`.

@@ -54,14 +54,26 @@ impl From<&CampaignTally> for current::CampaignTally {
         let CampaignTally { campaign, command, outcome, finished, by_outcome, real_s, checkers, problems } =
             tally.clone();
         let coverage = Default::default();
-        StoredTally { campaign, command, outcome, finished, by_outcome, real_s, checkers, problems, coverage }.into()
+        StoredTally {
+            campaign,
+            command,
+            outcome,
+            finished,
+            by_outcome,
+            real_s,
+            checkers,
+            problems,
+            coverage,
+            causes: Default::default(),
+        }
+        .into()
     }
 }
 
 impl From<current::CampaignTally> for CampaignTally {
     #[inline]
     fn from(tally: current::CampaignTally) -> Self {
-        let StoredTally { campaign, command, outcome, finished, by_outcome, real_s, checkers, problems, coverage: _ } =
+        let StoredTally { campaign, command, outcome, finished, by_outcome, real_s, checkers, problems, .. } =
             tally.into();
         CampaignTally { campaign, command, outcome, finished, by_outcome, real_s, checkers, problems }
     }

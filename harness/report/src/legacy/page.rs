@@ -56,6 +56,15 @@ pub fn render_page_with(page: &Page<'_>, curves: &[Curve]) -> String {
 #[inline]
 pub fn render_page_with_logs(page: &Page<'_>, curves: &[Curve], logs: &[LogExcerpt]) -> String {
     let Page { report, operations, slots, samples, smaller, drawing } = page.clone();
-    let page = current::Page { report: &report.into(), operations, slots, samples, resources: &[], smaller, drawing };
+    let page = current::Page {
+        report: &report.into(),
+        operations,
+        slots,
+        samples,
+        resources: &[],
+        states: &[],
+        smaller,
+        drawing,
+    };
     current::render_page(&page, curves, logs)
 }

@@ -81,6 +81,9 @@ pub(super) struct Finding<'a> {
     /// The positions of other operations that the arrows need.
     added: Vec<usize>,
     pub(super) arrows: Vec<Arrow>,
+    /// The times at which the state was last right and first wrong, if they are known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    onset: Option<[u64; 2]>,
 }
 
 impl<'a> Data<'a> {
@@ -268,6 +271,7 @@ fn findings<'a>(page: &Page<'a>) -> Vec<Finding<'a>> {
                 named,
                 added,
                 arrows,
+                onset: page.report.onset_of(&verdict.checker).filter(|it| it.node.is_some()).map(|it| [it.from, it.to]),
             });
         }
     }

@@ -63,7 +63,7 @@ pub fn render_page(page: &Page<'_>, curves: &[Curve], logs: &[LogExcerpt]) -> St
                 }
             }
             (render_gossip_figures(report))
-            (render_violations(report, &data, logs))
+            (render_violations(page, &data, logs))
             (render_problems_and_notes(report, logs))
             (super::steps::render_steps(&report.steps))
             // The shrunk plan comes first, because it is the easiest to understand.
@@ -212,7 +212,8 @@ fn summarize_evidence(verdict: &Verdict) -> String {
 }
 
 /// Renders the violations. Models with the same counterexample share one entry.
-fn render_violations(report: &RunReport, data: &Data<'_>, logs: &[LogExcerpt]) -> Markup {
+fn render_violations(page: &Page<'_>, data: &Data<'_>, logs: &[LogExcerpt]) -> Markup {
+    let report = page.report;
     let mut groups: Vec<(Vec<&str>, &Verdict)> = Vec::new();
     for verdict in violations(&report.verdicts) {
         match groups.iter_mut().find(|(_, other)| other.explanation == verdict.explanation) {
@@ -241,6 +242,7 @@ fn render_violations(report: &RunReport, data: &Data<'_>, logs: &[LogExcerpt]) -
                         }
                     }
                 }
+                (super::states::render_states(page, &verdict.checker))
                 (render_logs(logs, Some(&verdict.checker)))
             }
         }

@@ -200,10 +200,13 @@
   function jump(number) {
     if (!data.findings[number]) return;
     finding = number;
-    const { named, added } = data.findings[number], all = [...named, ...added];
+    const { named, added, onset } = data.findings[number], all = [...named, ...added];
     const from = Math.min(...all.map((op) => ops.start[op])), to = Math.max(...all.map((op) => (ops.took[op] === null ? ops.start[op] : ops.end[op])));
     select(named[named.length - 1]);
-    show(from - (to - from) * 0.25, to + (to - from) * 0.45);
+    // Operations that are far from the moment at which the state became wrong would hide its cause.
+    const margin = onset && Math.max(onset[1] - onset[0], 1e9);
+    if (onset && (from < onset[0] - margin || to > onset[1] + margin || to < onset[1])) show(onset[0] - margin, onset[1] + margin);
+    else show(from - (to - from) * 0.25, to + (to - from) * 0.45);
   }
   for (const button of document.querySelectorAll("[data-finding]")) {
     button.addEventListener("click", () => {

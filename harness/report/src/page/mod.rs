@@ -3,6 +3,7 @@
 //! ```text
 //! Page (a RunReport, operations, samples) -> html.rs   text that can be read without scripts, and printed
 //!                                         -> plots.rs  rates, latencies and the nodes' figures, as SVG
+//!                                         -> states.rs the state of each node around a violation, as SVG
 //!                                         -> data.rs   columns of JSON: operations, rates, faults, arrows
 //!                                         -> page.js   draws the timeline of them; input.js: zoom, details
 //! ```
@@ -24,6 +25,7 @@ mod reasons;
 mod resources;
 mod series;
 mod staleness;
+mod states;
 mod steps;
 mod types;
 mod versions;
@@ -42,5 +44,6 @@ mod tests;
 pub mod internal {
     pub use super::data::{is_allowed, violations};
     pub use super::html::render_page;
+    pub use super::states::PolledStates;
     pub use super::types::Page;
 }

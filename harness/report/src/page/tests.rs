@@ -6,10 +6,11 @@ use hearsay_checkers::{Case, CheckOptions, Judgement, OpIndex, Outcome as Operat
 use hearsay_workloads::Expectation;
 use serde_json::Value;
 
+use super::states::PolledStates;
 use super::types::Page;
 use super::{OPERATIONS_MAX, PageOperation, Sample, SmallerPlan};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
+use hearsay_engine::internal::{Onset, Period, RunReport};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind};
 
 /// Text that would end a script, a comment or an attribute if it were not escaped.
@@ -43,6 +44,7 @@ fn report() -> RunReport {
         roles: Default::default(),
         steps: Vec::new(),
         recoveries: Vec::new(),
+        onsets: Vec::new(),
         coverage: Default::default(),
         verdicts: Vec::new(),
         unavailable: Default::default(),
@@ -86,7 +88,16 @@ fn violated(operations: &[u64]) -> JudgedVerdict {
 }
 
 fn page<'a>(report: &'a RunReport, operations: &'a [PageOperation]) -> Page<'a> {
-    Page { report, operations, slots: Some(10), samples: &[], resources: &[], smaller: None, drawing: None }
+    Page {
+        report,
+        operations,
+        slots: Some(10),
+        samples: &[],
+        resources: &[],
+        states: &[],
+        smaller: None,
+        drawing: None,
+    }
 }
 
 /// Extracts the page's JSON as a browser would, up to the first closing script tag.
@@ -102,6 +113,39 @@ fn text_of(html: &str) -> String {
     let texts = body.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text));
     let text: String = texts.collect();
     text.replace("&lt;", "<").replace("&gt;", ">").replace("&quot;", "\"").replace("&amp;", "&")
+}
+
+#[test]
+fn the_diagram_of_a_violation_marks_the_first_wrong_state() {
+    const SECOND: u64 = 1_000_000_000;
+    let mut report = report();
+    report.verdicts = vec![violated(&[0])];
+    let model = "monotonic-reads";
+    let key = Some("k0".to_owned());
+    let node = Some("n1".to_owned());
+    report.onsets =
+        vec![Onset { model: model.to_owned(), key, node, from: SECOND, to: 3 * SECOND, ..Onset::default() }];
+    let operations = [
+        operation(0, 0, "write", Some("22"), (1, 2)),
+        operation(2, 0, "read", Some("22"), (3, SECOND)),
+        operation(4, 0, "read", Some("11"), (2 * SECOND, 3 * SECOND)),
+    ];
+    let wrong_state = |html: &str| {
+        let bar = html.split_once("class=\"state wrong\"").expect("one state is marked").1;
+        bar.split(['<', '>']).skip_while(|part| *part != "title").nth(1).map(str::to_owned)
+    };
+
+    let html = render_page(&page(&report, &operations));
+    assert!(text_of(&html).contains("The value of k0 in the reads through each node"));
+    assert_eq!(wrong_state(&html).as_deref(), Some("11"));
+
+    let mut periods = Vec::new();
+    Period::add(&mut periods, SECOND, Some(&[22]));
+    Period::add(&mut periods, 3 * SECOND, Some(&[]));
+    let states = [PolledStates { model, timeline: [(serde_json::from_value(1.into()).unwrap(), periods)].into() }];
+    let html = render_page(&Page { states: &states, ..page(&report, &operations) });
+    assert!(text_of(&html).contains("The value of k0 on each replica") && html.contains("write 22 via n1"));
+    assert_eq!(wrong_state(&html).as_deref(), Some("no value"));
 }
 
 #[test]

@@ -21,6 +21,8 @@ pub struct Page<'a> {
     pub samples: &'a [Sample],
     /// The resource usage of the nodes, sorted by time.
     pub resources: &'a [ResourceSample],
+    /// The polled states around the violations.
+    pub states: &'a [super::states::PolledStates<'a>],
     /// The result of `hearsay shrink`, if it was run.
     pub smaller: Option<SmallerPlan>,
     /// The diagram of the messages around the violation, if there is one.

@@ -80,6 +80,7 @@ fn example() -> RunReport {
         roles: Default::default(),
         steps: Vec::new(),
         recoveries: Vec::new(),
+        onsets: Vec::new(),
         coverage: Default::default(),
         verdicts: vec![
             JudgedVerdict {
@@ -145,7 +146,9 @@ Problems
 
 note: the run was interrupted, so only the operations recorded until then were checked
 
+page: store/quickstart/20260102T030405-42/report.html
 logs: hearsay logs store/quickstart/20260102T030405-42 --violation
+shrink: hearsay shrink store/quickstart/20260102T030405-42
 evidence: store/quickstart/20260102T030405-42
 replay: hearsay run --plan store/quickstart/20260102T030405-42/plan.yaml
 verdict: VIOLATION (exit code 1)
@@ -193,7 +196,9 @@ fn every_report_fits_every_width_and_loses_no_word() {
     let words = |text: &str| text.split_whitespace().filter(|word| *word != "evidence").collect::<Vec<_>>().join(" ");
     for width in 40..=160 {
         for (text, unwrapped) in reports(width).iter().zip(reports(10_000)) {
-            let is_copyable = |line: &str| ["logs: ", "replay: ", "evidence: "].iter().any(|it| line.starts_with(it));
+            let is_copyable = |line: &str| {
+                ["page: ", "logs: ", "shrink: ", "replay: ", "evidence: "].iter().any(|it| line.starts_with(it))
+            };
             assert!(text.lines().all(|line| line.len() <= width || is_copyable(line)), "{width}:\n{text}");
             assert_eq!(words(text), words(&unwrapped), "{width}");
             assert!(text.lines().last().is_some_and(|line| line.starts_with("verdict: ")), "{text}");

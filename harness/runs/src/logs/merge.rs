@@ -61,14 +61,24 @@ impl LogFilter {
         let Some(time) = time else { return self.since.or(self.until).is_none() && self.violation.is_none() };
         let is_near = |it: &Violation| it.distance(time..=end.unwrap_or(time)) <= self.window.unwrap_or(WINDOW_NS);
 
+        self.is_in_range(time) && self.violation.as_ref().is_none_or(is_near)
+    }
+
+    fn is_in_range(&self, time: i64) -> bool {
         (self.since.unwrap_or(i64::MIN)..=self.until.unwrap_or(i64::MAX)).contains(&time)
-            && self.violation.as_ref().is_none_or(is_near)
     }
 
     fn includes(&self, entry: &LogEntry) -> bool {
         let matches = || self.pattern.as_ref().is_none_or(|pattern| pattern.is_match(&entry.text));
-        self.includes_time(entry.time, None)
-            && (entry.violation || self.includes_source(&entry.source, entry.role.as_deref()) && matches())
+        match entry.time.filter(|_| entry.violation) {
+            Some(time) => self.is_in_range(time),
+            None if entry.violation => self.includes_time(None, None),
+            None => {
+                self.includes_time(entry.time, None)
+                    && self.includes_source(&entry.source, entry.role.as_deref())
+                    && matches()
+            }
+        }
     }
 }
 

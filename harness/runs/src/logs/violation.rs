@@ -5,14 +5,14 @@ use std::ops::RangeInclusive;
 use hearsay_checkers::Verdict;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::{damaged_at, first_match_line, first_match_time};
+use hearsay_engine::internal::{Onset, damaged_at, first_match_line, first_match_time};
 use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::log_times::{OMISSION_NOTICE, ProcessEvent};
 use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_report::logs::{EntryKind, LogEntry};
 use hearsay_report::page::internal::violations;
-use hearsay_support::internal::SortedSet;
+use hearsay_support::internal::{OrderBy, SortedSet};
 use hearsay_workloads::RESTARTS;
 
 use super::events::OperationEvent;
@@ -55,7 +55,7 @@ pub struct Violation {
     pub(super) log_entry: Option<LogEntry>,
     /// The explanation if the violation has no time of its own.
     pub(super) note: Option<String>,
-    /// The times of the violation's entries, in ascending order.
+    /// The times around which the logs are shown, in ascending order.
     times: Vec<i64>,
 }
 
@@ -104,6 +104,14 @@ impl Violation {
         operations.extend(find_operations(run, &indexes)?);
         let log_time = log_entry.as_ref().and_then(|entry| entry.time).or(reported_time.map(|time| time as i64));
         let mut times: Vec<i64> = operations.iter().filter_map(|entry| entry.time).chain(log_time).collect();
+        if let Some(onset) = report.onset_of(finding.model()).filter(|onset| onset.node.is_some()) {
+            let markers = onset_entries(onset);
+            let faults =
+                report.faults_of(onset).flat_map(|fault| [fault.from, fault.to]).flatten().map(|time| time as i64);
+            times = markers.iter().filter_map(|entry| entry.time).chain(faults).collect();
+            operations.extend(markers);
+            operations.order_by_key(|entry| entry.time);
+        }
         times.sort_unstable();
 
         let mut note = None;
@@ -121,6 +129,20 @@ impl Violation {
         let to_next = after.first().map_or(u64::MAX, |time| time.max(period.end()).abs_diff(*period.end()));
         to_previous.min(to_next)
     }
+}
+
+/// Returns the entries for the moments at which the state was last right and first wrong.
+fn onset_entries(onset: &Onset) -> [LogEntry; 2] {
+    let state = onset.key.as_deref().unwrap_or("the view");
+    let wrong_node = onset.node.clone().unwrap_or_default();
+    [(onset.from, String::new(), "last right"), (onset.to, wrong_node, "first wrong")].map(
+        |(time, source, judgment)| {
+            let mut entry =
+                LogEntry::new(Some(time as i64), EntryKind::Operation, source, format!("{state} was {judgment}"));
+            entry.violation = true;
+            entry
+        },
+    )
 }
 
 /// Returns the first unexpected exit of each node of an unfinished run. They do not count as violations,

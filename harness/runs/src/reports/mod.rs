@@ -15,6 +15,7 @@ use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::load::Load;
 use hearsay_engine::internal::load_observations;
+use hearsay_engine::internal::{Observation, Topic, timelines};
 use hearsay_engine::internal::{Request, RunRecord, judge, shell_word};
 use hearsay_engine::internal::{RunReport, curves, load_resources};
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind};
@@ -22,6 +23,7 @@ use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_case, load_
 use hearsay_plan::internal::Plan;
 use hearsay_report::escape;
 use hearsay_report::internal::render;
+use hearsay_report::page::internal::PolledStates;
 use hearsay_report::page::internal::{Page, render_page};
 use hearsay_workloads::Expectation;
 
@@ -127,6 +129,7 @@ fn render_stored_run(run: &RunDirectory, report: &RunReport, plan: Option<&Plan>
     let smaller = evidence::smaller_plan(run)?;
     let observations = load_observations(run)?;
     let resources = load_resources(run)?;
+    let states = plan.map(|plan| polled_states(plan, report, &observations)).unwrap_or_default();
     // Drivers number their processes as they like.
     let slots = plan.filter(|plan| plan.workload.command().is_none()).map(|plan| Load::from_plan(plan).slots());
     let page = Page {
@@ -135,12 +138,26 @@ fn render_stored_run(run: &RunDirectory, report: &RunReport, plan: Option<&Plan>
         slots,
         samples: &samples,
         resources: &resources,
+        states: &states,
         smaller,
         drawing: evidence::drawing(run),
     };
     let curves: Vec<_> =
         members.into_iter().chain(plan.into_iter().flat_map(|plan| curves(plan, &observations))).collect();
     Ok(render_page(&page, &curves, &excerpts(run, report)))
+}
+
+/// Returns the polled states that concern the onset of each violated model.
+fn polled_states<'a>(plan: &Plan, report: &'a RunReport, observations: &[Observation]) -> Vec<PolledStates<'a>> {
+    let states = |judged: &'a JudgedVerdict| {
+        let model = judged.verdict.checker.as_str();
+        let key = report.onset_of(model)?.key.as_deref();
+        let topic = if key.is_some() { Topic::Replicas } else { Topic::Views };
+        let timeline =
+            (Topic::from_plan(plan) == Some(topic)).then(|| timelines(observations, &[key]).remove(&key))??;
+        Some(PolledStates { model, timeline })
+    };
+    report.verdicts.iter().filter_map(states).collect()
 }
 
 /// Builds the report of an unfinished run by checking the files that it left.
@@ -185,6 +202,7 @@ fn empty_report(name: String, about: String, outcome: Outcome) -> RunReport {
         roles: Default::default(),
         steps: Vec::new(),
         recoveries: Vec::new(),
+        onsets: Vec::new(),
         coverage: Default::default(),
         verdicts: Vec::new(),
         unavailable: Default::default(),
@@ -232,6 +250,7 @@ pub fn write_history_page(
         operations: &operations,
         slots: None,
         samples: &[],
+        states: &[],
         resources: &[],
         smaller: None,
         drawing: None,

@@ -1,10 +1,11 @@
 //! `hearsay shrink`: reduces a failed run to the few faults and operations that cause the failure.
 //! The anomaly is the failure that every smaller plan must still reproduce.
 
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -17,7 +18,8 @@ use hearsay_engine::internal::shell_word;
 use hearsay_engine::store::{RunDirectory, load_json, write_atomically, write_json};
 use hearsay_node::cli::parse_time;
 use hearsay_plan::internal::Plan;
-use hearsay_report::escape;
+use hearsay_pool::Jobs;
+use hearsay_report::{counted, escape};
 use hearsay_sim::internal::simulate;
 use hearsay_workloads::RESTARTS;
 use indicatif::{ProgressBar, ProgressStyle};
@@ -25,9 +27,11 @@ use serde::Serialize;
 
 use super::{shrink_real, shrink_scenario};
 use crate::cli::output::{
-    announce_wrapped, failed, print_json, print_summary, progress_target, report_unknown, report_usage_error,
+    Verbosity, announce_wrapped, failed, print_json, print_stderr, print_summary, progress_target, report_unknown,
+    report_usage_error, verbosity,
 };
 use crate::cli::paths;
+use crate::cli::run::heartbeat::Heartbeat;
 use crate::cli::store::report::{refresh, write_reports};
 
 /// The arguments of `hearsay shrink`.
@@ -58,10 +62,10 @@ pub(crate) struct ShrinkArgs {
     /// On real processes: how many of those runs must reproduce the failure. The default is 1
     #[arg(long, value_name = "R", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     needed: Option<u32>,
-    /// The number of plans to simulate in parallel, or of parallel runs of one plan on real
-    /// processes. The default is one per CPU core
-    #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
-    jobs: Option<u16>,
+    /// The number of plans to run in parallel. `auto` is one per CPU core in the simulator, and on real
+    /// processes as many as their CPU time and memory allow
+    #[arg(long, value_name = "J", default_value = "auto")]
+    pub(crate) jobs: Jobs,
     /// The number of simulator seeds to try until the plan reproduces the failure
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     pub(crate) seeds: u64,
@@ -73,6 +77,8 @@ pub(crate) struct ShrinkArgs {
     pub(crate) json: bool,
 }
 
+/// The time before the first line of progress, and between two lines. The simulator accepts many plans each second.
+const SIMULATED_PAUSE: Duration = Duration::from_secs(10);
 /// The default time budget in the simulator.
 const SIMULATED_BUDGET: Duration = Duration::from_secs(60);
 
@@ -90,11 +96,6 @@ impl ShrinkArgs {
     /// Returns the two numbers above if the user has chosen one of them.
     pub(crate) fn own_counts(&self) -> Option<(u32, u32)> {
         self.repeats.or(self.needed).map(|_| (self.repeats(), self.needed()))
-    }
-
-    /// Returns the number of plans to try in parallel.
-    pub(crate) fn jobs(&self) -> usize {
-        self.jobs.map_or_else(crate::cli::cores, usize::from)
     }
 
     /// Returns the directory for the shrunk plan.
@@ -175,11 +176,11 @@ fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simula
         return failed(&error);
     }
 
-    let progress = Progress::new(&target.plan);
+    let progress = Progress::new(&target.plan, SIMULATED_PAUSE);
     let on_accepted = |plan: &Plan, tried: u64| progress.kept(plan, tried);
     let until = began.checked_add(args.budget.unwrap_or(SIMULATED_BUDGET));
     let budget = Budget { until, processor: None, trials_max: u64::MAX };
-    let (jobs, anomaly) = (args.jobs(), &target.anomaly);
+    let (jobs, anomaly) = (args.jobs.simulations(), &target.anomaly);
     let search = Search::begin(simulator, anomaly, &target.plan, (jobs, args.seeds), budget, &on_accepted);
     let Some(mut search) = search else {
         progress.clear();
@@ -400,31 +401,53 @@ fn explanation(anomaly: &Anomaly, report: &RunReport) -> Vec<String> {
     }
 }
 
-/// A live progress line on standard error, shown only on a terminal.
+/// Shows the progress on standard error: a live line on a terminal, and otherwise a line for each change.
 pub(crate) struct Progress {
     bar: ProgressBar,
+    heartbeat: Heartbeat,
     began: Instant,
+    /// The shortest time between two lines, and the time of the latest.
+    pause: Duration,
+    printed: Mutex<Instant>,
 }
 
 impl Progress {
-    pub(crate) fn new(plan: &Plan) -> Progress {
+    pub(crate) fn new(plan: &Plan, pause: Duration) -> Progress {
         let bar = ProgressBar::with_draw_target(None, progress_target());
         bar.set_style(ProgressStyle::with_template("{spinner} {wide_msg}").expect("the template is valid"));
         bar.enable_steady_tick(Duration::from_millis(200));
-        let progress = Progress { bar, began: Instant::now() };
-        progress.kept(plan, 0);
-        progress
+        bar.set_message(describe_size(plan));
+        let began = Instant::now();
+        Progress { bar, heartbeat: Heartbeat::new("the search"), began, pause, printed: began.into() }
     }
 
     /// Shows the size of the plan that was just accepted.
     pub(crate) fn kept(&self, plan: &Plan, tried: u64) {
-        let PlanSize { faults, operations, nodes, seconds, .. } = PlanSize::from_plan(plan);
-        let size = format!("{faults} faults, {operations} operations, {nodes} nodes, {seconds:.1} s");
-        let elapsed_s = self.began.elapsed().as_secs_f64();
-        self.bar.set_message(format!("{size}; tried {tried} plans in {elapsed_s:.0} s"));
+        self.show(format!("{} still fail; tried {}", describe_size(plan), counted(tried, "plan")));
+    }
+
+    /// Shows the state of the search.
+    pub(crate) fn show(&self, text: String) {
+        let line = format!("after {:.0} s: {text}", self.began.elapsed().as_secs_f64());
+        let mut printed = self.printed.lock().expect("the lock is not poisoned");
+        if !std::io::stderr().is_terminal() && verbosity() != Verbosity::Quiet && printed.elapsed() >= self.pause {
+            print_stderr(&line);
+            *printed = Instant::now();
+        }
+        self.bar.set_message(line);
+        self.heartbeat.set(text);
     }
 
     pub(crate) fn clear(&self) {
         self.bar.finish_and_clear();
+    }
+}
+
+fn describe_size(plan: &Plan) -> String {
+    let PlanSize { faults, operations, nodes, seconds, .. } = PlanSize::from_plan(plan);
+    let faults = counted(faults as u64, "fault");
+    match plan.is_scenario() {
+        true => format!("{} with {faults}", counted(plan.steps.len() as u64, "step")),
+        false => format!("{faults} and {} on {nodes} nodes in {seconds:.1} s", counted(operations as u64, "operation")),
     }
 }

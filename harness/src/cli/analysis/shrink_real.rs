@@ -4,13 +4,12 @@
 //! accepted plans are then tried on real processes, from the smallest up to the original. The first that reproduces
 //! the anomaly is shrunk further there.
 //!
-//! A run of a subject first becomes scenarios that have only one violating key. If one of them reproduces the anomaly,
-//! it is the starting point instead of the plan.
+//! A run of a subject first becomes scenarios that have only one violating key, or only the faults that the explanation
+//! names. If one of them reproduces the anomaly, it is the starting point instead of the plan.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use hearsay_analysis::shrink::internal::{FailedRun, ScenarioResult, Search, Trial, anomalies_of, with_more_time};
@@ -21,6 +20,8 @@ use hearsay_engine::internal::RunReport;
 use hearsay_engine::internal::shell_word;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::internal::Plan;
+use hearsay_pool::{Jobs, Workers};
+use hearsay_report::counted;
 
 use super::shrink::{Found, Progress, ShrinkArgs, ShrinkTarget, report_result};
 use super::shrink_scenario::{self, NOT_EXPRESSIBLE, Written};
@@ -55,11 +56,13 @@ struct Shrink<'a> {
     anomaly: &'a Anomaly,
     began: Instant,
     budget: Duration,
-    /// The length of the original run.
+    /// The length of a run of the plan from which the search starts.
     run_time: Duration,
     program: &'a Path,
     /// The directory for temporary runs.
     scratch: &'a Path,
+    workers: &'a Arc<Workers>,
+    progress: &'a Progress,
     on_accepted: &'a (dyn Fn(&Plan, u64) + Sync),
 }
 
@@ -90,7 +93,8 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
         (_, Err(error)) => return failed(&format!("cannot find the Hearsay executable: {error}")),
     };
 
-    let progress = Progress::new(&target.plan);
+    let progress = Progress::new(&target.plan, Duration::ZERO);
+    let workers = &Arc::new(Workers::new(args.jobs.clusters_max()).throttled(args.jobs == Jobs::Auto));
     let on_accepted = |plan: &Plan, tried: u64| progress.kept(plan, tried);
     let budget = args.budget.unwrap_or(REAL_BUDGET);
     let original = FailedRun::load(&target.plan_dir).filter(|_| target.real);
@@ -99,11 +103,29 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
     let anomaly = &target.anomaly;
     let program = program.as_path();
     let scratch = scratch.path();
-    let shrink = Shrink { args, target, anomaly, began, budget, run_time, program, scratch, on_accepted: &on_accepted };
+    let shrink = Shrink {
+        args,
+        target,
+        anomaly,
+        began,
+        budget,
+        run_time,
+        program,
+        scratch,
+        workers,
+        progress: &progress,
+        on_accepted: &on_accepted,
+    };
     let any_kind = with_any_kind(anomaly).filter(|_| args.kind.is_none());
     let by_keys = original.as_ref().filter(|_| target.plan.can_be_simulated().is_err());
-    let by_keys =
-        by_keys.and_then(|run| Shrink { anomaly: any_kind.as_ref().unwrap_or(anomaly), ..shrink }.by_keys(run));
+    // A scenario that fails spends most of its time at the deadline.
+    let scenario_time = run_time.min(Duration::from_millis(target.plan.phases.converge_within_ms)).min(budget / 4);
+    // A search of the entire plan needs time for at least one run. Otherwise the keys get that time too.
+    let keys_until = if run_time > budget / 100 * (SEARCH_UNTIL - KEYS_UNTIL) { SCENARIO_UNTIL } else { KEYS_UNTIL };
+    let by_keys = by_keys.and_then(|run| {
+        let anomaly = any_kind.as_ref().unwrap_or(anomaly);
+        Shrink { anomaly, run_time: scenario_time, ..shrink }.by_keys(run, keys_until)
+    });
     let result = by_keys.unwrap_or_else(|| shrink.whole_plan(simulator, original.as_ref()));
     progress.clear();
 
@@ -133,7 +155,7 @@ fn with_any_kind(anomaly: &Anomaly) -> Option<Anomaly> {
 
 impl Shrink<'_> {
     fn deadline(&self, percent: u32) -> Option<Instant> {
-        // A stage must leave the time to run the original plan once.
+        // A stage of the search must leave the time to run its starting plan once.
         let latest = if percent < 100 { self.budget.saturating_sub(self.run_time) } else { self.budget };
         self.began.checked_add(latest.min(self.budget / 100 * percent))
     }
@@ -148,28 +170,34 @@ impl Shrink<'_> {
 
     /// Returns a trial whose runs end at a percentage of the budget. `counts` are the runs and the needed failures.
     fn trial(&self, counts: (u32, u32), percent: u32) -> RealProcesses {
-        let at_once = u32::try_from(self.args.jobs()).unwrap_or(u32::MAX);
         RealProcesses::new(self.program.to_owned(), counts, self.deadline(percent), self.scratch.to_owned())
-            .with_at_once(at_once)
+            .with_workers(Arc::clone(self.workers))
     }
 
-    /// Shrinks the first scenario of a single key that reproduces the anomaly. Returns `None` if none does.
-    fn by_keys(&self, original: &FailedRun) -> Option<Result<(Found, RunReport), ExitCode>> {
+    /// Shrinks the first scenario of a single key that reproduces the anomaly. Returns `None` if none has done so
+    /// at the percentage `until` of the budget.
+    fn by_keys(&self, original: &FailedRun, until: u32) -> Option<Result<(Found, RunReport), ExitCode>> {
         let anomaly = self.anomaly;
-        let (quick, exact) =
-            (self.trial((SCENARIO_TRIALS, SCENARIO_TRIALS), KEYS_UNTIL), self.trial((1, 1), SEARCH_UNTIL));
+        let quick = self.trial((SCENARIO_TRIALS, SCENARIO_TRIALS), until);
+        let exact = self.trial((1, 1), 100);
+        let mut candidates = original.key_scenarios(anomaly);
         let mut tried = 0;
-        let reproduces = |plan: &Plan| {
-            tried += 1;
-            let hurried = hurried(plan);
-            self.has_time(KEYS_UNTIL)
-                && quick.shows(&hurried, anomaly).is_some()
-                && (hurried.phases == plan.phases || exact.shows(plan, anomaly).is_some())
+        let first = loop {
+            if candidates.is_empty() || !self.has_time(until) {
+                return None;
+            }
+            self.progress.show(format!("trying {} around the violation", counted(candidates.len() as u64, "scenario")));
+            let result = quick.race(&Vec::from_iter(candidates.iter().map(hurried)), anomaly);
+            tried += result.tried;
+            let winner = candidates.drain(..=result.winner?.0).next_back()?;
+            // A correct system may need the entire deadline.
+            if hurried(&winner).phases == winner.phases || exact.shows(&winner, anomaly).is_some() {
+                break winner;
+            }
         };
-        let first = original.key_scenarios(anomaly).into_iter().find(reproduces)?;
         (self.on_accepted)(&first, tried);
 
-        let mut found = self.shrink_scenario(&first, SEARCH_UNTIL);
+        let mut found = self.shrink_scenario(&first, SCENARIO_UNTIL);
         (found.tried, found.kept) = (found.tried + tried, found.kept + 1);
         found.notes.push("The operations on the keys of the violation sufficed to reproduce the failure.".to_owned());
         let fallback = [&exact, &quick].into_iter().find_map(|trial| FailedRun::load(&trial.latest_reproduction()?));
@@ -291,8 +319,8 @@ impl Shrink<'_> {
         let anomaly = self.anomaly;
         let trial = self.trial((SCENARIO_TRIALS, 1), SCENARIO_UNTIL);
         let candidates = Vec::from_iter(runs.flat_map(|run| run.scenarios(anomaly)));
-        let reproduces = |plan: &&Plan| self.has_time(SCENARIO_UNTIL) && trial.shows(plan, anomaly).is_some();
-        let scenario = match candidates.iter().find(reproduces) {
+        let winner = self.has_time(SCENARIO_UNTIL).then(|| trial.race(&candidates, anomaly).winner).flatten();
+        let scenario = match winner.map(|(index, _)| &candidates[index]) {
             // A shrunk scenario has been through the passes.
             Some(plan) if !self.target.plan.is_scenario() => self.shrink_scenario(plan, SCENARIO_UNTIL).plan,
             found => found.or(candidates.first()).ok_or(NOT_EXPRESSIBLE)?.clone(),
@@ -323,22 +351,16 @@ impl Shrink<'_> {
     /// Runs a plan `count` times, as far as the budget allows. The runs are stored in `store` and next to it.
     fn measure(&self, file: &Path, store: &Path, count: u32) -> FinalRuns {
         let real = self.trial((1, 1), 100);
-        let started = AtomicU32::new(0);
-        // Each worker needs its own store, because it finds its run through the `latest` link.
-        let work = |&worker: &u32| {
-            let store =
-                if worker == 0 { store.to_owned() } else { format!("{}-{}", store.display(), worker + 1).into() };
-            let has_turn = || self.has_time(100) && started.fetch_add(1, Ordering::Relaxed) < count;
-            let turns = std::iter::from_fn(|| has_turn().then(|| real.run_plan_file(file, &store)));
-            turns.flatten().collect::<Vec<_>>()
-        };
+        self.progress.show(format!("running the result {}", counted(count.into(), "time")));
+        // Each run needs its own store, because it is found through the `latest` link.
+        let store_of =
+            |number| if number == 1 { store.to_owned() } else { format!("{}-{number}", store.display()).into() };
+        let mut stores = (1..=count).map(store_of).take_while(|_| self.has_time(100));
         let _ = std::fs::create_dir_all(store);
-        let workers = Vec::from_iter(0..real.at_once.min(count));
 
         let mut runs = FinalRuns::default();
-        for (directory, report) in
-            hearsay_support::parallel::map(&workers, workers.len() as u64, work).into_iter().flatten()
-        {
+        let ended = self.workers.collect(|| stores.next(), |store: PathBuf| real.run_plan_file(file, &store));
+        for (directory, report) in ended.into_iter().flatten() {
             let facts = Facts::read_or_infer(&directory, &report);
             let reproduces = facts.is_ok_and(|facts| self.anomaly.is_found_in(&report, &facts));
             runs.runs += 1;
@@ -386,7 +408,7 @@ fn shrink_in_simulator(
         on_accepted(plan, tried);
     };
     let budget = Budget { until, processor: None, trials_max: u64::MAX };
-    let jobs = (args.jobs(), args.seeds);
+    let jobs = (args.jobs.simulations(), args.seeds);
     let mut tried = 0;
     if let Some(mut search) = Search::begin(simulator, &target.anomaly, &target.plan, jobs, budget, &record_plan) {
         search.run();

@@ -41,7 +41,8 @@ pub(super) fn remove_old(directory: &Path) {
 
 /// Saves a scenario in `directory`. `options` are those that `hearsay run` needs, each preceded by a space.
 pub(super) fn write(directory: &Path, plan: &Plan, anomaly: &Anomaly, options: &str) -> Result<Written, String> {
-    let files = ScenarioFiles::of(plan, &format!("Reproduces `{anomaly}`")).map_err(|error| error.to_string())?;
+    let files =
+        ScenarioFiles::of(plan, &format!("Reproduces `{anomaly}`"), directory).map_err(|error| error.to_string())?;
     let save = |name: &str, text: &str| -> Result<PathBuf, String> {
         let path = directory.join(name);
         write_atomically(&path, text.as_bytes()).map(|()| path).map_err(|error| error.to_string())

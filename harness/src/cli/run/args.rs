@@ -7,6 +7,7 @@ use clap::{ArgGroup, Args, ValueEnum};
 use hearsay_batch::internal::Chosen;
 use hearsay_batch::reports::OutputPaths;
 use hearsay_batch::seeds::SeedLoop;
+use hearsay_batch::seeds::pool::Pool;
 use hearsay_batch::{Recorder, Seeds, Shard};
 use hearsay_engine::internal::shell_word;
 use hearsay_node::cli::parse_time;
@@ -14,6 +15,7 @@ use hearsay_plan::campaign::internal::Campaign;
 use hearsay_plan::campaign::internal::load_with;
 use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError};
 use hearsay_plan::internal::{Plan, make_plan, make_swarm_plan};
+use hearsay_pool::Jobs;
 use hearsay_report::counted;
 
 use crate::cli::paths;
@@ -93,11 +95,10 @@ pub(crate) struct RunArgs {
     /// Run in the deterministic simulator, in virtual time, instead of on real processes
     #[arg(long, conflicts_with_all = ["firewall", "disks", "keep_data"], help_heading = SIMULATOR)]
     pub(crate) sim: bool,
-    /// The number of runs to execute in parallel. The default is 1 on real processes, and one per CPU
-    /// core with --sim
-    #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024), conflicts_with = "plan")]
-    #[arg(help_heading = BATCH)]
-    pub(crate) jobs: Option<u16>,
+    /// The number of runs to execute in parallel, or `auto` for as many as their CPU time and memory
+    /// allow. The default is 1 on real processes, and one per CPU core with --sim
+    #[arg(long, value_name = "J", conflicts_with = "plan", help_heading = BATCH)]
+    pub(crate) jobs: Option<Jobs>,
     /// Start no new run after K runs had an unexpected result
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u64).range(1..), requires = "many")]
     #[arg(help_heading = BATCH)]
@@ -253,8 +254,20 @@ impl RunArgs {
 
     /// Returns how many of `total` runs execute at the same time.
     pub(crate) fn parallel_runs(&self, total: u64) -> usize {
-        let default = if self.sim { crate::cli::cores() } else { 1 };
-        self.jobs.map_or(default, usize::from).min(usize::try_from(total).unwrap_or(usize::MAX))
+        let jobs = if self.sim {
+            self.jobs.unwrap_or(Jobs::Auto).simulations()
+        } else {
+            self.jobs.map_or(1, Jobs::clusters_max)
+        };
+        jobs.min(usize::try_from(total).unwrap_or(usize::MAX))
+    }
+
+    /// Returns the pool for `total` runs.
+    pub(crate) fn pool(&self, total: u64) -> Pool {
+        let mut pool = Pool::new(self.parallel_runs(total));
+        pool.is_throttled = !self.sim && self.jobs == Some(Jobs::Auto);
+        pool.retries = self.retry.unwrap_or(0);
+        pool
     }
 
     /// Adds the planted bug to the plan.
@@ -337,6 +350,11 @@ impl RunArgs {
     pub(crate) fn describe_shard(&self) -> String {
         self.batch.shard.map_or_else(String::new, |shard| format!(", shard {shard}"))
     }
+}
+
+/// Describes the number of parallel runs, for a heading.
+pub(super) fn describe_jobs(jobs: usize, is_throttled: bool) -> String {
+    format!("{}{jobs} in parallel", if is_throttled { "up to " } else { "" })
 }
 
 /// Returns `--set` options without passwords, each with a leading space.

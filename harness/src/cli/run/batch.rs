@@ -2,6 +2,7 @@
 //! [`BatchTally`] holds its results. Each campaign runs in a child process, unless the campaigns share
 //! a pool of runs ([`pooled`]).
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::path::Path;
@@ -14,14 +15,16 @@ use hearsay_batch::internal::{
 };
 use hearsay_batch::reports::{Notice, OutputPaths, Outputs, ResultsFile};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
+use hearsay_pool::Jobs;
 use hearsay_report::batch::Row;
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::internal::{BatchTally, unavailable_clause};
+use hearsay_report::internal::{BatchTally, CampaignTally, unavailable_clause};
 use hearsay_report::{Layout, counted};
 use serde::Serialize;
 use serde_json::Value;
 
 use super::args::RunArgs;
+use super::heartbeat::Heartbeat;
 use super::pooled;
 use crate::cli::output::{
     Verbosity, announce, announce_wrapped, exit_after, failed, print, print_json, print_summary, print_verbatim,
@@ -59,7 +62,8 @@ pub(super) fn is_several(args: &RunArgs) -> bool {
 /// Whether the runs of all campaigns share one pool. The simulated seeds of one campaign already
 /// use every job.
 fn is_pooled(args: &RunArgs) -> bool {
-    let has_idle_jobs = args.jobs.is_some_and(|jobs| jobs > 1) && !(args.sim && args.runs_max().is_some());
+    let has_idle_jobs =
+        args.jobs.is_some_and(|jobs| jobs != Jobs::Fixed(1)) && !(args.sim && args.runs_max().is_some());
     !args.matrix.is_empty() || (is_several(args) && has_idle_jobs)
 }
 
@@ -87,9 +91,16 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
         Err(error) => return report_usage_error(&error),
     };
 
+    let width = chosen.iter().map(|chosen| chosen.name.chars().count()).max().unwrap_or(0);
     let finished = match is_pooled(args) {
         true => pooled::run(args, &chosen, &mut outputs),
-        false => run_in_sequence(&chosen, &args.store, args.time, &mut outputs, &CommandLine { args, several }),
+        false => run_in_sequence(
+            &chosen,
+            &args.store,
+            args.time,
+            &mut outputs,
+            &CommandLine { args, several, width, heartbeat: OnceCell::new() },
+        ),
     };
     let Finished { batch, matrix, interrupted, bad_usage, printed, .. } = match finished {
         Ok(finished) => finished,
@@ -104,9 +115,14 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
         }
         (true, false) => {}
         (false, _) if args.batch.outputs.known.is_some() || is_pooled(args) => {
-            print_batch(&batch, &matrix, page.as_deref())
+            let were_listed = if is_pooled(args) { pooled::lists_passes(args) } else { several };
+            print_batch(&batch, &matrix, page.as_deref(), !were_listed || verbosity() == Verbosity::Verbose)
         }
-        (false, true) => print_summary(&campaigns_text(&batch)),
+        (false, true) if verbosity() == Verbosity::Verbose => print_summary(&campaigns_text(&batch, true)),
+        (false, true) => {
+            announce_wrapped(&batch.coverage_text(false));
+            print_summary(&campaigns_text(&batch, false));
+        }
         (false, false) => {}
     }
 
@@ -157,6 +173,17 @@ fn open_outputs(args: &RunArgs, paths: &OutputPaths, chosen: &[Chosen]) -> Resul
 struct CommandLine<'a> {
     args: &'a RunArgs,
     several: bool,
+    /// The length of the longest name of a campaign.
+    width: usize,
+    /// Its thread starts with the first child, after the signals have been blocked.
+    heartbeat: OnceCell<Heartbeat>,
+}
+
+impl CommandLine<'_> {
+    /// Returns whether the output of a campaign is shown only if it does not pass.
+    fn is_brief(&self) -> bool {
+        self.several && !self.args.json && verbosity() == Verbosity::Normal
+    }
 }
 
 impl Frontend for CommandLine<'_> {
@@ -177,7 +204,12 @@ impl Frontend for CommandLine<'_> {
         command.args(self.args.child_args(Some(campaign.typed.as_str()).filter(|it| !it.is_empty()), time));
         command.args(verbosity_flag());
         let prints_summary = !self.args.json && (self.several || self.args.batch.outputs.known.is_some());
-        if self.collects_json() {
+        self.heartbeat.get_or_init(|| Heartbeat::new("the batch")).set(format!(
+            "campaign {}, {}",
+            index + 1,
+            campaign.name
+        ));
+        if self.collects_json() || self.is_brief() {
             command.stdout(Stdio::piped());
         } else if prints_summary && verbosity() == Verbosity::Quiet {
             // The summary's verdict is the only line.
@@ -186,6 +218,14 @@ impl Frontend for CommandLine<'_> {
             print("\n");
         }
         command
+    }
+
+    fn ended(&self, tally: &CampaignTally, printed: &[u8]) {
+        match tally.outcome {
+            _ if !self.is_brief() => {}
+            Outcome::AsExpected => print(&campaign_line(tally, self.width)),
+            _ => print(&format!("\n{}\n", String::from_utf8_lossy(printed))),
+        }
     }
 
     fn no_result(&self, campaign: &str, outcome: Outcome, reason: &str) {
@@ -209,11 +249,11 @@ pub(super) fn show(notice: Notice<'_>) {
 }
 
 /// Prints the findings, new ones first, followed by the table of the matrix or by the campaigns.
-/// `page` is the path of the matrix's HTML page.
-pub(super) fn print_batch(batch: &BatchTally, matrix: &Matrix, page: Option<&str>) {
-    let notes = batch.notes.iter().map(|note| format!("{note}\n"));
+/// `page` is the path of the matrix's HTML page. Without `lists_passes`, the campaigns that passed are only counted.
+pub(super) fn print_batch(batch: &BatchTally, matrix: &Matrix, page: Option<&str>, lists_passes: bool) {
+    let notes: String = batch.notes.iter().map(|note| format!("{note}\n")).collect();
     announce_wrapped(
-        &(notes.chain(batch.rows().iter().map(finding_text)).collect::<String>() + &batch.coverage_text()),
+        &(notes + &findings_text(&batch.rows()) + &batch.coverage_text(verbosity() == Verbosity::Verbose)),
     );
     if !matrix.is_empty() {
         // In a file or a pipe, each configuration stays on one line.
@@ -225,32 +265,58 @@ pub(super) fn print_batch(batch: &BatchTally, matrix: &Matrix, page: Option<&str
     }
     // Merged results can have both a matrix and other campaigns.
     let is_all_shown = !matrix.is_empty() && matrix.configurations.len() == batch.campaigns.len();
-    print_summary(&if is_all_shown { verdict_text(batch) } else { campaigns_text(batch) });
+    print_summary(&if is_all_shown { verdict_text(batch) } else { campaigns_text(batch, lists_passes) });
 }
 
-fn finding_text(row: &Row<'_>) -> String {
-    if let (Some(date), Some(finding)) = (row.known_since(), row.finding) {
-        return format!("\nknown since {date}: {}; {}\n", row.title(), counted(finding.runs, "run"));
+/// Renders the findings. The new findings that have the same run as their example share its commands.
+fn findings_text(rows: &[Row<'_>]) -> String {
+    let mut groups: Vec<Vec<&Row<'_>>> = Vec::new();
+    for row in rows {
+        let is_together = |other: &Row<'_>| {
+            let are_new = row.known_since().or(other.known_since()).is_none();
+            are_new && !row.replay().is_empty() && (row.campaign, row.replay()) == (other.campaign, other.replay())
+        };
+        match groups.iter_mut().find(|group| is_together(group[0])) {
+            Some(group) => group.push(row),
+            None => groups.push(vec![row]),
+        }
     }
-    let seeds = Some(row.seeds()).filter(|seeds| !seeds.is_empty()).map_or(String::new(), |seeds| format!("; {seeds}"));
-    let explanation = row.gist();
-    let replay = if row.replay().is_empty() { String::new() } else { format!("    replay: {}\n", row.replay()) };
-    // Merged results can name runs that are on other machines.
-    let stored = row.finding.map(|finding| &finding.example.directory).filter(|run| Path::new(run).is_dir());
-    let evidence = stored.map_or(String::new(), |run| format!("    evidence: {run}\n"));
-    format!("\n{}: {}{seeds}\n    {explanation}\n{evidence}{replay}", row.outcome.words(), row.title())
+    groups.iter().map(|group| group_text(group)).collect()
 }
 
-/// Renders one line per campaign, followed by the verdict.
-fn campaigns_text(batch: &BatchTally) -> String {
-    let width = batch.campaigns.iter().map(|tally| tally.campaign.chars().count()).max().unwrap_or_default();
-    let mut text = if batch.campaigns.is_empty() { "\n" } else { "\nCampaigns\n" }.to_owned();
-    for tally in &batch.campaigns {
-        let (campaign, runs, words) = (&tally.campaign, tally.runs(), tally.outcome.words());
-        let noun = if runs == 1 { "run" } else { "runs" };
-        text += &format!("  {campaign:width$}  {runs:>6} {noun:4}  {words}\n");
+fn group_text(rows: &[&Row<'_>]) -> String {
+    let first = rows[0];
+    if let (Some(date), Some(finding)) = (first.known_since(), first.finding) {
+        return format!("\nknown since {date}: {}; {}\n", first.title(), counted(finding.runs, "run"));
+    }
+    let finding = |row: &&Row<'_>| {
+        let seeds =
+            Some(row.seeds()).filter(|seeds| !seeds.is_empty()).map_or(String::new(), |seeds| format!("; {seeds}"));
+        format!("{}: {}{seeds}\n    {}\n", row.outcome.words(), row.title(), row.gist())
+    };
+    let replay = if first.replay().is_empty() { String::new() } else { format!("    replay: {}\n", first.replay()) };
+    // Merged results can name runs that are on other machines.
+    let stored = first.finding.map(|finding| &finding.example.directory).filter(|run| Path::new(run).is_dir());
+    let evidence = stored.map_or(String::new(), |run| format!("    evidence: {run}\n"));
+    format!("\n{}{evidence}{replay}", rows.iter().map(finding).collect::<String>())
+}
+
+/// Renders one line per campaign, followed by the verdict. Without `lists_passes`, the campaigns that passed share a line.
+fn campaigns_text(batch: &BatchTally, lists_passes: bool) -> String {
+    let (listed, passed): (Vec<_>, Vec<_>) =
+        batch.campaigns.iter().partition(|tally| lists_passes || tally.outcome != Outcome::AsExpected);
+    let width = listed.iter().map(|tally| tally.campaign.chars().count()).max().unwrap_or_default();
+    let mut text = if listed.is_empty() { "\n" } else { "\nCampaigns\n" }.to_owned();
+    text.extend(listed.iter().map(|tally| campaign_line(tally, width)));
+    if !passed.is_empty() {
+        text += &format!("{} of {} as expected\n", passed.len(), counted(batch.campaigns.len() as u64, "campaign"));
     }
     text + &verdict_text(batch)
+}
+
+fn campaign_line(tally: &CampaignTally, width: usize) -> String {
+    let noun = if tally.runs() == 1 { "run" } else { "runs" };
+    format!("  {:width$}  {:>6} {noun:4}  {}\n", tally.campaign, tally.runs(), tally.outcome.words())
 }
 
 fn verdict_text(batch: &BatchTally) -> String {

@@ -33,7 +33,7 @@ impl RunArgs {
         option("--for", time.map(|time| format!("{}ms", time.as_millis()).into()));
         option("--shard", self.batch.shard.map(|shard| shard.to_string().into()));
         option("--at-least", number(self.batch.at_least));
-        option("--jobs", number(self.runs_max().and(self.jobs).map(u64::from)));
+        option("--jobs", self.runs_max().and(self.jobs).map(|jobs| jobs.to_string().into()));
         for setting in &self.set {
             option("--set", Some(setting.to_string().into()));
         }
@@ -121,6 +121,7 @@ mod tests {
             "run q --sim --seeds 20 --jobs 2 --store-all --require-marks",
             "run q --sim --seed 3 --seeds 20 --shard 2/3 --at-least 5",
             "run q --seeds 4 --jobs 2 --set rate=5 --set between=[1s,2s]",
+            "run q --seeds 4 --jobs auto",
             "run q --sim --twice --seed 1",
             "run q --sim --events e.jsonl",
             "run --plan p.yaml --sim",

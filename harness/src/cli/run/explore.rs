@@ -14,13 +14,14 @@ use hearsay_engine::internal::shell_word;
 use hearsay_node::cli::parse_time;
 use hearsay_plan::campaign::overrides::Override;
 use hearsay_plan::internal::make_plan;
+use hearsay_pool::Jobs;
 use hearsay_report::batch::Retries;
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::counted;
 use hearsay_report::internal::unavailable_clause;
 use serde::Serialize;
 
-use super::args::{OUTPUT, OutputArgs, STORE, set_options};
+use super::args::{OUTPUT, OutputArgs, STORE, describe_jobs, set_options};
 use super::heartbeat::Heartbeat;
 use crate::cli::output::{
     announce_wrapped, exit_after, failed, print_json, print_summary, progress_bar, report_usage_error, warn,
@@ -40,9 +41,9 @@ pub(crate) struct ExploreArgs {
     /// Try no new site after this time. Replays of a failure may start for another 90 seconds
     #[arg(long = "for", value_name = "TIME", value_parser = parse_time, default_value = "10m")]
     time: Duration,
-    /// The number of runs to execute in parallel
-    #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024), default_value_t = 1)]
-    jobs: u16,
+    /// The number of runs to execute in parallel, or `auto` for as many as their CPU time and memory allow
+    #[arg(long, value_name = "J", default_value = "1")]
+    jobs: Jobs,
     /// The seed of the search's choices. By default, a random seed is chosen and printed
     #[arg(long, value_name = "S")]
     pub(super) seed: Option<u64>,
@@ -101,11 +102,11 @@ pub(crate) fn run(args: &ExploreArgs) -> ExitCode {
         Err(error) => return failed(&error),
     };
 
-    let (Options { command, seed, jobs, .. }, commit) = (&options, hearsay_engine::commit());
+    let Options { command, seed, .. } = &options;
+    let commit = hearsay_engine::commit();
+    let jobs = describe_jobs(options.jobs, options.is_throttled);
     let (seconds, shard) = (args.time.as_secs(), args.shard.map_or(String::new(), |shard| format!(", shard {shard}")));
-    announce_wrapped(&format!(
-        "{command}, seed {seed} for {seconds} s{shard}, {jobs} in parallel, commit {commit}\n\n"
-    ));
+    announce_wrapped(&format!("{command}, seed {seed} for {seconds} s{shard}, {jobs}, commit {commit}\n\n"));
 
     let (bar, heartbeat) = (progress_bar(None), Heartbeat::new(&args.campaign));
     bar.enable_steady_tick(Duration::from_millis(200));
@@ -152,7 +153,9 @@ impl ExploreArgs {
 
         let mut options = Options::from_campaign(&campaign, &self.set, self.shard, &self.store, self.time);
         options.seed = self.seed.unwrap_or_else(super::random_seed);
-        (options.jobs, options.stop_after) = (self.jobs.into(), self.stop_after.map(usize::from));
+        options.jobs = self.jobs.clusters_max();
+        options.is_throttled = self.jobs == Jobs::Auto;
+        options.stop_after = self.stop_after.map(usize::from);
         (options.disk_problem, options.require_faults) = (platform::disk_problem(), self.require_faults);
         options.link_problem = platform::link_problem();
         options.state = self.state.clone().unwrap_or(options.state);

@@ -1,4 +1,4 @@
-//! Prints a progress line every 30 seconds if standard error is not a terminal. CI services treat a
+//! Prints a progress line after a minute without output, if standard error is not a terminal. CI services treat a
 //! silent command as hung.
 
 use std::io::IsTerminal;
@@ -8,14 +8,18 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::args::RunArgs;
-use crate::cli::output::{Verbosity, print_stderr, verbosity};
+use crate::cli::output::{Verbosity, last_output, print_stderr, verbosity};
 
-/// The interval between lines.
-const INTERVAL: Duration = Duration::from_secs(30);
+/// The time without output before the first line.
+const INTERVAL: Duration = Duration::from_secs(60);
+/// The later lines come after this multiple of the time.
+const LATER_FACTOR: u32 = 3;
+
+type Status = Box<dyn Fn() -> String + Send>;
 
 /// Prints progress lines until it is dropped.
 pub(crate) struct Heartbeat {
-    state: Arc<Mutex<String>>,
+    status: Arc<Mutex<Option<Status>>>,
     /// Dropping the sender stops the thread. `None` on a terminal or with `--quiet`.
     _alive: Option<mpsc::Sender<()>>,
 }
@@ -24,37 +28,49 @@ impl Heartbeat {
     /// Starts a heartbeat for the task `name`.
     pub(crate) fn new(name: &str) -> Heartbeat {
         if std::io::stderr().is_terminal() || verbosity() == Verbosity::Quiet {
-            return Heartbeat { state: Arc::default(), _alive: None };
+            return Heartbeat { status: Arc::default(), _alive: None };
         }
         Heartbeat::every(INTERVAL, name, print_stderr)
     }
 
-    fn every(interval: Duration, name: &str, print_line: impl Fn(&str) + Send + 'static) -> Heartbeat {
+    fn every(first: Duration, name: &str, print_line: impl Fn(&str) + Send + 'static) -> Heartbeat {
         let (alive, ended) = mpsc::channel::<()>();
-        let state = Arc::new(Mutex::new(String::new()));
-        let (name, shared, began) = (name.to_owned(), Arc::clone(&state), Instant::now());
+        let status: Arc<Mutex<Option<Status>>> = Arc::default();
+        let shared = Arc::clone(&status);
+        let name = name.to_owned();
+        let began = Instant::now();
         thread::spawn(move || {
-            while ended.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
-                let state = shared.lock().expect("the lock is not poisoned").clone();
-                let state = if state.is_empty() { state } else { format!(", {state}") };
-                print_line(&format!("{name} is still running: {:.0} s{state}", began.elapsed().as_secs_f64()));
+            let mut latest = began;
+            let mut interval = first;
+            while ended.recv_timeout(interval.saturating_sub(latest.elapsed())) == Err(RecvTimeoutError::Timeout) {
+                latest = latest.max(last_output().unwrap_or(began));
+                if latest.elapsed() >= interval {
+                    let status = shared.lock().expect("the lock is not poisoned").as_ref().map(|status| status());
+                    let status = status.map(|status| format!(", {status}")).unwrap_or_default();
+                    print_line(&format!("{name} is still running: {:.0} s{status}", began.elapsed().as_secs_f64()));
+                    latest = Instant::now();
+                    interval = first * LATER_FACTOR;
+                }
             }
         });
-        Heartbeat { state, _alive: Some(alive) }
+        Heartbeat { status, _alive: Some(alive) }
     }
 
     /// Sets the progress text.
-    pub(crate) fn set(&self, state: String) {
-        *self.state.lock().expect("the lock is not poisoned") = state;
+    pub(crate) fn set(&self, text: String) {
+        self.follow(move || text.clone());
+    }
+
+    /// Sets the function that returns the progress text.
+    pub(crate) fn follow(&self, status: impl Fn() -> String + Send + 'static) {
+        *self.status.lock().expect("the lock is not poisoned") = Some(Box::new(status));
     }
 }
 
 impl RunArgs {
-    /// Starts a heartbeat for a single run. Returns `None` for one seed of many, whose parent
-    /// process has the heartbeat.
+    /// Starts a heartbeat for a single run. Returns `None` in a child process, whose parent has the heartbeat.
     pub(crate) fn single_run_heartbeat(&self, campaign: &str) -> Option<Heartbeat> {
-        let is_one_of_many = self.end_with.is_some() && self.batch.hand_over.is_none();
-        (!is_one_of_many).then(|| Heartbeat::new(campaign))
+        self.end_with.is_none().then(|| Heartbeat::new(campaign))
     }
 }
 

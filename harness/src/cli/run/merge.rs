@@ -69,7 +69,7 @@ pub(super) fn report_merged(
     if json {
         print_json(&Merged { outcome, exit_code: outcome.exit_code(), batch: &batch, matrix });
     } else {
-        print_batch(&batch, matrix, page);
+        print_batch(&batch, matrix, page, true);
     }
     exit_after(outputs.complete(&batch, matrix, show), outcome)
 }

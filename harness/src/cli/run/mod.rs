@@ -4,7 +4,7 @@ mod args;
 mod batch;
 mod child_args;
 pub(super) mod explore;
-mod heartbeat;
+pub(super) mod heartbeat;
 pub(super) mod kubernetes;
 pub(super) mod merge;
 mod pooled;
@@ -59,7 +59,8 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     if let Err(error) = args.check_shard() {
         return report_usage_error(&error);
     }
-    if args.jobs.is_some() && args.runs_max().is_none() && !batch::is_several(args) {
+    if matches!(args.jobs, Some(hearsay_pool::Jobs::Fixed(_))) && args.runs_max().is_none() && !batch::is_several(args)
+    {
         return report_usage_error(
             &"--jobs has no effect on a single run\nhelp: add --seeds, --for, --matrix or more campaigns",
         );
@@ -89,14 +90,14 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
 }
 
 /// Records and prints a single run, and returns its exit code.
-fn finish_run(args: &RunArgs, plan: &Plan, report: &RunReport) -> ExitCode {
+fn finish_run(args: &RunArgs, report: &RunReport) -> ExitCode {
     let mut recorder = args.recorder();
     recorder.record(report);
 
     if args.json {
         print_json(report);
     } else {
-        print_report(report, plan.cluster.members.len());
+        print_report(report, false);
     }
     exit_after(recorder.end(report.outcome, report.interrupted), report.outcome)
 }

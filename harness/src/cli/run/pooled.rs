@@ -8,16 +8,15 @@ use hearsay_batch::internal::Chosen;
 use hearsay_batch::internal::{Entry, Finished, run_pooled};
 use hearsay_batch::internal::{Executor, Job, Processes, SimulatedJobs};
 use hearsay_batch::reports::Outputs;
-use hearsay_batch::seeds::pool::Pool;
 use hearsay_engine::internal::RunReport;
 use hearsay_plan::internal::Plan;
 use hearsay_report::counted;
 use hearsay_sim::Simulated;
 
-use super::args::RunArgs;
+use super::args::{RunArgs, describe_jobs};
 use super::progress::Display;
 use super::simulated::store_run;
-use crate::cli::output::announce_wrapped;
+use crate::cli::output::{Verbosity, announce_wrapped, verbosity};
 
 /// Runs every configuration with the same seeds.
 pub(super) fn run(args: &RunArgs, chosen: &[Chosen], outputs: &mut Outputs) -> Result<Finished, BatchError> {
@@ -53,23 +52,27 @@ fn run_with(
     let entries = chosen.iter().zip(each).map(entry).collect();
 
     let total = args.seed_range(first).count() * chosen.len() as u64;
-    let mut pool = Pool::new(args.parallel_runs(total));
-    pool.retries = args.retry.unwrap_or(0);
+    let mut pool = args.pool(total);
     pool.completes_rounds = !args.matrix.is_empty();
 
     announce_wrapped(&format!(
-        "hearsay run{}, {}, {}, {} in parallel, commit {}\n\n",
+        "hearsay run{}, {}, {}, {}, commit {}\n\n",
         if args.sim { ", simulated" } else { "" },
         counted(chosen.len() as u64, if args.matrix.is_empty() { "campaign" } else { "configuration" }),
         if args.runs_max().is_some() { args.describe_seeds(first) } else { format!("seed {first}") },
-        pool.jobs,
+        describe_jobs(pool.jobs, pool.is_throttled),
         hearsay_engine::commit()
     ));
 
     let names = chosen.iter().map(|chosen| chosen.name.clone()).collect();
     let total = (args.seeds.is_some() || args.time.is_none()).then_some(total);
-    let mut display = Display::new("the batch", total, names, !args.sim || args.runs_max().is_none());
+    let mut display = Display::new("the batch", total, names, lists_passes(args));
     run_pooled(entries, pool, executor, &args.store, outputs, &mut |progress| display.update(&progress))
+}
+
+/// Returns whether the runs that pass get a line. Otherwise, their campaign gets one at the end.
+pub(super) fn lists_passes(args: &RunArgs) -> bool {
+    args.runs_max().is_none() || (!args.sim && (!args.matrix.is_empty() || verbosity() == Verbosity::Verbose))
 }
 
 /// Returns the file in the store to which a matrix writes its page if `--html` is not given.

@@ -6,7 +6,7 @@ use hearsay_engine::exit::Outcome;
 use indicatif::ProgressBar;
 
 use super::heartbeat::Heartbeat;
-use crate::cli::output::{Verbosity, announce_wrapped, print_stderr, progress_bar, verbosity};
+use crate::cli::output::{Verbosity, announce, announce_wrapped, print_stderr, progress_bar, verbosity};
 
 /// Shows the progress of a pool. Dropping it removes the status line.
 pub(super) struct Display {
@@ -38,7 +38,10 @@ impl Display {
         if let Some(run) = progress.finished.as_ref().filter(|run| self.lists_all || run.outcome != Outcome::AsExpected)
         {
             let name = self.names.get(run.series).map_or(String::new(), |name| format!("{name}, "));
-            self.bar.suspend(|| announce_wrapped(&format!("{name}{}", run.description)));
+            let line = format!("{name}{}", run.description);
+            // A pass stays on one line, however long its directory is.
+            let print = if run.outcome == Outcome::AsExpected { announce } else { announce_wrapped };
+            self.bar.suspend(|| print(&line));
         }
         if progress.interrupted && progress.running > 0 && !self.has_shown_interruption {
             self.has_shown_interruption = true;

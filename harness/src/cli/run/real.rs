@@ -1,10 +1,10 @@
 //! `hearsay run` on real processes. `unsupported.rs` replaces this file in builds without the sandbox.
 
+use std::io::IsTerminal;
 use std::process::ExitCode;
 
 use hearsay_batch::internal::check_process_count;
 use hearsay_batch::internal::{Job, Processes, record_store_failure};
-use hearsay_batch::seeds::pool::Pool;
 use hearsay_batch::seeds::series::Series;
 use hearsay_checkers::CheckOptions;
 use hearsay_engine::exit::Outcome;
@@ -20,7 +20,7 @@ use hearsay_sandbox::doctor::{Check, examine_requirements};
 use hearsay_sandbox::internal::execute;
 use hearsay_sandbox::progress::Progress;
 
-use super::args::RunArgs;
+use super::args::{RunArgs, describe_jobs};
 use super::progress::Display;
 use crate::cli::output::{
     Verbosity, announce_wrapped, exit_after, failed, print_error, print_json, print_summary, report_usage_error,
@@ -102,8 +102,13 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
     };
-    let progress = if verbosity() == Verbosity::Quiet { Progress::silent() } else { Progress::new() };
-    let _heartbeat = args.single_run_heartbeat(&plan.campaign);
+    let progress = match verbosity() {
+        Verbosity::Verbose => Progress::new(),
+        Verbosity::Normal if std::io::stderr().is_terminal() => Progress::new(),
+        Verbosity::Normal | Verbosity::Quiet => Progress::silent(),
+    };
+    let followed = progress.clone();
+    let _heartbeat = args.single_run_heartbeat(&plan.campaign).inspect(|it| it.follow(move || followed.status()));
     let mut outcome = runtime.block_on(async {
         match plan.subject {
             Some(_) => {
@@ -138,7 +143,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
         print_error(&error);
         record_store_failure(&mut report, error);
     }
-    super::finish_run(args, plan, &report)
+    super::finish_run(args, &report)
 }
 
 /// Writes the reports. The nodes' data is deleted if the run passed, unless `--keep-data` is given.
@@ -158,8 +163,7 @@ fn store_results(
 fn run_seeds(args: &RunArgs, first: u64) -> ExitCode {
     let campaign = args.campaign.as_deref().expect("--seeds requires a campaign");
     let count = args.seed_range(first).count();
-    let mut pool = Pool::new(args.parallel_runs(count));
-    pool.retries = args.retry.unwrap_or(0);
+    let pool = args.pool(count);
     let is_parallel = pool.jobs > 1;
     let processes = match Processes::new(|job: &Job| args.job_command(job, is_parallel), false) {
         Ok(processes) => processes,
@@ -170,7 +174,7 @@ fn run_seeds(args: &RunArgs, first: u64) -> ExitCode {
         "hearsay run {campaign}{}, {}{}, commit {}\n\n",
         args.set_options(),
         args.describe_seeds(first),
-        if is_parallel { format!(", {} in parallel", pool.jobs) } else { String::new() },
+        if is_parallel { format!(", {}", describe_jobs(pool.jobs, pool.is_throttled)) } else { String::new() },
         hearsay_engine::commit()
     ));
 
@@ -188,7 +192,7 @@ fn run_seeds(args: &RunArgs, first: u64) -> ExitCode {
     if args.json {
         print_json(series.summary());
     } else {
-        print_summary(&series.text());
+        print_summary(&series.text_with(verbosity() == Verbosity::Verbose));
     }
     let outcome = series.summary().outcome;
     exit_after(series.end(), outcome)

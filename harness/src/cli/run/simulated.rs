@@ -72,7 +72,7 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
         print_error(&error);
         record_store_failure(&mut report, error);
     }
-    super::finish_run(args, plan, &report)
+    super::finish_run(args, &report)
 }
 
 /// Exits the process at the first signal. A simulation needs no cleanup, and a partial one is not

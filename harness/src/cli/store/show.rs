@@ -34,8 +34,7 @@ pub(crate) fn run(args: &ShowArgs) -> ExitCode {
     } else {
         let header = if report.simulation.is_some() { simulated_header } else { header };
         announce_wrapped(&format!("{}\n{}\n", header(&report.campaign, report.seed, &report.commit), report.about));
-        // The user asked for the report, so even a large cluster gets more than an overview.
-        print_report(&report, 0);
+        print_report(&report, true);
     }
     ExitCode::SUCCESS
 }

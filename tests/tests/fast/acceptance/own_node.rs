@@ -6,7 +6,7 @@ use std::path::Path;
 
 use hearsay::store::open_lines;
 use hearsay_tests::background::{expect_nothing_left, node_pids, start, wait_for_exit, wait_for_load};
-use hearsay_tests::{TestDirectory, skip, small_campaign, unwrapped};
+use hearsay_tests::{TestDirectory, skip, small_campaign};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -29,7 +29,7 @@ fn a_short_run_with_faults_passes_and_can_be_checked_and_replayed() {
     ended.expect_code(0);
     // Without the TUN device, the run skips the `links` fault and reports why.
     let links = if skip::tun().is_ok() { "packets delayed, p50 " } else { "/dev/net/tun" };
-    assert!(unwrapped(&ended.stdout).contains(links), "the output lacks `{links}`:\n{}", ended.stdout);
+    ended.expect_output(links);
     let store = workdir.latest();
     for file in [
         "plan.yaml",

@@ -209,7 +209,8 @@ fn every_summary_of_a_batch_has_the_account_of_its_runs() {
     let seeds = ["run", "no-anti-entropy.yaml", "--sim", "--seed", "1", "--seeds", "2", "--set", "cold_keys=0"];
     let run = |options: &[&str]| place.run(&[&seeds, options].concat());
     let gap = "Not tested in 2 of 2 runs";
-    run(&[]).expect_code(0).expect_output(gap).expect_output("repair 0");
+    run(&[]).expect_code(0).expect_output("Not tested: repair (convergence).");
+    run(&["-v"]).expect_code(0).expect_output(gap).expect_output("repair 0");
     let summary: Value = serde_json::from_str(&run(&["--json"]).stdout).unwrap();
     assert_eq!(summary["coverage"]["untested"]["repair (convergence)"]["runs"], 2);
     let keys = summary["coverage"]["opportunities"]["convergence"]["divergence"].as_u64().unwrap();
@@ -217,7 +218,8 @@ fn every_summary_of_a_batch_has_the_account_of_its_runs() {
     for shard in ["1/2", "2/2"] {
         run(&["--shard", shard, "--results", "results"]).expect_code(0);
     }
-    let merge = ["merge", "results", "--junit", "a.xml", "--html", "a.html", "--summary", "a.md", "--known", "known"];
+    let merge =
+        ["merge", "-v", "results", "--junit", "a.xml", "--html", "a.html", "--summary", "a.md", "--known", "known"];
     place.run(&merge).expect_code(0).expect_output(gap);
     for report in ["a.xml", "a.html", "a.md"].map(|name| place.read(name)) {
         assert!(report.contains(gap) && report.contains(&format!("divergence {keys},")), "{report}");

@@ -16,8 +16,8 @@ fn verbosity_flags_control_the_output() {
     };
     let (quiet, normal, verbose) = (run(&["-q"]), run(&[]), run(&["-v"]));
     assert!(quiet.lines().count() == 1 && quiet.starts_with("verdict: as expected"), "{quiet}");
-    assert!(normal.lines().all(|line| line.len() < 300), "{normal}");
-    assert!(normal.contains("\ncoverage probes: ") && !normal.contains("not hit: "), "{normal}");
+    assert!(normal.lines().count() <= 25 && normal.lines().all(|line| line.len() <= 100), "{normal}");
+    assert!(normal.contains("\ndetails: hearsay show ") && !normal.contains("coverage probes"), "{normal}");
     assert!(verbose.contains("; not hit: "), "{verbose}");
 }
 

@@ -13,7 +13,8 @@ fn a_simulated_run_can_be_shown_and_filtered() {
     hearsay_tests::run_as_computation();
     let place = TestDirectory::new();
     let original = place.run_line("run stale-reads --sim --seed 4");
-    assert_eq!(place.run_line("show latest").expect_code(0).stdout, original.stdout);
+    original.expect_printed("violated, as expected").expect_printed("Fault at that time: f");
+    place.run_line("show latest").expect_code(0).expect_printed("packets dropped");
     assert_eq!(place.run_line("show latest -v").stdout, read(&place.latest().join("report.txt")));
     assert_eq!(place.run_line("show latest -q").expect_output("verdict: as expected").stdout.lines().count(), 1);
     let report: Value = serde_json::from_str(&place.run_line("show latest --json").stdout).unwrap();
@@ -26,13 +27,17 @@ fn a_simulated_run_can_be_shown_and_filtered() {
     let selected = logs(&place, "latest --operations --node n1 --since 2.5 --until 6s");
     assert_eq!(texts(&selected, |_| true), texts(&all, is_selected));
 
-    // Without a window, only the counterexample and the faults that are active at its time remain.
+    // Without a window, only the counterexample, its onset and the faults that are active at its time remain.
     let around = logs(&place, "latest --violation --model monotonic-reads --window 0s");
     let mut verdicts = report["verdicts"].as_array().unwrap().iter().map(|judged| &judged["verdict"]);
     let operations = verdicts.find(|it| it["checker"] == "monotonic-reads").unwrap()["operations"].as_array().unwrap();
     let named = texts(&all, |it| operations.iter().any(|index| text(it).starts_with(&format!("op {index},"))));
-    assert_eq!((texts(&around, |it| it["violation"] == true), named.len()), (named, 2 * operations.len()));
-    assert_eq!(texts(&around, |it| it["violation"] != true), [text(find(&around, "injected"))]);
+    let is_onset = |it: &Value| text(it).starts_with("k0 was ");
+    assert_eq!(texts(&around, is_onset), ["k0 was last right", "k0 was first wrong"]);
+    let marked = texts(&around, |it| it["violation"] == true && !is_onset(it));
+    assert_eq!((marked, named.len()), (named, 2 * operations.len()));
+    let fault = ["injected", "healed"].map(|step| text(find(&around, step)));
+    assert_eq!(texts(&around, |it| it["violation"] != true), fault);
 
     for (arguments, message) in [
         ("latest --node n9", "choose from n1, n2, n3"),

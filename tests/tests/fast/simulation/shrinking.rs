@@ -18,7 +18,7 @@ fn a_stored_run_becomes_a_small_plan_that_replays() {
     assert!(stderr.contains("there is nothing to shrink") && stderr.contains("help: use --model NAME"), "{stderr}");
 
     let arguments = ["shrink", "store/latest", "--checker", "monotonic-quorum-reads", "--budget", "10m"];
-    let ProcessOutput { code, stdout, stderr } = directory.run(&arguments);
+    let ProcessOutput { code, stdout, stderr, .. } = directory.run(&arguments);
     assert_eq!(code, Some(0), "{stdout}{stderr}");
     for expected in [
         "failure to reproduce: monotonic-quorum-reads: stale-read",
@@ -31,7 +31,7 @@ fn a_stored_run_becomes_a_small_plan_that_replays() {
     let replay = stdout.rsplit_once("replay: hearsay ").unwrap_or_else(|| panic!("no replay line:\n{stdout}")).1;
     let replay = replay.lines().next().unwrap().split(" (exit code").next().unwrap();
     let replay: Vec<&str> = replay.split(' ').collect();
-    let ProcessOutput { code, stdout, stderr } = directory.run(&[&replay[..], &["--json"]].concat());
+    let ProcessOutput { code, stdout, stderr, .. } = directory.run(&[&replay[..], &["--json"]].concat());
     assert_eq!(code, Some(0), "{stdout}{stderr}");
     let report: Value = serde_json::from_str(&stdout).unwrap();
     let verdicts = report["verdicts"].as_array().unwrap();
@@ -65,7 +65,7 @@ fn a_stored_run_becomes_a_small_plan_that_replays() {
         "--out",
         "again",
     ];
-    let ProcessOutput { code, stdout, stderr } = directory.run(&arguments);
+    let ProcessOutput { code, stdout, stderr, .. } = directory.run(&arguments);
     assert_eq!(code, Some(0), "{stdout}{stderr}");
     let shrunk: Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!((&shrunk["kept"], &shrunk["ended"]), (&0.into(), &"minimal".into()), "{shrunk}");

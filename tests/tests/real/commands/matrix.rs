@@ -82,6 +82,21 @@ fn a_matrix_of_named_levels_and_parameters_separates_broken_promises_from_allowe
 }
 
 #[test]
+fn automatic_jobs_finish_every_run_and_print_one_line_for_a_passing_campaign() {
+    reserve(Load::Heavy);
+    let workdir = TestDirectory::new();
+    for name in ["alpha", "beta"] {
+        workdir.file(&format!("{name}.yaml"), &small_campaign("", "{warmup: 2s}").replace("small", name));
+    }
+    let output = run(&workdir, "run alpha.yaml beta.yaml --seeds 3 --seed 1 --jobs auto");
+    output.expect_code(0).expect_output("alpha 3 runs as expected beta 3 runs as expected");
+    for name in ["alpha", "beta"] {
+        assert_eq!(output.stdout.lines().filter(|line| line.contains(name)).count(), 1, "{}", output.stdout);
+    }
+    assert_eq!(processes_using_path(workdir.path()), []);
+}
+
+#[test]
 fn ctrl_c_reports_the_parallel_runs_and_leaves_no_process() {
     reserve(Load::Medium);
     for jobs in [1, 2] {

@@ -43,7 +43,7 @@ fn shrinking_on_real_processes_removes_irrelevant_faults_and_operations() {
 
     let arguments = ["shrink", "plan.yaml", "--real", "--checker", "monotonic-reads", "--budget", "2m", "--json"];
     let repeats = ["--repeats", if hearsay_soak::is_quick() { "2" } else { "3" }];
-    let ProcessOutput { code, stdout, stderr } = directory.run(&[&arguments[..], &repeats].concat());
+    let ProcessOutput { code, stdout, stderr, .. } = directory.run(&[&arguments[..], &repeats].concat());
     assert_eq!(code, Some(0), "{stdout}{stderr}");
 
     let shrunk: Value = serde_json::from_str(&stdout).unwrap();

@@ -115,7 +115,7 @@ fn a_drop_may_find_nothing_if_the_callers_connect_for_each_request() {
     );
     // At this rate, a connection is rarely open.
     let output = place.run(&["run", "campaign.yaml", "--seed", "1", "--set", "mode=idempotent", "--set", "rate=20"]);
-    assert!(!output.expect_code(0).stdout.contains("affected no connection"), "{}", output.stdout);
+    assert!(!output.expect_code(0).details.contains("affected no connection"), "{}", output.stdout);
 }
 
 #[test]

@@ -52,7 +52,12 @@ fn a_client_that_cannot_delete_passes_with_a_note() {
     for reaction in ["erase", "fail", "exit", "hang", "read", "write", "accept-all", "kill-server"] {
         let output = run(&format!("{reaction}, '7'"), "");
         output.expect_code(0);
-        assert_eq!(output.stdout.contains("Not tested: deletes"), reaction != "erase", "{reaction}: {}", output.stdout);
+        assert_eq!(
+            output.details.contains("Not tested: deletes"),
+            reaction != "erase",
+            "{reaction}: {}",
+            output.stdout
+        );
     }
 }
 
@@ -63,7 +68,7 @@ fn a_delete_that_is_implemented_but_has_no_effect_is_a_violation() {
     run("lose, 'null'", "").expect_code(1);
     let output = run("lose-and-kill-server, 'null'", "");
     output.expect_code(1);
-    assert!(!output.stdout.contains("Not tested: deletes"), "{}", output.stdout);
+    assert!(!output.details.contains("Not tested: deletes"), "{}", output.stdout);
 }
 
 #[test]
@@ -82,7 +87,7 @@ fn a_malformed_version_matters_only_if_versions_order_the_writes() {
     let output = run("erase, '1.5'", "write_order: version");
     output.expect_code(4);
     assert!(output.stdout.contains("`version` is 1.5"), "{}", output.stdout);
-    assert!(hearsay_tests::unwrapped(&run("erase, '7'", "").stdout).contains("To use the client's versions"));
+    assert!(hearsay_tests::unwrapped(&run("erase, '7'", "").details).contains("To use the client's versions"));
 }
 
 #[test]

@@ -21,7 +21,7 @@ fn a_client_without_a_declaration_gets_every_shape() {
     require!(python);
 
     let correct = run("correct", "", "list-append: {}");
-    assert!(!correct.expect_code(0).stdout.contains("at most one append"), "{}", correct.stdout);
+    assert!(!correct.expect_code(0).details.contains("at most one append"), "{}", correct.stdout);
     run("drops", "", "list-append: {}").expect_code(1).expect_output("transactions: single-append");
 }
 

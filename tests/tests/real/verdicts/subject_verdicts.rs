@@ -95,7 +95,7 @@ fn a_run_writes_its_reports_after_its_output_is_closed() {
     for (warmup, is_interrupted, code) in [("2s", false, 0), ("100s", true, 2)] {
         let place = prepare_directory("correct", "", &format!("warmup: {warmup}"), "");
         let (reader, writer) = std::io::pipe().unwrap();
-        let mut command = place.hearsay(&["run", "campaign.yaml", "--seed", "1"]);
+        let mut command = place.hearsay(&["run", "campaign.yaml", "--seed", "1", "--verbose"]);
         command.stdout(Stdio::from(writer.try_clone().unwrap())).stderr(Stdio::from(writer));
         let mut child = command.spawn().unwrap();
         drop(command);

@@ -27,8 +27,13 @@ pub(super) struct Event {
 }
 
 impl Event {
-    fn at(time: u64, task: Task) -> Event {
+    pub(super) fn at(time: u64, task: Task) -> Event {
         Event { from: time, to: time, task, index: None }
+    }
+
+    pub(super) fn delay(&mut self, time: u64) {
+        self.from += time;
+        self.to += time;
     }
 
     pub(super) fn operation(&self) -> Option<&Operation> {

@@ -20,14 +20,14 @@ const SCENARIOS_MAX: usize = 6;
 /// A fault that begins this long after the last operation on a key may still destroy it.
 const AFTERMATH: u64 = 2_000 * NS_PER_MS;
 /// The models that judge only the state that the changes leave.
-const OF_FINAL_STATE: [&str; 5] = [CONVERGENCE, "eventual", "set", "counter", "acknowledged-writes"];
+pub(super) const OF_FINAL_STATE: [&str; 5] = [CONVERGENCE, "eventual", "set", "counter", "acknowledged-writes"];
 
-/// Returns the scenarios with only the counterexample or the last changes of a key, and then those with all of its
+/// Returns the scenarios with only the counterexample or the last changes of a key, and those with all of its
 /// operations.
-pub(super) fn scenarios(run: &FailedRun, anomaly: &Anomaly) -> Vec<Plan> {
-    let Anomaly::Violation { checker, kind } = anomaly else { return Vec::new() };
+pub(super) fn scenarios(run: &FailedRun, anomaly: &Anomaly) -> [Vec<Plan>; 2] {
+    let Anomaly::Violation { checker, kind } = anomaly else { return Default::default() };
     let verdict = run.report.verdicts.iter().map(|judged| &judged.verdict).find(|verdict| verdict.checker == *checker);
-    let (Some(verdict), Some(operations)) = (verdict, events::operations(run)) else { return Vec::new() };
+    let (Some(verdict), Some(operations)) = (verdict, events::operations(run)) else { return Default::default() };
     let options = options_of(&run.plan, run.report.phases.last().map_or(0, |phase| phase.to), checker);
     let record = RunRecord::new(Some(Ok(&run.case)), &run.records, Default::default());
     let mut keys = violating_keys(&run.plan, &record, verdict, &options);
@@ -49,12 +49,10 @@ pub(super) fn scenarios(run: &FailedRun, anomaly: &Anomaly) -> Vec<Plan> {
     let awaits_agreement = checker == CONVERGENCE && run.plan.subject.is_some();
     let smallest = |select: &dyn Fn(&[Event]) -> Option<Vec<Event>>, pause_max_ms: u64| {
         let timing = Timing { pause_max_ms, awaits_agreement };
-        let mut plans = Vec::from_iter(by_group.values().filter_map(|it| scenario(run, anomaly, select(it)?, timing)));
+        let mut plans = Vec::from_iter(
+            by_group.values().filter_map(|it| scenario(run, anomaly, select(it)?, timing)).map(without_preload),
+        );
         plans.iter_mut().filter(|_| !needs_reads).for_each(share_clients);
-        for plan in &mut plans {
-            plan.preload = None;
-            plan.expect.remove(PRELOAD);
-        }
         plans.order_by_key(|plan| (depends_on_timing(plan), plan.steps.len()));
         plans
     };
@@ -77,7 +75,13 @@ pub(super) fn scenarios(run: &FailedRun, anomaly: &Anomaly) -> Vec<Plan> {
     let mut shapes = SortedSet::new();
     let mut distinct =
         |plans: Vec<Plan>| Vec::from_iter(plans.into_iter().filter(|it| shapes.insert(shape(it))).take(SCENARIOS_MAX));
-    [distinct(condensed), distinct(complete)].concat()
+    [distinct(condensed), distinct(complete)]
+}
+
+pub(super) fn without_preload(mut plan: Plan) -> Plan {
+    plan.preload = None;
+    plan.expect.remove(PRELOAD);
+    plan
 }
 
 /// Returns the latest operations, and the faults from the first of them on.
@@ -104,7 +108,7 @@ fn last_changes(changes: &[Event], faults: &[Event]) -> Option<Vec<Event>> {
 }
 
 /// Returns the start and the end of the fault to which an event belongs.
-fn period(faults: &[Event], event: &Event) -> Option<(u64, u64)> {
+pub(super) fn period(faults: &[Event], event: &Event) -> Option<(u64, u64)> {
     let is_part = |other: &&Event| other.fault() == event.fault() && !matches!(other.task, Task::Backup { .. });
     let mut times = faults.iter().filter(is_part).map(|other| other.from);
     let from = times.next()?;

@@ -3,6 +3,7 @@
 //! ```text
 //! events.rs  the faults and operations of a run, at their observed times
 //! steps.rs   turns some of those events into steps
+//! onset.rs   selects the events that the explanation names
 //! keys.rs    selects the events that concern one violating key
 //! passes.rs  removes steps
 //! ```
@@ -12,6 +13,7 @@
 
 mod events;
 mod keys;
+mod onset;
 mod passes;
 mod steps;
 
@@ -28,6 +30,7 @@ use hearsay_sim::internal::simulate;
 use super::trial::Trial;
 use super::{Anomaly, Simulator, Witness};
 use events::Event;
+use onset::NamedEvents;
 use steps::Timing;
 
 /// A run with more operations becomes a scenario with a background workload.
@@ -66,9 +69,24 @@ impl FailedRun {
         &self.report
     }
 
-    /// Returns scenarios that have only the operations on one violating key, the most promising first.
+    /// Returns scenarios that have only the operations on one violating key, or only the faults near the onset. The
+    /// most promising come first.
     pub fn key_scenarios(&self, anomaly: &Anomaly) -> Vec<Plan> {
-        if self.plan.is_scenario() { Vec::new() } else { keys::scenarios(self, anomaly) }
+        if self.plan.is_scenario() {
+            return Vec::new();
+        }
+        let named = NamedEvents::of(self, anomaly);
+        let [listed, generated] = [NamedEvents::with_operations, NamedEvents::with_workload]
+            .map(|scenarios| named.as_ref().map(scenarios).unwrap_or_default());
+        let [condensed, complete] = keys::scenarios(self, anomaly);
+
+        let mut distinct = Vec::new();
+        for plan in [listed, condensed, generated, complete].concat() {
+            if !distinct.contains(&plan) {
+                distinct.push(plan);
+            }
+        }
+        distinct
     }
 
     /// Returns scenarios for the entire run. The first list its operations, and the last generates new ones.

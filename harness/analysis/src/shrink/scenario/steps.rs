@@ -2,7 +2,7 @@
 
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_plan::internal::steps::{Condition, IntendedOutcome, NodeChoice, STEPS, Step, Task};
-use hearsay_plan::internal::{PRELOAD, Plan};
+use hearsay_plan::internal::{PRELOAD, Plan, Preload};
 use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedSet};
 use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 
@@ -37,6 +37,13 @@ pub(super) fn scenario(run: &FailedRun, anomaly: &Anomaly, mut events: Vec<Event
         plan.steps = steps(&events, timing);
         (plan.at_leader, plan.record_events) = (false, false);
         (plan.calibration, plan.speed) = (None, None);
+        if let Some(preload) = &mut plan.preload {
+            // The defaults depend on the length of the run and on the speed of the system.
+            preload.keys = run.records.facts.iter().flat_map(|it| &it.preload).fold(preload.keys, |_, it| it.keys);
+            preload.changes = (!Preload::follows(&run.plan.workload))
+                .then(|| preload.change_count(&run.plan.workload, run.plan.phases.load_ms()));
+            preload.within_ms = None;
+        }
         plan.waits.clear();
         plan.drawn.clear();
     });

@@ -17,7 +17,7 @@ mod survey;
 mod tests;
 mod writes;
 
-use std::cell::{RefCell, RefMut};
+use std::cell::{Cell, RefCell, RefMut};
 
 use hearsay_core::NodeId;
 use hearsay_plan::internal::{Plan, Preload};
@@ -46,6 +46,8 @@ pub(crate) struct Preloader<'a> {
     data: RefCell<Data>,
     /// The wrong results of ordinary reads that the subject's promises forbid, even if later reads are right.
     wrong_reads: RefCell<Survey>,
+    /// Whether an earlier check has used up the deadline of the final check.
+    is_overdue: Cell<bool>,
 }
 
 impl<'a> Preloader<'a> {
@@ -59,7 +61,16 @@ impl<'a> Preloader<'a> {
         data.of_steps.extend(plan.preloaded_step_keys());
         let wrong_reads = RefCell::new(Survey::new(&data, false));
 
-        Some(Preloader { plan, settings, client_settings, environment, probe, wrong_reads, data: data.into() })
+        Some(Preloader {
+            plan,
+            settings,
+            client_settings,
+            environment,
+            probe,
+            wrong_reads,
+            data: data.into(),
+            is_overdue: Cell::new(false),
+        })
     }
 
     /// Returns the results so far.

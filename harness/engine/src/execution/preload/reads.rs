@@ -17,6 +17,8 @@ use crate::record::Defect;
 
 /// The multiple of `converge_within` for which a repair may continue while it makes progress.
 const DEADLINES_MAX: u64 = 10;
+/// Overdue replicas must show progress within `converge_within` divided by this number.
+const OVERDUE_DIVISOR: u64 = 10;
 /// The number of consecutive failures after which a reader gives up its node for one round.
 const FAILURES_MAX: u32 = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
@@ -24,9 +26,11 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 const SPOT_CHECK_KEYS: u32 = 16;
 
 impl Preloader<'_> {
-    /// Performs the final check.
-    pub(crate) async fn check(&self) {
+    /// Performs the final check. If another check has waited in vain for all of `converge_within`, the replicas are
+    /// `overdue`. They then get more time only if they show progress soon.
+    pub(crate) async fn check(&self, is_overdue: bool) {
         self.environment.phase("checking the preloaded keys", None);
+        self.is_overdue.set(is_overdue);
         let mut check = if !self.plan.abilities().lists_entries {
             self.read_until_right(&self.servers(), self.checked_keys()).await.finish()
         } else {
@@ -112,15 +116,19 @@ impl Preloader<'_> {
     async fn in_rounds(&self, mut round: impl AsyncFnMut() -> Survey) -> Survey {
         let deadline = Deadline::of_convergence(self.environment, self.plan);
         let latest = self.now() + DEADLINES_MAX * deadline.limit;
+        let overdue = Deadline::after(self.environment, deadline.limit / OVERDUE_DIVISOR);
+        let mut needs_progress = self.is_overdue.get();
         let mut fewest = u64::MAX;
         let round = async |_| {
             let started = self.now();
             let survey = round().await;
             if survey.open_count() < fewest {
+                needs_progress &= fewest == u64::MAX;
                 fewest = survey.open_count();
                 deadline.count_from(started);
             }
-            (survey.is_decided() || started >= latest.min(deadline.end())).then_some(survey)
+            let has_stalled = needs_progress && started >= overdue.end();
+            (survey.is_decided() || has_stalled || started >= latest.min(deadline.end())).then_some(survey)
         };
         let mut survey = deadline.poll(Pauses::Doubling(deadline.limit / 4), round).await;
         survey.check.findings.values_mut().for_each(|findings| findings.examples.sort());

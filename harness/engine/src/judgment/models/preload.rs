@@ -51,8 +51,8 @@ pub(crate) fn check(facts: Option<&PreloadFacts>) -> Verdict {
         let count = findings.counts.values().sum();
         let nodes = findings.counts.iter().take(NODES_MAX).map(|(node, count)| format!("{count} on n{node}"));
         let rest = (findings.counts.len() > NODES_MAX).then(|| format!("{count} on all nodes together"));
-        verdict.explanation.push(format!("{title}: {}.", Vec::from_iter(nodes.chain(rest)).join(", ")));
-        verdict.explanation.extend(findings.examples.iter().cloned());
+        let examples: String = findings.examples.iter().map(|example| format!("\n{example}")).collect();
+        verdict.explanation.push(format!("{title}: {}.{examples}", Vec::from_iter(nodes.chain(rest)).join(", ")));
         verdict.found(kind, count);
         verdict.violations += count;
     }

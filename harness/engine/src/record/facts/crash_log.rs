@@ -81,8 +81,20 @@ impl<'a> CrashLog<'a> {
         text.join("\n")
     }
 
+    /// Returns `count` consecutive lines that include the cause, or else the last lines.
+    #[doc(hidden)]
+    pub fn around_cause(&self, count: usize) -> &[&'a str] {
+        let latest = self.lines.len().saturating_sub(count);
+        let first = self.cause_index().map_or(latest, |index| index.saturating_sub(count / 2).min(latest));
+        &self.lines[first..self.lines.len().min(first + count)]
+    }
+
     /// Returns the one line that best explains the exit.
     pub(super) fn cause(&self) -> Option<String> {
+        self.cause_index().map(|index| shorten(self.lines[index]))
+    }
+
+    fn cause_index(&self) -> Option<usize> {
         let line = |index: usize| shorten(self.lines[index]);
         let has = |index: usize, words: &[&str]| words.iter().any(|word| line(index).to_lowercase().contains(word));
         let is_warning = |index: usize| {
@@ -95,7 +107,7 @@ impl<'a> CrashLog<'a> {
 
         let candidates =
             || self.relevant.iter().copied().filter(|&index| !is_indented(self.lines[index]) && !is_harmless(index));
-        CAUSE_WORDS.iter().find_map(|word| candidates().rfind(|&index| has(index, &[word]))).map(line)
+        CAUSE_WORDS.iter().find_map(|word| candidates().rfind(|&index| has(index, &[word])))
     }
 
     /// Returns the last message if it is an error or has a stack trace.

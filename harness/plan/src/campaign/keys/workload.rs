@@ -105,7 +105,7 @@ const COLD_KEYS: KeySpec = key!("cold_keys", Shape::Integer(0, crate::bounds::CO
     unset "0, unless the campaign has faults and no `key_life`, and `convergence` or `eventual` must hold; then 50 \
      registers, or 4 sets or counters per second, from 50 to 400",
     "Additional keys that clients change up to three times and do not read afterward, so that only anti-entropy can \
-     repair them. If `mix` has deletes, half of them end with a delete. With siblings, a read precedes the last change.");
+     repair them. If `mix` has deletes, half of them end with a delete. With a subject's siblings, a read precedes the last change.");
 
 /// The keys under `workload.register`.
 pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = workload_keys![

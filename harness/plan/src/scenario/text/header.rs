@@ -5,8 +5,8 @@ use std::path::Path;
 
 use hearsay_core::internal::{SETTINGS, SettingValues};
 use hearsay_faults::reading::{Node, Omitted, Shape, show_ms};
-use hearsay_workloads::internal::{Level, WorkloadSpec};
-use hearsay_workloads::{COMMAND, Expectation};
+use hearsay_workloads::internal::{CounterSpec, Level, SetSpec, WorkloadSpec};
+use hearsay_workloads::{COMMAND, Expectation, Mix};
 use serde_json::Value;
 
 use super::{FlowMap, NotExpressible, SUBJECT_FILE, flow, list, serialized, string};
@@ -18,8 +18,9 @@ use crate::subject::{self, Direction, Subject, standard_workloads};
 use crate::targets::count;
 
 const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
+const OVERDUE_SKIP_DEFAULT_MS: u64 = 1_000;
 /// The settings of a workload that also apply to the operations of steps.
-const SETTINGS_OF_STEPS: [&str; 4] = ["isolation", "lease", "max_staleness", "max_stale_reads"];
+const SETTINGS_OF_STEPS: [&str; 5] = ["isolation", "lease", "max_staleness", "max_stale_reads", "page"];
 /// From this size on, the default failure detector depends on the campaign.
 const SWIM_NODES_MIN: usize = 20;
 
@@ -177,6 +178,7 @@ fn workload(plan: &Plan) -> Result<Option<String>, NotExpressible> {
     let has_own_timeout = load.client_timeout_ms != 2 * plan.cluster.request_timeout_ms;
     keys.add_some("client_timeout", has_own_timeout.then(|| show_ms(load.client_timeout_ms)));
     keys.add_some("value_bytes", Some(load.value_bytes).filter(|bytes| *bytes > 0));
+    keys.add_some("at_most", gossip_bounds(plan));
     if plan.runs_workload() {
         add_generator_keys(plan, &mut keys);
     }
@@ -200,6 +202,22 @@ fn workload(plan: &Plan) -> Result<Option<String>, NotExpressible> {
     Ok((!is_implied).then(|| format!("{{{name}: {keys}}}")))
 }
 
+fn gossip_bounds(plan: &Plan) -> Option<FlowMap> {
+    let bounds = plan.workload.gossip_bounds();
+    let mut keys = FlowMap::default();
+    for (key, percent) in [
+        ("duplicates", bounds.duplicates_percent),
+        ("grafts", bounds.grafts_percent),
+        ("control", bounds.control_percent),
+        ("evictions", bounds.evictions_percent),
+        ("incarnations", bounds.incarnations_percent),
+        ("table_entries", bounds.left_percent),
+    ] {
+        keys.add_some(key, percent.map(|percent| format!("{percent}%")));
+    }
+    Some(keys).filter(|keys| !keys.0.is_empty())
+}
+
 fn add_generator_keys(plan: &Plan, keys: &mut FlowMap) {
     let load = plan.workload.load();
     keys.add("keys", load.keys);
@@ -210,12 +228,39 @@ fn add_generator_keys(plan: &Plan, keys: &mut FlowMap) {
     keys.add_some("key_choice", load.hot.is_none().then(|| flow(&serialized(&load.key_choice))));
     keys.add_some("hot", load.hot.map(|hot| format!("{{keys: {}, share: {}}}", hot.keys, hot.share_percent)));
 
-    let names = match (&plan.workload, plan.workload.data_type()) {
-        (WorkloadSpec::Set(_) | WorkloadSpec::Counter(_), _) => ["read", "add", "remove"],
-        (_, Some(data)) => data.definition().mix_names,
-        _ => ["read", "write", "delete"],
-    };
-    let weights = names.into_iter().zip([load.mix.read, load.mix.write, load.mix.delete]);
-    let weights = weights.filter(|(_, weight)| *weight > 0).map(|(name, weight)| (name.to_owned(), weight.to_string()));
-    keys.add("mix", FlowMap(weights.collect()));
+    keys.add_some("overdue_skip", Some(load.overdue_skip_ms).filter(|ms| *ms != OVERDUE_SKIP_DEFAULT_MS).map(show_ms));
+    keys.add_some("success_in_faults", load.success_in_faults_percent.map(|percent| format!("{percent}%")));
+    match &plan.workload {
+        WorkloadSpec::Scan(scan) => {
+            keys.add("groups", scan.groups);
+            keys.add("limit", scan.limit_max);
+        }
+        WorkloadSpec::Broadcast(publish) | WorkloadSpec::Options(publish) => keys.add("shared", publish.shared_percent),
+        _ => {}
+    }
+
+    let weights = mix(&plan.workload).into_iter().filter(|(_, weight)| *weight > 0);
+    keys.add("mix", FlowMap(weights.map(|(name, weight)| (name.to_owned(), weight.to_string())).collect()));
+}
+
+/// Returns the weight of each operation. A plan has added the weights of related operations, and stores their ratio.
+fn mix(workload: &WorkloadSpec) -> Vec<(&'static str, u32)> {
+    let Mix { read, write, delete } = workload.load().mix;
+    // The parser rounds a percentage down.
+    let part = |weight: u32, percent: u32| (weight * percent).div_ceil(100);
+    match workload {
+        WorkloadSpec::Set(SetSpec { updates_percent, .. })
+        | WorkloadSpec::Counter(CounterSpec { updates_percent, .. }) => {
+            let update = part(write, *updates_percent);
+            vec![("read", read), ("add", write - update), ("update", update), ("remove", delete)]
+        }
+        WorkloadSpec::Scan(spec) => {
+            let scan = part(read, spec.scans_percent);
+            vec![("read", read - scan), ("scan", scan), ("write", write), ("delete", delete)]
+        }
+        _ => {
+            let names = workload.data_type().map_or(["read", "write", "delete"], |data| data.definition().mix_names);
+            names.into_iter().zip([read, write, delete]).collect()
+        }
+    }
 }

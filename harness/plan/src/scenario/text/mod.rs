@@ -6,13 +6,14 @@
 mod header;
 mod steps;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use hearsay_faults::reading::{Mistakes, Node};
 use serde_json::Value;
 
 use crate::campaign::internal::Campaign;
 use crate::internal::Plan;
+use crate::script::Task;
 
 /// The name of the subject file that a scenario may need next to it.
 pub const SUBJECT_FILE: &str = "scenario-subject.yaml";
@@ -34,11 +35,19 @@ pub struct ScenarioFiles {
 pub struct NotExpressible(pub &'static str);
 
 impl ScenarioFiles {
-    /// Describes a plan that has steps.
+    /// Describes a plan that has steps, for files in `directory`. Their paths are relative, so that a project can move.
     ///
     /// # Errors
     /// Returns an error if the workload is not supported.
-    pub fn of(plan: &Plan, about: &str) -> Result<ScenarioFiles, NotExpressible> {
+    pub fn of(plan: &Plan, about: &str, directory: &Path) -> Result<ScenarioFiles, NotExpressible> {
+        let plan = &plan.changed(|plan| {
+            plan.subject.iter_mut().for_each(|subject| make_relative(&mut subject.folder, directory));
+            for step in &mut plan.steps {
+                if let Task::Command(command) = &mut step.task {
+                    make_relative(&mut command.directory, directory);
+                }
+            }
+        });
         let (header, subject) = header::write(plan, about)?;
         let steps = steps::write(plan);
         let lines: String = steps.iter().map(|step| format!("  - {}\n", step.replace('\n', "\n    "))).collect();
@@ -52,6 +61,16 @@ impl ScenarioFiles {
     /// Returns the errors in the text.
     pub fn parse(&self, path: &Path) -> Result<Campaign, Mistakes> {
         crate::campaign::parse_in(&path.display().to_string(), &self.scenario, path.parent().unwrap_or(Path::new("")))
+    }
+}
+
+/// Replaces a path by the way to it from `directory`, unless the two share only the root.
+fn make_relative(path: &mut PathBuf, directory: &Path) {
+    let (Ok(target), Ok(base)) = (path.canonicalize(), directory.canonicalize()) else { return };
+    if target.components().nth(1) == base.components().nth(1)
+        && let Some(relative) = pathdiff::diff_paths(target, base)
+    {
+        *path = if relative.as_os_str().is_empty() { ".".into() } else { relative };
     }
 }
 

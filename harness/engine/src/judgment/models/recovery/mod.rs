@@ -259,7 +259,7 @@ pub(crate) fn times(run: &Run<'_>) -> Vec<RecoveryTimes> {
 }
 
 /// Returns the time at which a violation of this model was complete.
-pub(crate) fn overdue_at(verdict: &Verdict) -> Option<u64> {
+pub fn overdue_at(verdict: &Verdict) -> Option<u64> {
     verdict.evidence.get(OVERDUE_AT).map(|time_ms| *time_ms as u64 * NS_PER_MS)
 }
 

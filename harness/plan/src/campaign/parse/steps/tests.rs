@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::campaign::internal::parse;
-use crate::internal::steps::{ScenarioFiles, Task};
+use crate::internal::steps::{ScenarioFiles, Step, Task};
 use crate::internal::{Plan, make_plan};
 
 const OWN: &str = "cluster: {nodes: 4}\nexpect: {linearizable: holds}";
@@ -179,7 +179,7 @@ fn a_written_scenario_gives_the_same_steps_and_faults() {
         ("acquire: {key: x, client: a} ; acquire: {key: x, outcome: error} ; release: {key: x, client: a}", ETCD),
     ] {
         let original = plan(steps, rest);
-        let files = ScenarioFiles::of(&original, "a copy").unwrap();
+        let files = ScenarioFiles::of(&original, "a copy", Path::new("")).unwrap();
         let parsed = files.parse(Path::new("s.yaml")).unwrap_or_else(|error| panic!("{error}\n{}", files.scenario));
         let copy = make_plan(&parsed, 1);
 
@@ -190,4 +190,22 @@ fn a_written_scenario_gives_the_same_steps_and_faults() {
         assert_eq!((&copy.cluster, &copy.expect), (&original.cluster, &original.expect), "{}", files.scenario);
         assert_eq!(Plan::from_yaml(Path::new("plan.yaml"), &original.to_yaml()).unwrap(), original);
     }
+}
+
+#[test]
+fn a_written_scenario_keeps_the_workload_of_every_shipped_campaign() {
+    let mut written = 0;
+    for (name, _) in hearsay_workloads::internal::all_campaigns() {
+        let mut original = make_plan(&crate::campaign::internal::load(name).unwrap(), 1);
+        original.steps = [Task::Workload { runs: true }, Task::Sleep { ms: 100 }].map(Step::new).into();
+        original.fit_to_steps();
+        let Ok(files) = ScenarioFiles::of(&original, "a copy", Path::new("")) else { continue };
+        if files.subject.is_some() || original.expect.contains_key("steps") {
+            continue;
+        }
+        let parsed = files.parse(Path::new("s.yaml")).unwrap_or_else(|error| panic!("{error}\n{}", files.scenario));
+        assert_eq!(make_plan(&parsed, 1).workload, original.workload, "{}", files.scenario);
+        written += 1;
+    }
+    assert!(written > 50, "{written}");
 }

@@ -1,0 +1,147 @@
+//! Finds the period in which each violation arose, and the faults of that period. No verdict depends on the result.
+//!
+//! ```text
+//! replicas.rs    from the polls of a key's replicas
+//! views.rs       from the polls of the nodes' views
+//! operations.rs  from the operations of a counterexample
+//! ```
+
+mod operations;
+mod replicas;
+mod views;
+
+use hearsay_checkers::gossip::CONVERGENCE;
+use hearsay_checkers::{Judgement, Verdict};
+use hearsay_plan::internal::{PRELOAD, Plan};
+use hearsay_support::internal::SortedSet;
+use hearsay_workloads::{Expectation, MEMBERSHIP, RESTARTS};
+
+use super::models::forbidden_logs::first_match_time;
+use super::models::recovery::damaged_at;
+use super::{Findings, Run};
+use crate::record::{FaultReport, ProblemKind, SECOND};
+use crate::report::{JudgedVerdict, Onset, describe_loss, explains_each_kind};
+use crate::schedule::Topic;
+
+/// A fault that begins this soon after a change can still prevent its replication.
+const REPLICATION_TIME: u64 = SECOND;
+
+/// An onset whose faults are not known yet.
+#[derive(Default)]
+struct Located {
+    onset: Onset,
+    /// The sentence that states the period, unless the explanation has one.
+    sentence: Option<String>,
+}
+
+impl Located {
+    fn at(time: u64) -> Located {
+        Located { onset: Onset { from: time, to: time, ..Onset::default() }, sentence: None }
+    }
+}
+
+/// Returns the onsets of the violations that have an expectation, and adds them to their explanations.
+pub(super) fn locate(run: &Run<'_>, findings: &mut Findings) -> Vec<Onset> {
+    let Some(plan) = run.plan else { return Vec::new() };
+    let faults = &run.record.outcome.faults;
+    let matters =
+        |it: &&mut JudgedVerdict| it.verdict.judgement == Judgement::Violated && it.expectation != Expectation::Any;
+    let mut onsets = Vec::new();
+    for JudgedVerdict { verdict, .. } in findings.verdicts.iter_mut().filter(matters) {
+        let has_rule = findings.rules.iter().any(|rule| rule.model.as_ref() == Some(&verdict.checker));
+        for (position, Located { mut onset, sentence }) in
+            of_verdict(run, plan, verdict, has_rule).into_iter().enumerate()
+        {
+            onset.model.clone_from(&verdict.checker);
+            onset.kind = verdict.kinds.get(position).map(|found| found.kind.clone()).unwrap_or_default();
+            add_faults(plan, faults, &mut onset);
+            // Without a fault, the counterexample has all there is to say.
+            if position == 0 && !faults.is_empty() && damaged_at(verdict).is_none() {
+                let end = if explains_each_kind(verdict) { verdict.kinds.len() } else { usize::MAX };
+                let end = end.min(verdict.explanation.len());
+                let loss = earlier_loss(plan, faults, &onset).filter(|_| !has_rule).map(describe_loss);
+                let sentences = [sentence, Some(onset.describe_faults(faults)), loss];
+                verdict.explanation.splice(end..end, sentences.into_iter().flatten());
+            }
+            onsets.push(onset);
+        }
+    }
+
+    if findings.problems.iter().any(|problem| problem.kind == ProblemKind::NodeDied) {
+        let mut onset = Onset { model: RESTARTS.to_owned(), ..at_end(run).onset };
+        add_faults(plan, faults, &mut onset);
+        onsets.push(onset);
+    }
+    onsets
+}
+
+/// Returns the onsets of the first kinds of a violation. If a rule has examined the verdict, its counterexample stays.
+fn of_verdict(run: &Run<'_>, plan: &Plan, verdict: &mut Verdict, has_rule: bool) -> Vec<Located> {
+    let located = match verdict.checker.as_str() {
+        CONVERGENCE if Topic::from_plan(plan) == Some(Topic::Replicas) => {
+            return replicas::locate(run, plan, verdict, has_rule);
+        }
+        CONVERGENCE if verdict.operations.is_empty() => operations::of_last_changes(run, plan),
+        MEMBERSHIP => views::locate(run, plan, verdict),
+        PRELOAD => of_lost_keys(run, plan, verdict),
+        RESTARTS => Some(at_end(run)),
+        _ if let Some(time) = first_match_time(verdict).or(damaged_at(verdict)) => Some(Located::at(time)),
+        _ => operations::of_counterexample(run, verdict),
+    };
+    Vec::from_iter(located)
+}
+
+/// Returns the moment of an exit, which ends its run.
+fn at_end(run: &Run<'_>) -> Located {
+    let last_operation = run.spans().iter().map(|span| span.time.start).max();
+    Located::at(last_operation.or(run.record.outcome.phases.last().map(|phase| phase.to)).unwrap_or(0))
+}
+
+/// No run watches the preloaded keys, but only a fault that stops a node or moves its data can lose an old key.
+fn of_lost_keys(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> Option<Located> {
+    let suspects = plan.faults.iter().filter(|planned| crate::schedule::may_stop_nodes(plan, &planned.fault));
+    let faults = Vec::from_iter(suspects.map(|planned| planned.id.clone()));
+    let sentence =
+        "The keys were lost at an unknown time of the run. Only faults that stop a node or move data count here.";
+    let onset = Onset { from: 0, faults, ..at_end(run).onset };
+    (verdict.kinds.first()?.kind == "lost" && !onset.faults.is_empty())
+        .then(|| Located { onset, sentence: Some(sentence.to_owned()) })
+}
+
+/// Selects the faults of an onset. If it has some already, they are the candidates.
+fn add_faults(plan: &Plan, faults: &[FaultReport], onset: &mut Onset) {
+    let is_candidate = |fault: &FaultReport| onset.faults.is_empty() || onset.faults.contains(&fault.id);
+    let injected = || faults.iter().filter(|fault| fault.from.is_some() && !fault.left_out && is_candidate(fault));
+    let has_ended = |fault: &&FaultReport| fault.to.is_some_and(|to| to < onset.from);
+    let mut chosen = Vec::from_iter(injected().filter(|fault| fault.from <= Some(onset.to) && !has_ended(fault)));
+    if chosen.is_empty() {
+        let is_imminent = |from: u64| (onset.to..onset.to + REPLICATION_TIME).contains(&from);
+        chosen.extend(injected().filter(has_ended).max_by_key(|fault| fault.to));
+        chosen.extend(injected().filter(|fault| fault.from.is_some_and(is_imminent)).min_by_key(|fault| fault.from));
+    }
+
+    onset.faults = Vec::from_iter(chosen.into_iter().map(|fault| fault.id.clone()));
+    let planned = plan.faults.iter().filter(|planned| onset.faults.contains(&planned.id));
+    let kinds: SortedSet<&str> = planned.map(|planned| planned.fault.kind()).collect();
+    onset.fault_kinds = kinds.into_iter().map(str::to_owned).collect();
+}
+
+/// Returns the latest loss of a disk before an onset of `convergence`, if a fault like those of the onset had come before
+/// that loss. The onset is that of the first wrong key, so the same fault did no lasting harm until the disk was lost.
+fn earlier_loss<'a>(plan: &Plan, faults: &'a [FaultReport], onset: &Onset) -> Option<&'a FaultReport> {
+    let earlier = faults.iter().filter(|it| it.to.is_some_and(|to| to < onset.from) && !onset.faults.contains(&it.id));
+    let earlier = Vec::from_iter(earlier.filter_map(|it| {
+        let planned = plan.faults.iter().find(|planned| planned.id == it.id)?;
+        Some((it, &planned.fault))
+    }));
+    let (loss, _) = earlier.iter().rfind(|(_, fault)| !fault.erased_nodes().is_empty())?;
+    let was_harmless = earlier
+        .iter()
+        .any(|(it, fault)| it.to < loss.from && onset.fault_kinds.iter().any(|kind| kind == fault.kind()));
+    (onset.model == CONVERGENCE && onset.node.is_some() && was_harmless).then_some(loss)
+}
+
+/// Formats a time precisely enough to order a change and a poll.
+fn moment(nanoseconds: u64) -> String {
+    format!("{:.2} s", nanoseconds as f64 / 1e9)
+}

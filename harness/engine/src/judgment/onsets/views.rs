@@ -1,0 +1,42 @@
+//! Finds the moment at which a view of the members became wrong for good.
+
+use hearsay_checkers::Verdict;
+use hearsay_checkers::gossip::{Difference, Differences, State, membership};
+use hearsay_core::NodeId;
+use hearsay_plan::internal::Plan;
+
+use super::{Located, moment};
+use crate::judgment::Run;
+use crate::record::{Observation, timelines};
+use crate::report::Onset;
+use crate::schedule::polls::setup;
+
+/// Locates a failure that a node did not notice in time, or else the oldest error in the last views.
+pub(super) fn locate(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> Option<Located> {
+    if let Some(time) = membership::undetected_since(verdict) {
+        return Some(Located::at(time));
+    }
+
+    let mut state = State::new(setup(plan));
+    let mut differences = Differences::new(true);
+    for update in run.records.observations.iter().map(Observation::for_checkers) {
+        state.apply(&update);
+        differences.follow(&state, &update);
+    }
+    let (&Difference::View(node, peer), to) = differences.ages(&state).min_by_key(|(_, since)| *since)? else {
+        return None;
+    };
+
+    let timeline = timelines(&run.records.observations, &[None]).remove(&None)?;
+    let polls = timeline.get(&NodeId(node.0))?.iter().flat_map(|period| &period.times);
+    let from = polls.copied().rfind(|time| *time < to).unwrap_or(0);
+    let sentence = format!(
+        "The view of {node} was last right about {peer} at {}. It was first wrong at {}.",
+        moment(from),
+        moment(to)
+    );
+    Some(Located {
+        onset: Onset { node: Some(node.to_string()), from, to, ..Onset::default() },
+        sentence: Some(sentence),
+    })
+}
