@@ -43,7 +43,7 @@ pub mod internal {
     pub use crate::judgment::keys::{KeyViolation, violating_keys};
     pub use crate::judgment::models::assertions::{GOAL_PREFIX, goals};
     pub use crate::judgment::models::forbidden_logs::{LogChecker, first_match_line, first_match_time, visible_text};
-    pub use crate::judgment::models::recovery::{LastingOutage, damaged_at, overdue_at};
+    pub use crate::judgment::models::recovery::{LastingOutage, damaged_at, older_difference, overdue_at};
     pub use crate::judgment::models::repairs::{Witness, needs_witnesses, reads_witnesses_at_one, witnesses};
     pub use crate::judgment::models::{needs_more_than_case, validate};
     pub use crate::judgment::rules::evidence::needs_run_evidence;

@@ -12,6 +12,13 @@ pub fn missing(subject: &Subject) -> Option<String> {
     if let Err(problem) = crate::clients::validate(subject) {
         return Some(problem);
     }
+    if !subject.folder.as_os_str().is_empty() && !subject.folder.is_dir() {
+        return Some(format!(
+            "the programs of {} run in {}, which is not a directory\nhelp: correct `folder` in the plan or in the subject",
+            subject.name,
+            subject.folder.display()
+        ));
+    }
     let subject = subject.filled_in().ok()?;
     let missing_program = subject.for_each_role().iter().find_map(|role| missing_program(role));
     let problem = missing_program

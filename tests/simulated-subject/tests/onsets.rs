@@ -51,10 +51,10 @@ fn a_fault_that_is_harmful_only_after_a_wipe_names_that_wipe() {
     let missed_write = "partition: n3, write: {key: x, via: n1}, wait: 1s, heal, wait: 3s";
     let wipe = "wipe: {target: n1, for: 1s}, wait: 3s";
     let run = broken(Bug::IgnoresRestarted, &format!("{missed_write}, {wipe}, {missed_write}"));
-    expect_faults(&run, "convergence", &["partition"]).expect_text("before a disk was lost in f2 wipe");
+    expect_faults(&run, "convergence", &["partition"]).expect_text("erased a disk: f2 wipe");
 
     let run = broken(Bug::IgnoresRestarted, &format!("{wipe}, {missed_write}"));
-    assert!(!run.expect(NotConverged).text().contains("a disk was lost"), "{}", run.text());
+    assert!(!run.expect(NotConverged).text().contains("erased a disk"), "{}", run.text());
 }
 
 #[test]
@@ -71,6 +71,25 @@ fn a_stale_read_names_the_partition() {
     let steps = "steps: [pause: {target: n2, for: 1s}, write: x, wait: 1s, partition: n3, write: {key: x, via: n1}, \
         read: {key: x, via: n3}, heal]\nexpect: {read-your-writes: holds}";
     expect_faults(&run(&case, steps), "read-your-writes", &["partition"]).expect_text("in the read via n3");
+}
+
+#[test]
+fn a_fault_is_no_suspect_if_a_right_read_followed_it_or_if_it_followed_the_wrong_read() {
+    let case = with_bug(Bug::NoFsync, Case::default());
+    let steps = "steps: [write: x, wait: 6s, power-cut: {target: [n1, n2, n3], for: 500ms}, wait: 2s, write: x, \
+        wait: 100ms, read: {key: x, via: n1}, pause: {target: n2, for: 100ms}, write: x, wait: 100ms, \
+        read: {key: x, via: n1}, power-cut: {target: [n1, n2, n3], for: 500ms}, \
+        read: {key: x, via: n1, client: other}, partition: {target: n3, for: 1s}]\nexpect: {linearizable: holds}";
+    expect_faults(&run(&case, steps), "linearizable", &["power-cut"]);
+}
+
+#[test]
+fn a_failed_recovery_names_the_fault_before_an_older_difference() {
+    let steps = "steps: [partition: n3, write: {key: x, via: n1}, wait: 1s, heal, wait: 1s, \
+        pause: {target: n2, for: 1s}, wait: 40s]\nphases: {converge_within: 5s}\n\
+        expect: {convergence: holds, recovery: holds}";
+    let run = run(&with_bug(Bug::NoAntiEntropy, Case::default()), steps);
+    expect_faults(&run, "recovery", &["partition"]).expect_text("The difference is older than f2");
 }
 
 #[test]

@@ -145,7 +145,7 @@ fn write_text(out: &mut String, shrunk: &Shrunk, plan: &Plan, scenario: Option<&
         let steps = hearsay_support::counted(*steps as u64, "step");
         let kind = if shrunk.world == "simulated" { "simulated seeds" } else { "runs" };
         match runs {
-            0 => writeln!(out, "\nScenario ({steps}; the budget left no time to run it)")?,
+            0 => writeln!(out, "\nScenario ({steps}; no time was left to run it)")?,
             _ => writeln!(out, "\nScenario ({steps}; it reproduced the failure in {reproduced} of {runs} {kind})")?,
         }
         for line in text.lines().filter(|_| text.lines().count() <= LINES_MAX) {

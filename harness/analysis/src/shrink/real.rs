@@ -1,7 +1,7 @@
 //! Tries plans on real processes. Each run is a `hearsay` child process with its own sandbox.
 //!
-//! Runs mostly wait, so several plans and their repetitions run in parallel (`race`). A run that cannot be executed counts as not reproducing. Its error
-//! is saved, so that the caller can explain why nothing reproduced.
+//! Runs mostly wait, so several plans and their repetitions run in parallel (`race`). A run that cannot be executed counts
+//! as not reproducing. Its error is saved, so that the caller can explain why nothing reproduced.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -48,6 +48,8 @@ pub struct RealProcesses {
     stored: Option<(Plan, PathBuf)>,
     /// The pool that replaces `at_once`.
     workers: Option<Arc<Workers>>,
+    /// Ends all runs once it is set.
+    stop: Arc<AtomicBool>,
     has_reproduced: AtomicBool,
     /// The latest new run that had the anomaly, and the temporary directory that contains it.
     reproduction: Mutex<Option<(PathBuf, TempDir)>>,
@@ -68,6 +70,7 @@ impl RealProcesses {
             broken: Mutex::new(None),
             stored: None,
             workers: None,
+            stop: Arc::default(),
             has_reproduced: AtomicBool::new(false),
             reproduction: Mutex::new(None),
         }
@@ -97,6 +100,16 @@ impl RealProcesses {
     #[doc(hidden)]
     pub fn with_workers(self, workers: Arc<Workers>) -> Self {
         RealProcesses { workers: Some(workers), ..self }
+    }
+
+    /// Ends the runs once `stop` is set. They then count as not reproducing.
+    #[doc(hidden)]
+    pub fn with_stop(self, stop: Arc<AtomicBool>) -> Self {
+        RealProcesses { stop, ..self }
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
     }
 
     fn workers(&self) -> Arc<Workers> {
@@ -193,7 +206,10 @@ impl RealProcesses {
             if let Some(status) = child.try_wait()? {
                 return Ok(Some(status));
             }
-            if decided.load(Ordering::Relaxed) || self.until.is_some_and(|until| Instant::now() >= until) {
+            if self.is_stopped()
+                || decided.load(Ordering::Relaxed)
+                || self.until.is_some_and(|until| Instant::now() >= until)
+            {
                 // The sandbox ends with the child.
                 child.kill()?;
                 child.wait()?;
@@ -205,6 +221,9 @@ impl RealProcesses {
 
     /// Runs the plan once and returns the run if the anomaly occurs.
     fn try_once(&self, plan: &Plan, anomaly: &Anomaly, decided: &AtomicBool) -> Option<Reproduction> {
+        if self.is_stopped() {
+            return None;
+        }
         let temporary = tempfile::Builder::new().prefix("try-").tempdir_in(&self.folder).ok()?;
         let file = temporary.path().join("plan.yaml");
         plan.save(&file).ok()?;

@@ -82,11 +82,18 @@ fn failure_reason(report: &RunReport) -> String {
             let faults = report.onset_of(&verdict.checker).map(|onset| onset.describe_faults(&report.faults));
             let faults = faults.filter(|sentence| verdict.explanation.contains(sentence));
             let paragraphs = verdict.explanation.iter().take_while(|paragraph| Some(*paragraph) != faults.as_ref());
-            let explained = Vec::from_iter(paragraphs.filter_map(|paragraph| paragraph.lines().next())).join(" ");
+            let mut sentences = paragraphs.filter_map(|paragraph| paragraph.lines().next());
+            let mut explained = truncate(sentences.next().unwrap_or_default());
+            for sentence in sentences {
+                if explained.len() + sentence.len() > REASON_CHARS_MAX {
+                    break;
+                }
+                explained = format!("{explained} {sentence}");
+            }
             let faults = faults.map(|sentence| format!(" {sentence}")).unwrap_or_default();
             match verdict.judgement {
                 Judgement::Holds => format!("{} holds: The expected violation did not occur.", verdict.checker),
-                judgement => format!("{} {judgement}: {}{faults}", verdict.checker, truncate(&explained)),
+                judgement => format!("{} {judgement}: {explained}{faults}", verdict.checker),
             }
         }
         (None, Some(problem)) => problem.message.lines().next().unwrap_or_default().to_owned(),

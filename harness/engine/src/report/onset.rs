@@ -75,7 +75,7 @@ impl Onset {
 
 /// Returns the sentence that names an earlier fault which erased a disk.
 pub(crate) fn describe_loss(fault: &FaultReport) -> String {
-    format!("That kind of fault did no lasting harm before a disk was lost in {}.", describe(fault))
+    format!("An earlier fault erased a disk: {}.", describe(fault))
 }
 
 fn describe(FaultReport { id, name, nodes, from, to, .. }: &FaultReport) -> String {

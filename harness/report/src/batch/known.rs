@@ -7,6 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_engine::exit::Outcome;
 use hearsay_engine::internal::FAULT_INJECTION;
 use hearsay_support::internal::OrderBy;
 use serde::{Deserialize, Serialize};
@@ -149,24 +150,32 @@ fn is_tracked(check: &str) -> bool {
     ![RUNS, FAULT_INJECTION].contains(&check)
 }
 
+/// Returns the outcome of the findings that are not tracked because they can be effects of an interruption.
+fn untracked_outcome(tally: &CampaignTally) -> Option<Outcome> {
+    tally.problems.get(RUNS)?.findings.contains_key("interrupted").then_some(Outcome::Unknown)
+}
+
 /// Returns each tracked finding of a campaign as (check name, kind, finding).
 fn findings(tally: &CampaignTally) -> impl Iterator<Item = (&str, &str, &Finding)> {
+    let untracked = untracked_outcome(tally);
     let checks = tally.checkers.iter().chain(&tally.problems).filter(|(name, _)| is_tracked(name));
-    checks
-        .flat_map(|(name, check)| check.findings.iter().map(move |(kind, found)| (name.as_str(), kind.as_str(), found)))
+    let all = checks.flat_map(|(name, check)| {
+        check.findings.iter().map(move |(kind, found)| (name.as_str(), kind.as_str(), found))
+    });
+    all.filter(move |(.., found)| Some(found.outcome) != untracked)
 }
 
 fn findings_mut(tally: &mut CampaignTally) -> impl Iterator<Item = (&str, &str, &mut Finding)> {
+    let untracked = untracked_outcome(tally);
     let checks = tally.checkers.iter_mut().chain(&mut tally.problems).filter(|(name, _)| is_tracked(name));
-    checks.flat_map(|(name, Check { findings, .. })| {
+    let all = checks.flat_map(|(name, Check { findings, .. })| {
         findings.iter_mut().map(move |(kind, found)| (name.as_str(), kind.as_str(), found))
-    })
+    });
+    all.filter(move |(.., found)| Some(found.outcome) != untracked)
 }
 
 #[cfg(test)]
 mod tests {
-    use hearsay_engine::exit::Outcome;
-
     use super::super::tally::tests::failing;
     use super::*;
 

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use hearsay_checkers::Verdict;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::{Onset, damaged_at, first_match_line, first_match_time};
+use hearsay_engine::internal::{Onset, damaged_at, first_match_line, first_match_time, older_difference};
 use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::log_times::{OMISSION_NOTICE, ProcessEvent};
 use hearsay_engine::store::{RunDirectory, StoreError};
@@ -92,7 +92,9 @@ impl Violation {
             Finding::Model(verdict) if verdict.checker == FORBIDDEN_LOGS => {
                 (log_entry, reported_time) = (find_forbidden_line(&logs, verdict)?, first_match_time(verdict));
             }
-            Finding::Model(verdict) if let Some(time) = first_match_time(verdict).or(damaged_at(verdict)) => {
+            Finding::Model(verdict)
+                if let Some(time) = first_match_time(verdict).or(older_difference(verdict)).or(damaged_at(verdict)) =>
+            {
                 let text = verdict.explanation.first().and_then(|text| text.lines().next()).unwrap_or_default();
                 let mut entry = LogEntry::new(Some(time as i64), EntryKind::Operation, String::new(), text.to_owned());
                 entry.violation = true;

@@ -9,17 +9,20 @@
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use hearsay_analysis::shrink::internal::{FailedRun, ScenarioResult, Search, Trial, anomalies_of, with_more_time};
 use hearsay_analysis::shrink::{Anomaly, Budget, RealProcesses, Simulator};
+use hearsay_batch::watch_signals;
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::internal::RunReport;
 use hearsay_engine::internal::shell_word;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::internal::Plan;
+use hearsay_plan::internal::steps::ScenarioFiles;
 use hearsay_pool::{Jobs, Workers};
 use hearsay_report::counted;
 
@@ -62,6 +65,8 @@ struct Shrink<'a> {
     /// The directory for temporary runs.
     scratch: &'a Path,
     workers: &'a Arc<Workers>,
+    /// Is set by Ctrl-C.
+    stop: &'a Arc<AtomicBool>,
     progress: &'a Progress,
     on_accepted: &'a (dyn Fn(&Plan, u64) + Sync),
 }
@@ -93,6 +98,12 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
         (_, Err(error)) => return failed(&format!("cannot find the Hearsay executable: {error}")),
     };
 
+    // The handler must exist before any other thread.
+    let stop = &Arc::new(AtomicBool::new(false));
+    if let Err(error) = watch_signals(Arc::clone(stop)) {
+        return failed(&error);
+    }
+
     let progress = Progress::new(&target.plan, Duration::ZERO);
     let workers = &Arc::new(Workers::new(args.jobs.clusters_max()).throttled(args.jobs == Jobs::Auto));
     let on_accepted = |plan: &Plan, tried: u64| progress.kept(plan, tried);
@@ -113,6 +124,7 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
         program,
         scratch,
         workers,
+        stop,
         progress: &progress,
         on_accepted: &on_accepted,
     };
@@ -165,13 +177,18 @@ impl Shrink<'_> {
     }
 
     fn has_time(&self, percent: u32) -> bool {
-        self.deadline(percent).is_none_or(|deadline| Instant::now() < deadline)
+        !self.is_stopped() && self.deadline(percent).is_none_or(|deadline| Instant::now() < deadline)
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
     }
 
     /// Returns a trial whose runs end at a percentage of the budget. `counts` are the runs and the needed failures.
     fn trial(&self, counts: (u32, u32), percent: u32) -> RealProcesses {
         RealProcesses::new(self.program.to_owned(), counts, self.deadline(percent), self.scratch.to_owned())
             .with_workers(Arc::clone(self.workers))
+            .with_stop(Arc::clone(self.stop))
     }
 
     /// Shrinks the first scenario of a single key that reproduces the anomaly. Returns `None` if none has done so
@@ -181,6 +198,7 @@ impl Shrink<'_> {
         let quick = self.trial((SCENARIO_TRIALS, SCENARIO_TRIALS), until);
         let exact = self.trial((1, 1), 100);
         let mut candidates = original.key_scenarios(anomaly);
+        candidates.retain(|plan| ScenarioFiles::of(plan, "", self.scratch).is_ok());
         let mut tried = 0;
         let first = loop {
             if candidates.is_empty() || !self.has_time(until) {
@@ -197,22 +215,24 @@ impl Shrink<'_> {
         };
         (self.on_accepted)(&first, tried);
 
-        let mut found = self.shrink_scenario(&first, SCENARIO_UNTIL);
-        (found.tried, found.kept) = (found.tried + tried, found.kept + 1);
-        found.notes.push("The operations on the keys of the violation sufficed to reproduce the failure.".to_owned());
+        let mut found = self.shrink_scenario(&first, tried);
+        found.kept += 1;
+        found.notes.push("The keys and the faults around the violation sufficed to reproduce the failure.".to_owned());
         let fallback = [&exact, &quick].into_iter().find_map(|trial| FailedRun::load(&trial.latest_reproduction()?));
         Some(self.finish_scenario(found, &first, fallback).map_err(|error| failed(&error)))
     }
 
-    /// Removes steps from a scenario that is known to reproduce the anomaly.
-    fn shrink_scenario(&self, scenario: &Plan, percent: u32) -> Found {
+    /// Removes steps from a scenario that is known to reproduce the anomaly. Earlier stages have `tried` some plans.
+    fn shrink_scenario(&self, scenario: &Plan, tried: u64) -> Found {
         let counts = self.args.own_counts().unwrap_or((SCENARIO_TRIALS, SCENARIO_TRIALS));
-        let trial = self.trial(counts, percent);
+        let trial = self.trial(counts, SCENARIO_UNTIL);
         let anomaly = self.anomaly;
-        let mut search = Search::resume(&trial, anomaly, &hurried(scenario), self.budget(percent), self.on_accepted);
+        let on_accepted = |plan: &Plan, own: u64| (self.on_accepted)(plan, tried + own);
+        let mut search = Search::resume(&trial, anomaly, &hurried(scenario), self.budget(SCENARIO_UNTIL), &on_accepted);
+        search.end_on(Arc::clone(self.stop));
         search.run();
 
-        let tried = search.tried();
+        let tried = tried + search.tried();
         let kept = search.kept();
         let mut plan = search.best().clone();
         plan.phases.converge_within_ms = scenario.phases.converge_within_ms;
@@ -264,7 +284,7 @@ impl Shrink<'_> {
         found.notes.push(describe(&runs));
 
         let reproduction = trial.latest_reproduction().and_then(|path| FailedRun::load(&path));
-        match self.derive_scenario(&directory, reproduction.iter().chain(original)) {
+        match self.derive_scenario(&directory, found.tried, reproduction.iter().chain(original)) {
             Ok(scenario) => found.scenario = Some(scenario),
             Err(reason) => found.notes.push(shrink_scenario::missing(&reason)),
         }
@@ -286,6 +306,7 @@ impl Shrink<'_> {
             let Some(mut search) = Search::begin(&real, anomaly, plan, (1, 1), budget, self.on_accepted) else {
                 continue;
             };
+            search.end_on(Arc::clone(self.stop));
             search.run();
             let tried = tried + search.tried();
             let kept = search.kept();
@@ -305,15 +326,23 @@ impl Shrink<'_> {
             for _ in 0..EXTRA_ROUNDS {
                 is_shown = is_shown || (self.has_time(100) && last.shows(&found.plan, anomaly).is_some());
             }
-            return if is_shown { Ok((found, last)) } else { Err(report_not_reproduced(target, &last)) };
+            return if is_shown { Ok((found, last)) } else { Err(self.report_not_reproduced(&last)) };
         }
-        Err(report_not_reproduced(target, &real))
+        Err(self.report_not_reproduced(&real))
+    }
+
+    fn report_not_reproduced(&self, real: &RealProcesses) -> ExitCode {
+        match self.is_stopped() {
+            true => report_unknown(&"the search was interrupted before a run had reproduced the failure"),
+            false => report_not_reproduced(self.target, real),
+        }
     }
 
     /// Saves and measures the first scenario of these runs that reproduces the anomaly, or else their first scenario.
     fn derive_scenario<'r>(
         &self,
         directory: &Path,
+        tried: u64,
         runs: impl Iterator<Item = &'r FailedRun>,
     ) -> Result<ScenarioResult, String> {
         let anomaly = self.anomaly;
@@ -322,7 +351,7 @@ impl Shrink<'_> {
         let winner = self.has_time(SCENARIO_UNTIL).then(|| trial.race(&candidates, anomaly).winner).flatten();
         let scenario = match winner.map(|(index, _)| &candidates[index]) {
             // A shrunk scenario has been through the passes.
-            Some(plan) if !self.target.plan.is_scenario() => self.shrink_scenario(plan, SCENARIO_UNTIL).plan,
+            Some(plan) if !self.target.plan.is_scenario() => self.shrink_scenario(plan, tried).plan,
             found => found.or(candidates.first()).ok_or(NOT_EXPRESSIBLE)?.clone(),
         };
         Ok(self.measure_scenario(directory, &scenario)?.0.result)
@@ -385,7 +414,7 @@ fn hurried(plan: &Plan) -> Plan {
 
 fn describe(FinalRuns { reproduced, runs, .. }: &FinalRuns) -> String {
     match runs {
-        0 => "The budget left no time to run the shrunk plan again.".to_owned(),
+        0 => "No time was left to run the shrunk plan again.".to_owned(),
         _ => format!("The shrunk plan reproduced the failure in {reproduced} of {runs} runs on real processes."),
     }
 }

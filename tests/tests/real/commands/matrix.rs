@@ -106,7 +106,7 @@ fn ctrl_c_reports_the_parallel_runs_and_leaves_no_process() {
             let campaign = small_campaign("", "{warmup: 5m}").replace("convergence: holds", "linearizable: violated");
             workdir.file(&format!("{name}.yaml"), &campaign.replace("small", name));
         }
-        let line = format!("run a.yaml b.yaml c.yaml --seeds 2 --jobs {jobs} --json");
+        let line = format!("run a.yaml b.yaml c.yaml --seeds 2 --jobs {jobs} --json --known known.json");
         let batch = command(&workdir, &line).spawn().expect("the program starts");
         wait_for_operations(&workdir, &["a", "b", "c"], jobs);
         signal("INT", &[batch.id() as i32]);
@@ -116,6 +116,7 @@ fn ctrl_c_reports_the_parallel_runs_and_leaves_no_process() {
         let runs: u64 = result["campaigns"].as_array().expect("the value is an array").iter().map(runs).sum();
         assert_eq!((runs, &result["interrupted"]), (jobs as u64, &true.into()), "{result}");
         assert_eq!(processes_using_path(workdir.path()), []);
+        assert!(!workdir.read("known.json").contains("campaign"), "an interruption is no finding");
     }
 }
 

@@ -1,6 +1,8 @@
 //! Tests `hearsay shrink` on real processes.
 
 use std::fs;
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
 
 use hearsay::plan::{Endpoint, Fault, PartitionShape, Phases, Plan, PlannedFault};
 use hearsay_core::NodeId;
@@ -82,4 +84,17 @@ fn a_server_that_forgets_to_sync_is_found_by_power_cuts_and_shrunk() {
     let shrunk = workdir.run(&["shrink", "latest", "--checker", "linearizable", "--budget", "10s", "--jobs", "3"]);
     assert_eq!(shrunk.code, Some(0), "{}{}", shrunk.stdout, shrunk.stderr);
     assert!(shrunk.stdout.contains("on real processes"), "{}", shrunk.stdout);
+
+    // Ctrl-C keeps the first scenario that fails, and removes the temporary runs.
+    let temporary = TestDirectory::new();
+    let mut command = workdir.hearsay(&["shrink", "latest", "--checker", "linearizable", "--out", "interrupted"]);
+    command.env("TMPDIR", temporary.path()).stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    let mut progress = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
+    assert!(progress.any(|line| line.contains("steps with")));
+    super::matrix::signal("INT", &[child.id() as i32]);
+    let rest = Vec::from_iter(progress);
+    assert_eq!(child.wait().unwrap().code(), Some(0), "{rest:?}");
+    assert!(workdir.read("interrupted/scenario.yaml").contains("power-cut"));
+    assert_eq!(fs::read_dir(temporary.path()).unwrap().count(), 0);
 }

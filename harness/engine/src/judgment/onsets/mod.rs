@@ -17,7 +17,7 @@ use hearsay_support::internal::SortedSet;
 use hearsay_workloads::{Expectation, MEMBERSHIP, RESTARTS};
 
 use super::models::forbidden_logs::first_match_time;
-use super::models::recovery::damaged_at;
+use super::models::recovery::{damaged_at, older_difference};
 use super::{Findings, Run};
 use crate::record::{FaultReport, ProblemKind, SECOND};
 use crate::report::{JudgedVerdict, Onset, describe_loss, explains_each_kind};
@@ -32,11 +32,17 @@ struct Located {
     onset: Onset,
     /// The sentence that states the period, unless the explanation has one.
     sentence: Option<String>,
+    /// Whether a replica has missed a change. Only then can a later fault be responsible.
+    is_missed_change: bool,
 }
 
 impl Located {
+    fn described(onset: Onset, sentence: String) -> Located {
+        Located { onset, sentence: Some(sentence), is_missed_change: false }
+    }
+
     fn at(time: u64) -> Located {
-        Located { onset: Onset { from: time, to: time, ..Onset::default() }, sentence: None }
+        Located { onset: Onset { from: time, to: time, ..Onset::default() }, ..Located::default() }
     }
 }
 
@@ -46,20 +52,26 @@ pub(super) fn locate(run: &Run<'_>, findings: &mut Findings) -> Vec<Onset> {
     let faults = &run.record.outcome.faults;
     let matters =
         |it: &&mut JudgedVerdict| it.verdict.judgement == Judgement::Violated && it.expectation != Expectation::Any;
+    let damaged = findings.verdicts.iter().find_map(|judged| damaged_at(&judged.verdict));
     let mut onsets = Vec::new();
     for JudgedVerdict { verdict, .. } in findings.verdicts.iter_mut().filter(matters) {
         let has_rule = findings.rules.iter().any(|rule| rule.model.as_ref() == Some(&verdict.checker));
-        for (position, Located { mut onset, sentence }) in
+        for (position, Located { mut onset, sentence, is_missed_change }) in
             of_verdict(run, plan, verdict, has_rule).into_iter().enumerate()
         {
             onset.model.clone_from(&verdict.checker);
             onset.kind = verdict.kinds.get(position).map(|found| found.kind.clone()).unwrap_or_default();
-            add_faults(plan, faults, &mut onset);
-            // Without a fault, the counterexample has all there is to say.
-            if position == 0 && !faults.is_empty() && damaged_at(verdict).is_none() {
+            add_faults(plan, faults, &mut onset, is_missed_change);
+            // Without a fault, the counterexample has all there is to say. A failed recovery names its own fault.
+            if position == 0
+                && !faults.is_empty()
+                && (damaged_at(verdict).is_none() || older_difference(verdict).is_some())
+            {
                 let end = if explains_each_kind(verdict) { verdict.kinds.len() } else { usize::MAX };
                 let end = end.min(verdict.explanation.len());
-                let loss = earlier_loss(plan, faults, &onset).filter(|_| !has_rule).map(describe_loss);
+                let loss =
+                    earlier_loss(plan, faults, &onset).filter(|loss| damaged.is_none_or(|time| loss.from < Some(time)));
+                let loss = loss.filter(|_| !has_rule).map(describe_loss);
                 let sentences = [sentence, Some(onset.describe_faults(faults)), loss];
                 verdict.explanation.splice(end..end, sentences.into_iter().flatten());
             }
@@ -69,7 +81,7 @@ pub(super) fn locate(run: &Run<'_>, findings: &mut Findings) -> Vec<Onset> {
 
     if findings.problems.iter().any(|problem| problem.kind == ProblemKind::NodeDied) {
         let mut onset = Onset { model: RESTARTS.to_owned(), ..at_end(run).onset };
-        add_faults(plan, faults, &mut onset);
+        add_faults(plan, faults, &mut onset, false);
         onsets.push(onset);
     }
     onsets
@@ -85,7 +97,9 @@ fn of_verdict(run: &Run<'_>, plan: &Plan, verdict: &mut Verdict, has_rule: bool)
         MEMBERSHIP => views::locate(run, plan, verdict),
         PRELOAD => of_lost_keys(run, plan, verdict),
         RESTARTS => Some(at_end(run)),
-        _ if let Some(time) = first_match_time(verdict).or(damaged_at(verdict)) => Some(Located::at(time)),
+        _ if let Some(time) = first_match_time(verdict).or(older_difference(verdict)).or(damaged_at(verdict)) => {
+            Some(Located::at(time))
+        }
         _ => operations::of_counterexample(run, verdict),
     };
     Vec::from_iter(located)
@@ -105,17 +119,17 @@ fn of_lost_keys(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> Option<Located
         "The keys were lost at an unknown time of the run. Only faults that stop a node or move data count here.";
     let onset = Onset { from: 0, faults, ..at_end(run).onset };
     (verdict.kinds.first()?.kind == "lost" && !onset.faults.is_empty())
-        .then(|| Located { onset, sentence: Some(sentence.to_owned()) })
+        .then(|| Located::described(onset, sentence.to_owned()))
 }
 
 /// Selects the faults of an onset. If it has some already, they are the candidates.
-fn add_faults(plan: &Plan, faults: &[FaultReport], onset: &mut Onset) {
+fn add_faults(plan: &Plan, faults: &[FaultReport], onset: &mut Onset, is_missed_change: bool) {
     let is_candidate = |fault: &FaultReport| onset.faults.is_empty() || onset.faults.contains(&fault.id);
     let injected = || faults.iter().filter(|fault| fault.from.is_some() && !fault.left_out && is_candidate(fault));
     let has_ended = |fault: &&FaultReport| fault.to.is_some_and(|to| to < onset.from);
     let mut chosen = Vec::from_iter(injected().filter(|fault| fault.from <= Some(onset.to) && !has_ended(fault)));
     if chosen.is_empty() {
-        let is_imminent = |from: u64| (onset.to..onset.to + REPLICATION_TIME).contains(&from);
+        let is_imminent = |from: u64| is_missed_change && (onset.to..onset.to + REPLICATION_TIME).contains(&from);
         chosen.extend(injected().filter(has_ended).max_by_key(|fault| fault.to));
         chosen.extend(injected().filter(|fault| fault.from.is_some_and(is_imminent)).min_by_key(|fault| fault.from));
     }
@@ -127,7 +141,7 @@ fn add_faults(plan: &Plan, faults: &[FaultReport], onset: &mut Onset) {
 }
 
 /// Returns the latest loss of a disk before an onset of `convergence`, if a fault like those of the onset had come before
-/// that loss. The onset is that of the first wrong key, so the same fault did no lasting harm until the disk was lost.
+/// that loss. The onset is that of the first wrong key, so that loss may be what made the fault harmful.
 fn earlier_loss<'a>(plan: &Plan, faults: &'a [FaultReport], onset: &Onset) -> Option<&'a FaultReport> {
     let earlier = faults.iter().filter(|it| it.to.is_some_and(|to| to < onset.from) && !onset.faults.contains(&it.id));
     let earlier = Vec::from_iter(earlier.filter_map(|it| {

@@ -73,15 +73,12 @@ pub(super) fn of_counterexample(run: &Run<'_>, verdict: &Verdict) -> Option<Loca
 
     key.and_then(|key| of_wrong_read(run, key, &involved)).or_else(|| {
         let sentence = format!("The operations of the violation ran from {} to {}.", moment(from), moment(to));
-        Some(Located {
-            onset: Onset { key: key.map(str::to_owned), from, to, ..Onset::default() },
-            sentence: Some(sentence),
-        })
+        Some(Located::described(Onset { key: key.map(str::to_owned), from, to, ..Onset::default() }, sentence))
     })
 }
 
 /// Narrows a counterexample that ends with a read which misses an earlier result. Other reads through the same node
-/// may have had that result later, or may have missed it sooner.
+/// may have had that result or a newer one later, or may have missed it sooner.
 fn of_wrong_read(run: &Run<'_>, key: &str, involved: &[&Span<'_>]) -> Option<Located> {
     let all = accesses(run, |other| other == key).remove(key)?;
     let find = |span: &Span<'_>| all.iter().find(|access| access.span.index == span.index);
@@ -100,7 +97,11 @@ fn of_wrong_read(run: &Run<'_>, key: &str, involved: &[&Span<'_>]) -> Option<Loc
     let is_between = |read: &&Access<'_>| {
         known.span.time.start <= read.span.time.start && read.span.time.end <= wrong.span.time.start
     };
-    let right = reads().filter(is_between).rfind(|read| read.shows(known)).unwrap_or(known).span;
+    let later = all.iter().filter(|change| change.is_change() && change.span.time.start >= known.span.time.end);
+    let newer: SortedSet<&[u64]> = later.map(|change| change.values.as_slice()).collect();
+    let is_newer =
+        |read: &Access<'_>| !wrong.is_list && read.values != wrong.values && newer.contains(&read.values.as_slice());
+    let right = reads().filter(is_between).rfind(|read| read.shows(known) || is_newer(read)).unwrap_or(known).span;
     let is_same = |read: &&Access<'_>| if wrong.is_list { !read.shows(known) } else { read.values == wrong.values };
     let first = reads().filter(is_same).find(|read| read.span.time.start >= right.time.end).unwrap_or(wrong).span;
 
@@ -111,14 +112,15 @@ fn of_wrong_read(run: &Run<'_>, key: &str, involved: &[&Span<'_>]) -> Option<Loc
     let from = right.time.start;
     let to = first.time.end;
     let sentence = format!(
-        "{key} was last right at {}, in {}. It was first wrong at {}, in {}.",
+        "{key} was last right at {}, {} {}. It was first wrong at {}, in {}.",
         moment(from),
+        if right.f == "read" { "in" } else { "before" },
         describe(right),
         moment(to),
         describe(first)
     );
     let onset = Onset { key: Some(key.to_owned()), node: first.node.map(str::to_owned), from, to, ..Onset::default() };
-    Some(Located { onset, sentence: Some(sentence) })
+    Some(Located::described(onset, sentence))
 }
 
 /// Locates differing replicas that no run has polled. The key whose last change is oldest has been wrong the longest.
@@ -131,5 +133,5 @@ pub(super) fn of_last_changes(run: &Run<'_>, plan: &Plan) -> Option<Located> {
     let from = change.time.start;
     let sentence = format!("The last change of the wrong key {key} began at {} ({}).", moment(from), change.index);
     let onset = Onset { key: Some(key.to_owned()), from, to: change.time.end, ..Onset::default() };
-    Some(Located { onset, sentence: Some(sentence) })
+    Some(Located { is_missed_change: true, ..Located::described(onset, sentence) })
 }

@@ -125,7 +125,8 @@ impl Key<'_> {
         let (time, node) = stuck.min()?;
         let via = missed.node.map(|node| format!(" via {node}")).unwrap_or_default();
         let right = format!("before the {}{via} ({})", missed.f, missed.index);
-        Some(self.located(node, (missed.time.start, &right), (time, &format!("still {}", describe(oldest)))))
+        let located = self.located(node, (missed.time.start, &right), (time, &format!("still {}", describe(oldest))));
+        Some(Located { is_missed_change: true, ..located })
     }
 
     fn located(&self, node: NodeId, (from, right): (u64, &str), (to, wrong): (u64, &str)) -> Located {
@@ -137,7 +138,7 @@ impl Key<'_> {
         );
         let onset =
             Onset { key: Some(self.name.to_owned()), node: Some(node.to_string()), from, to, ..Onset::default() };
-        Located { onset, sentence: Some(sentence) }
+        Located::described(onset, sentence)
     }
 
     /// Returns the nodes that are replicas at the end of the run.

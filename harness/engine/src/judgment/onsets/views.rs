@@ -35,8 +35,5 @@ pub(super) fn locate(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> Option<Lo
         moment(from),
         moment(to)
     );
-    Some(Located {
-        onset: Onset { node: Some(node.to_string()), from, to, ..Onset::default() },
-        sentence: Some(sentence),
-    })
+    Some(Located::described(Onset { node: Some(node.to_string()), from, to, ..Onset::default() }, sentence))
 }

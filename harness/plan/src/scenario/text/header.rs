@@ -160,7 +160,8 @@ fn workload(plan: &Plan) -> Result<Option<String>, NotExpressible> {
     if plan.workload.command().is_some_and(|spec| spec.programs().next().is_none()) {
         return Ok(Some(format!("{{{COMMAND}: {{}}}}")));
     }
-    if verbs::of_workload(name).is_empty() || matches!(plan.workload, WorkloadSpec::Custom(_)) {
+    let has_steps = !verbs::of_workload(name).is_empty() || matches!(plan.workload, WorkloadSpec::Membership(_));
+    if !has_steps || matches!(plan.workload, WorkloadSpec::Custom(_)) {
         return Err(NotExpressible(name));
     }
 
@@ -179,6 +180,10 @@ fn workload(plan: &Plan) -> Result<Option<String>, NotExpressible> {
     keys.add_some("client_timeout", has_own_timeout.then(|| show_ms(load.client_timeout_ms)));
     keys.add_some("value_bytes", Some(load.value_bytes).filter(|bytes| *bytes > 0));
     keys.add_some("at_most", gossip_bounds(plan));
+    if let WorkloadSpec::Membership(polls) = &plan.workload {
+        keys.add("interval", show_ms(polls.interval_ms));
+        keys.add_some("detect_within", polls.detect_within_ms.map(show_ms));
+    }
     if plan.runs_workload() {
         add_generator_keys(plan, &mut keys);
     }

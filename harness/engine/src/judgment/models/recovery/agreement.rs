@@ -45,6 +45,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
                 operation: None,
                 since: start,
                 until: *time,
+                differed_at: (since < calm.fault.from).then_some(since),
                 doubt,
             };
             if is_delayed {

@@ -37,6 +37,7 @@ use crate::schedule::{Topic, list, recovery_limit};
 const OVERDUE_AT: &str = "overdue_at_ms";
 /// The evidence with the time at which the damage of a violation was first seen.
 const DAMAGED_AT: &str = "damaged_at_ms";
+const DIFFERED_AT: &str = "differed_at_ms";
 
 /// A shorter time to service is only the gap between two operations.
 const OUTAGE_MIN_MS: u64 = 100;
@@ -62,6 +63,8 @@ struct Damage<'a> {
     /// The period in which the damage was seen.
     since: u64,
     until: u64,
+    /// The first poll that showed a difference, if it preceded the fault.
+    differed_at: Option<u64>,
     /// The reason why the damage is not proven to have outlasted the limit.
     doubt: Option<Doubt>,
 }
@@ -89,7 +92,9 @@ impl Damage<'_> {
             false => format!("was healed at {}. After {age} without a fault", seconds(*to)),
         };
         let error = self.error.map(|error| format!(" The most frequent error was: {error}")).unwrap_or_default();
-        format!("{id} ({name}) {lead}, {} (`{}`).{error}", self.clause, self.kind)
+        let older =
+            self.differed_at.map(|time| format!(" The difference is older than {id}: it arose by {}.", seconds(time)));
+        format!("{id} ({name}) {lead}, {} (`{}`).{error}{}", self.clause, self.kind, older.unwrap_or_default())
     }
 }
 
@@ -154,6 +159,7 @@ impl<'r, 'a> Examination<'r, 'a> {
             operation: None,
             since: fault.to,
             until,
+            differed_at: None,
             doubt: None,
         })
     }
@@ -231,6 +237,7 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
     verdict.liveness = true;
     verdict.operations.extend(first.operation);
     verdict.count(DAMAGED_AT, first.since / NS_PER_MS);
+    first.differed_at.inspect(|time| verdict.count(DIFFERED_AT, time / NS_PER_MS));
     verdict.count(OVERDUE_AT, first.until / NS_PER_MS);
     Some(verdict.because(
         Judgement::Violated,
@@ -266,6 +273,11 @@ pub fn overdue_at(verdict: &Verdict) -> Option<u64> {
 /// Returns the time at which the damage was first seen, if a verdict is a violation of `recovery`.
 pub fn damaged_at(verdict: &Verdict) -> Option<u64> {
     verdict.evidence.get(DAMAGED_AT).map(|time_ms| *time_ms as u64 * NS_PER_MS)
+}
+
+/// Returns the time at which the lasting difference of a violation arose, if that was before the last fault.
+pub fn older_difference(verdict: &Verdict) -> Option<u64> {
+    verdict.evidence.get(DIFFERED_AT).map(|time_ms| *time_ms as u64 * NS_PER_MS)
 }
 
 /// A lasting loss of service.

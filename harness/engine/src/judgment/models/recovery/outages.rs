@@ -162,6 +162,7 @@ impl<'a> Outage<'_, '_, 'a> {
             operation: failures.clone().next().map(|span| span.index),
             since: start,
             until,
+            differed_at: None,
             doubt: (!is_overdue).then_some(Doubt::Brief),
         })
     }

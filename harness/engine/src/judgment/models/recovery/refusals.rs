@@ -29,6 +29,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
         operation: Some(writes[0].index),
         since: fault.to,
         until: writes[writes.len() - 1].time.end,
+        differed_at: None,
         doubt: Some(Doubt::Refusals),
     })
 }

@@ -50,6 +50,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>, service: &Service) 
         operation: Some(first.index),
         since: first.time.start,
         until,
+        differed_at: None,
         doubt,
     })
 }
