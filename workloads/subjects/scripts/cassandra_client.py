@@ -141,14 +141,24 @@ class Client:
         return any(is_own for _, is_own in sorted(ring, key=lambda member: member[0] < token)[:replicas])
 
     def _pending_work(self, request: Request) -> dict[str, int]:
-        """Counts the files of hints, because the table `pending_hints` omits the files that are still open.
+        """Counts the files of hints that the node will deliver, and its streams.
 
-        The files for a node that has left the cluster stay on the disk, but they are never delivered.
+        The table `pending_hints` omits the files that are still open, so the files since the node's start count too.
+        A file that a power cut has corrupted stays on the disk, and so does a file for a node that has left.
         """
-        streams = self._sessions.execute(request.address, "SELECT status FROM system_views.streaming")
-        peers = self._sessions.execute(request.address, "SELECT host_id FROM system.peers")
-        hints = [file for peer in peers for file in (self._disks / request.node / "hints").glob(f"{peer.host_id}-*.hints")]
-        return {"hints": len(hints), "transfers": sum(stream.status in ("init", "start") for stream in streams)}
+
+        def select(query: str) -> list[Any]:
+            return list(self._sessions.execute(request.address, f"SELECT {query}"))
+
+        peers = {peer.host_id for peer in select("host_id FROM system.peers")}
+        queues = select("host_id, files FROM system_views.pending_hints")
+        queued = sum(queue.files for queue in queues if queue.host_id in peers)
+        started_ms = 1000 * select("gossip_generation FROM system.local")[0].gossip_generation
+        # The name of a file is HOST-MILLISECONDS-VERSION.hints.
+        files = [file for peer in peers for file in (self._disks / request.node / "hints").glob(f"{peer}-*.hints")]
+        recent = sum(int(file.stem.split("-")[-2]) >= started_ms for file in files)
+        streams = select("status FROM system_views.streaming")
+        return {"hints": max(queued, recent), "transfers": sum(stream.status in ("init", "start") for stream in streams)}
 
 
 def main() -> None:
