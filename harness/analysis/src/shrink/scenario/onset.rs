@@ -4,7 +4,7 @@
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_engine::internal::Onset;
 use hearsay_plan::internal::steps::{Task, is_read};
-use hearsay_plan::internal::{PRELOAD, Plan};
+use hearsay_plan::internal::{Fault, PRELOAD, Plan};
 use hearsay_support::internal::NS_PER_MS;
 
 use super::FailedRun;
@@ -44,25 +44,36 @@ impl<'a> NamedEvents<'a> {
         let verdict = self.run.report.verdicts.iter().map(|it| &it.verdict).find(|verdict| verdict.checker == *model);
         let is_named =
             |event: &Event| verdict.zip(event.index).is_some_and(|(it, index)| it.operations.contains(&index));
-        let is_change = |event: &Event| event.operation().is_some_and(|it| !is_read(&it.verb, &it.action));
 
-        let mut operations = events::operations(self.run).unwrap_or_default();
-        operations.retain(|event| event.operation().is_some_and(|it| it.action.key() == key));
+        let all = events::operations(self.run).unwrap_or_default();
+        let mut operations = Vec::from_iter(all.iter().filter(|event| key_of(event) == Some(key)).cloned());
         let earlier = operations.iter().filter(|event| is_change(event) && event.from <= *from).rev();
         let since = earlier.take(CHANGES_MAX).last().map_or(0, |event| event.from);
         operations.retain(|it| (is_change(it) && (since..=*to).contains(&it.from)) || (needs_reads && is_named(it)));
 
         let awaits_agreement = model == CONVERGENCE && self.run.plan.subject.is_some();
         let mut plans = Vec::new();
-        for faults in self.fault_sets(&operations) {
+        let sets = self.fault_sets(&operations).into_iter().map(|faults| [faults, operations.clone()].concat());
+        for events in sets.chain(self.after_lost_disk(&all, &operations)) {
             for pause_max_ms in PAUSES_MAX_MS {
-                let events = [&faults[..], &operations[..]].concat();
-                let plan = scenario(self.run, self.anomaly, events, Timing { pause_max_ms, awaits_agreement });
+                let plan = scenario(self.run, self.anomaly, events.clone(), Timing { pause_max_ms, awaits_agreement });
                 plans.extend(plan.map(without_preload));
             }
         }
         plans.iter_mut().filter(|_| !needs_reads).for_each(share_clients);
         plans
+    }
+
+    /// Returns the events for damage that an earlier loss of a disk has prepared. That disk first needs a history to lose.
+    fn after_lost_disk(&self, all: &[Event], operations: &[Event]) -> Option<Vec<Event>> {
+        let loss = self.latest_fault(|fault| !fault.erased_nodes().is_empty())?;
+        let earlier = || all.iter().rev().filter(|event| is_change(event) && event.to < loss.from);
+        let key = key_of(earlier().next()?);
+        let history = earlier().filter(|event| key_of(event) == key).take(CHANGES_MAX);
+
+        let last_change = operations.iter().rposition(|event| is_change(event) && event.from <= self.onset.from)?;
+        let faults = self.faults.iter().filter(|event| self.is_named(event) || event.fault() == loss.fault());
+        Some(history.chain(faults).chain(&operations[last_change..]).cloned().collect())
     }
 
     /// Returns the scenarios in which the workload runs in the background. A failure may need the load on other keys.
@@ -84,22 +95,15 @@ impl<'a> NamedEvents<'a> {
     /// Returns the distinct sets of faults that may suffice, the smallest first. The faults of the onset may only reveal
     /// damage that an earlier fault has done.
     fn fault_sets(&self, operations: &[Event]) -> Vec<Vec<Event>> {
-        let is_named = |event: &Event| event.fault().is_some_and(|id| self.onset.faults.contains(id));
         let meets_operation = |event: &Event| {
             period(&self.faults, event)
                 .is_some_and(|(from, to)| operations.iter().any(|it| it.from < to && from < it.to))
         };
-        let start = self.faults.iter().filter(|it| is_named(it)).map(|it| it.from).min().unwrap_or(self.onset.from);
-        let earlier = || self.faults.iter().filter(|it| matches!(it.task, Task::Inject { .. }) && it.from < start);
-        let previous = earlier().max_by_key(|event| event.from).and_then(Event::fault);
-        let stops_nodes = |event: &&Event| {
-            let mut planned = self.run.plan.faults.iter().filter(|planned| Some(&planned.id) == event.fault());
-            planned.any(|planned| planned.fault.restarts() || planned.fault.changes_ring())
-        };
-        let restart = earlier().filter(stops_nodes).max_by_key(|event| event.from).and_then(Event::fault);
+        let previous = self.latest_fault(|_| true).and_then(Event::fault);
+        let restart = self.latest_fault(|fault| fault.restarts() || fault.changes_ring()).and_then(Event::fault);
 
         let select = |also: &dyn Fn(&Event) -> bool| {
-            Vec::from_iter(self.faults.iter().filter(|event| is_named(event) || also(event)).cloned())
+            Vec::from_iter(self.faults.iter().filter(|event| self.is_named(event) || also(event)).cloned())
         };
         let mut sets: Vec<Vec<Event>> = Vec::new();
         for set in [
@@ -113,4 +117,27 @@ impl<'a> NamedEvents<'a> {
         }
         sets
     }
+
+    fn is_named(&self, event: &Event) -> bool {
+        event.fault().is_some_and(|id| self.onset.faults.contains(id))
+    }
+
+    /// Returns the injection of the latest selected fault that precedes those of the onset.
+    fn latest_fault(&self, selects: impl Fn(&Fault) -> bool) -> Option<&Event> {
+        let start =
+            self.faults.iter().filter(|it| self.is_named(it)).map(|it| it.from).min().unwrap_or(self.onset.from);
+        let is_selected = |event: &&Event| {
+            let mut planned = self.run.plan.faults.iter().filter(|planned| Some(&planned.id) == event.fault());
+            matches!(event.task, Task::Inject { .. }) && event.from < start && planned.any(|it| selects(&it.fault))
+        };
+        self.faults.iter().filter(is_selected).max_by_key(|event| event.from)
+    }
+}
+
+fn is_change(event: &Event) -> bool {
+    event.operation().is_some_and(|it| !is_read(&it.verb, &it.action))
+}
+
+fn key_of(event: &Event) -> Option<&str> {
+    event.operation().map(|it| it.action.key())
 }
