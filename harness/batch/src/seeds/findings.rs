@@ -24,6 +24,8 @@ const TITLES: [(&str, &str); 4] = [
     (PROBES_NOT_HIT, "coverage probes were never hit"),
     (NOT_FINISHED, "the run did not finish"),
 ];
+/// The problems that `hearsay shrink` cannot reproduce, because they are no failures of the system.
+const UNDECIDED: [&str; 5] = [NO_EFFECT, PROBES_NOT_HIT, NOT_FINISHED, SYNC_IGNORED, HARNESS_FAILED];
 const NO_EFFECT: &str = "a fault never bit";
 const NOT_RECOVERED: &str = "the cluster was not whole again after the faults";
 const PROBES_NOT_HIT: &str = "marks were never hit";
@@ -113,9 +115,11 @@ impl Findings {
             let Shortest { faults, operations, seed, directory } = shortest;
             let faults = hearsay_report::counted(*faults as u64, "fault");
             writeln!(out, "  {count:>5}  {}; seeds {}{more}", display_title(name), named.join(", "))?;
+            let is_undecided = name.ends_with(": unknown") || UNDECIDED.contains(&name.as_str());
+            let next = if is_undecided { "show" } else { "shrink" };
             writeln!(
                 out,
-                "         smallest plan: {command} {seed} ({faults}, {operations} operations); hearsay shrink {directory}"
+                "         smallest plan: {command} {seed} ({faults}, {operations} operations); hearsay {next} {directory}"
             )?;
         }
         Ok(())
