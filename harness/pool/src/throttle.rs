@@ -1,17 +1,18 @@
 //! Decides whether the machine can take another real cluster.
 //!
 //! A cluster is busy while it starts and while its history is checked, and mostly waits in between. A job therefore
-//! starts only at a moment at which the cores have time left, and only if the average cost of a job leaves them time
-//! for such bursts. The throttle never stops a job.
+//! starts only at a moment at which the cores have time left, and only if they can bear the average cost of the jobs,
+//! which includes such bursts. The throttle never stops a job.
 
 use std::time::Duration;
 
 use crate::machine::{Machine, Usage};
 
-/// The share of the available CPU time that the jobs may use on average.
-const BUSY_SHARE_MAX: f64 = 0.65;
+/// The share of the available CPU time that the jobs may use on average. Only jobs with bursts come close to it, because
+/// steady jobs leave no idle moment.
+const BUSY_SHARE_MAX: f64 = 0.95;
 /// The share of the cores that must have been idle just before a job starts.
-const IDLE_SHARE_MIN: f64 = 0.35;
+const IDLE_SHARE_MIN: f64 = 0.25;
 /// The shortest period for which the idle time is measured. At most one job starts in each period.
 const MOMENT: Duration = Duration::from_millis(150);
 /// The time between two measurements of the processes.
@@ -194,14 +195,14 @@ mod tests {
 
     #[test]
     fn the_number_of_jobs_follows_their_cost() {
-        assert_eq!(Model::new(0.12).fill(120), 10);
-        assert_eq!(Model::new(0.5).fill(120), 2);
+        assert_eq!(Model::new(0.12).fill(120), 13);
+        assert_eq!(Model::new(0.5).fill(120), 3);
         assert_eq!(Model::new(3.0).fill(120), 1);
     }
 
     #[test]
     fn other_programs_and_the_memory_limit_the_jobs() {
-        assert_eq!(Model { other_cores: 1.0, ..Model::new(0.12) }.fill(120), 3);
+        assert_eq!(Model { other_cores: 1.0, ..Model::new(0.12) }.fill(120), 5);
         assert_eq!(Model { other_cores: 2.0, ..Model::new(0.12) }.fill(120), 1);
         assert_eq!(Model { job_bytes: 2 * GIB, ..Model::new(0.12) }.fill(120), 3);
     }
@@ -214,13 +215,13 @@ mod tests {
     #[test]
     fn an_overload_removes_a_third_of_the_jobs_until_runs_succeed() {
         let mut model = Model::new(0.12);
-        assert_eq!(model.fill(120), 10);
-        for _ in 0..4 {
+        assert_eq!(model.fill(120), 13);
+        for _ in 0..5 {
             model.throttle.note_run(true);
             model.throttle.note_end();
         }
-        assert_eq!(model.fill(30), 6);
+        assert_eq!(model.fill(30), 8);
         model.throttle.note_run(false);
-        assert_eq!(model.fill(30), 7);
+        assert_eq!(model.fill(30), 9);
     }
 }
