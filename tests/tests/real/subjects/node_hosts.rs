@@ -184,7 +184,7 @@ fn the_report_shows_why_a_node_died() {
                  echo 'panic: the log is corrupt'\nyes 'main.replay(0x1)' | head -5000\nexit 2";
     write_subject(&place, start, "");
     let ended = run(&mut campaign(&place, "crash"));
-    ended.expect_code(1).expect_printed("panic: the log is corrupt").expect_printed("fault: f1 crash");
+    ended.expect_code(1).expect_printed("panic: the log is corrupt").expect_printed("Fault at that time: f1 crash");
     assert!(!report_with(&place, "panic: the log is corrupt").to_string().contains("harmless"));
 }
 
