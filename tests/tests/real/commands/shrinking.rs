@@ -83,7 +83,8 @@ fn a_server_that_forgets_to_sync_is_found_by_power_cuts_and_shrunk() {
     // A subject cannot be simulated, so the plan is shrunk on real processes.
     let shrunk = workdir.run(&["shrink", "latest", "--checker", "linearizable", "--budget", "10s", "--jobs", "3"]);
     assert_eq!(shrunk.code, Some(0), "{}{}", shrunk.stdout, shrunk.stderr);
-    assert!(shrunk.stdout.contains("on real processes"), "{}", shrunk.stdout);
+    let result: Value = serde_json::from_str(&workdir.read("store/latest/shrunk/shrink.json")).unwrap();
+    assert_eq!(result["world"], "real");
 
     // Ctrl-C keeps the first scenario that fails, and removes the temporary runs.
     let temporary = TestDirectory::new();
