@@ -147,6 +147,12 @@ impl Baseline {
             || (attempt.outcome == Outcome::Fail && self.nature == Nature::Conditional && may_be_condition())
     }
 
+    /// Returns whether a write failed for a stated condition that the workload did not ask for. A client with optimistic
+    /// concurrency control adds such a condition. Its failures depend on the contention, and not on the cluster's health.
+    pub(crate) fn is_conflict(&self, attempt: &Attempt<'_>) -> bool {
+        self.nature == Nature::Plain && !READS.contains(&attempt.kind) && attempt.states_condition()
+    }
+
     pub(super) fn has_succeeded(&self) -> bool {
         self.total.successes > 0 || self.is_assumed
     }

@@ -144,9 +144,10 @@ impl<'a> Shortfall<'a> {
                 }
             }
         };
-        let servers = nodes.iter().filter(|(node, _)| serving.contains(node));
-        let of_all = (None, total(servers.clone().map(|(_, counts)| counts)));
-        let mut groups = [of_all].into_iter().chain(servers.map(|(node, counts)| (Some(*node), *counts)));
+        let uncontended = Vec::from_iter(served.iter().filter(|attempt| !baseline.is_conflict(attempt)).cloned());
+        let servers = count_by(&uncontended, baseline, |attempt| attempt.node);
+        let of_all = (None, total(servers.values()));
+        let mut groups = [of_all].into_iter().chain(servers.iter().map(|(node, counts)| (Some(*node), *counts)));
         let share =
             groups.find(|(_, counts)| is_excessive(counts)).map(|(node, counts)| Shortfall::Share(node, counts));
         let keys_at = |node: &NodeId| {

@@ -160,6 +160,20 @@ fn a_refusal_is_a_failure_only_if_no_condition_can_explain_it() {
 }
 
 #[test]
+fn stated_conflicts_of_plain_writes_are_no_outage_unless_every_write_fails() {
+    const CONFLICT: &str = ":info, :error \"precondition-failed: status 409\"";
+    const OTHER: &str = ":info, :error \"status 500\"";
+    let result = |end| result_of("register: {}", "delete", end);
+    assert_eq!(result(|at, is_late| if is_late && at % 4 != 0 { CONFLICT } else { ":ok" }), "holds");
+    assert_eq!(result(|at, is_late| if is_late && at % 4 != 0 { OTHER } else { ":ok" }), "low-success");
+    assert_eq!(result(|_, is_late| if is_late { CONFLICT } else { ":ok" }), "no-service");
+    assert_eq!(
+        result(|at, is_late| if is_late { [CONFLICT, OTHER, OTHER, ":ok"][at as usize % 4] } else { ":ok" }),
+        "low-success"
+    );
+}
+
+#[test]
 fn transfers_may_fail_more_often_but_not_through_one_node() {
     assert_eq!(
         result_of("bank: {}", "transfer", |at, is_late| if is_late && at % 5 < 2 { ":fail" } else { ":ok" }),
