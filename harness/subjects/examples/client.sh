@@ -6,7 +6,7 @@
 # the message for the server.
 jq --unbuffered --raw-output '"\(.data)/\(.op) \(.address) \([.op, .key, .value])"' | while read -r op address request; do
   if [[ $op != register/read && $op != register/write ]]; then
-    echo "{\"fail\": \"this client does not support $op\"}"
+    echo "{\"fail\": \"unsupported: this client does not support $op\"}"
     continue
   fi
   if ! exec 3<>"/dev/tcp/$address/7000"; then

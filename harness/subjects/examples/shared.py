@@ -22,7 +22,7 @@ def parse(reply: bytes) -> dict[str, object]:
 
 def execute(request: dict[str, Any]) -> dict[str, Any]:
     if request["data"] != "register" or request["op"] not in ("read", "write"):
-        return {"fail": f"this client does not support {request['op']} on a {request['data']}"}
+        return {"fail": f"unsupported: this client does not support {request['op']} on a {request['data']}"}
     sent = False
     try:
         with socket.create_connection((request["address"], 7000), timeout=1) as connection:

@@ -40,7 +40,7 @@ def parse(reply: bytes) -> dict[str, object]:
 def execute(request: dict[str, Any]) -> dict[str, Any]:
     """Sends one operation to the node that Hearsay chose, and returns the result."""
     if request["data"] != "register" or request["op"] not in ("read", "write"):
-        return {"fail": f"this client does not support {request['op']} on a {request['data']}"}
+        return {"fail": f"unsupported: this client does not support {request['op']} on a {request['data']}"}
     try:
         connection = socket.create_connection((request["address"], PORT), TIMEOUT_SECONDS)
     except OSError as error:

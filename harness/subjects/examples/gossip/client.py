@@ -21,11 +21,11 @@ def parse(reply: bytes) -> dict[str, object]:
 for line in sys.stdin:
     request = json.loads(line)
     if request["op"] not in OPERATIONS.get(request["data"], []):
-        print(json.dumps({"fail": f"this client does not support {request['op']} on a {request['data']}"}), flush=True)
+        print(json.dumps({"fail": f"unsupported: this client does not support {request['op']} on a {request['data']}"}), flush=True)
         continue
     if isinstance(request["value"], str):
         # A node sends its entire state in one datagram.
-        print(json.dumps({"fail": "this client does not support value_bytes"}), flush=True)
+        print(json.dumps({"fail": "unsupported: this client does not support value_bytes"}), flush=True)
         continue
     outcome = "fail"
     try:
