@@ -42,7 +42,8 @@ fn render(rows: &[Row]) -> String {
     let lines: String = rows.iter().map(Row::markdown).collect();
 
     format!(
-        "The workloads catch {caught} of {total} bugs on at least {CAUGHT_MIN} of {SEEDS} seeds, and {quickly} of them in 5 seconds.\n\n\
+        "Each row pairs a bug with a workload, so a bug can have several rows. Of the {total} rows, {caught} have the \
+         required verdict on at least {CAUGHT_MIN} of {SEEDS} seeds, and {quickly} have it in 5 seconds.\n\n\
          | Workload | Bug | Anomaly or source | Model | Seeds in 5 s | Seeds in 48 s |\n\
          |---|---|---|---|--:|--:|\n\
          {lines}"
