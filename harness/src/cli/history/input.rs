@@ -27,8 +27,8 @@ pub(crate) struct HistoryArgs {
     pub(crate) format: Option<Format>,
     /// Assign fields to roles, such as process=client,start=t0,result=body. The roles are process, function, outcome,
     /// error, key, value, input, expected, result, time, start, end, duration, index, node, version,
-    /// expected-version, if-absent, offset, ttl and applied. `key=bucket+name` joins fields, and `key=` leaves a role
-    /// empty [default: inferred from the field names]
+    /// expected-version, if-absent, offset, limit, ttl and applied. `key=bucket+name` joins fields, and `key=` leaves a
+    /// role empty [default: inferred from the field names]
     #[arg(long, value_name = "ROLE=FIELD,...")]
     map: Vec<String>,
     /// Unit of numeric times: s, ms, us or ns [default: detected for Unix times, seconds for decimals, otherwise ns]

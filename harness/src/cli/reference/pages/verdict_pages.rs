@@ -33,7 +33,7 @@ With Hearsay's own node, the models in the second column are always checked, and
 
 Those models and `acknowledged-writes` are not available for a subject. `convergence` is available
 if the subject has a client program and runs the `register` or `broadcast` workload. `hints-drained` is available with `pending_work`.
-[Test a gossip system](../guides/test-a-gossip-system.md) defines `membership`, and the meaning of
+[Gossip models](gossip-models.md) defines `membership`, and the meaning of
 `broadcast` and `convergence` for a subject. [Write your own model](../guides/write-a-model.md)
 describes `model-program`. A campaign with a subject may expect
 `restarts: violated` if the system is known not to start again after a fault.
