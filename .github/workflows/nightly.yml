@@ -7,9 +7,23 @@ on:
 permissions:
   contents: read
 jobs:
-  nightly:
+  list:
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    outputs:
+      parts: ${{ steps.list.outputs.parts }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        run: echo "parts=$(bash .ci/nightly --list | jq --null-input --raw-input --compact-output '[inputs]')" >>"$GITHUB_OUTPUT"
+  part:
+    needs: list
+    name: ${{ matrix.part }}
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.list.outputs.parts) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
     container:
       image: rust:1.95-bookworm
       # The tests create namespaces and mounts.
@@ -25,4 +39,6 @@ jobs:
           micromamba-version: 2.9.0-0
           init-shell: none
       - run: bash .ci/prepare-runner
-      - run: bash .ci/nightly
+      - run: bash .ci/nightly "$PART"
+        env:
+          PART: ${{ matrix.part }}

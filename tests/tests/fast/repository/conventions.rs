@@ -196,6 +196,21 @@ fn every_test_file_is_run() {
     }
 }
 
+#[test]
+fn a_nightly_part_runs_every_campaign_of_another_system() {
+    let systems = top().join("tests/systems");
+    for path in files(&systems, ".yaml")
+        .into_iter()
+        .filter(|path| read(path).contains("\ncampaign: ") || read(path).starts_with("campaign: "))
+    {
+        let system = path.strip_prefix(&systems).unwrap().iter().next().unwrap();
+        let cases = systems.join(system).join("expected.tsv");
+        let list = if cases.exists() { cases } else { top().join(".ci").join(system) };
+        let name = path.file_stem().unwrap().to_str().unwrap();
+        assert!(read(&list).contains(name), "{} is never run: add it to {}", relative(&path), relative(&list));
+    }
+}
+
 /// Returns true if a manifest names this source file.
 fn is_target(path: &Path) -> bool {
     path.ancestors().any(|package| {
