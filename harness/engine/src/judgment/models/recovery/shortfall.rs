@@ -114,11 +114,13 @@ impl<'a> Shortfall<'a> {
         let serving = select(&|counts| !counts.are_all_failures());
         let failing = select(&|counts| counts.are_all_failures() && counts.failures >= failures_min);
         if !baseline.expects_reliability(serving.len()) {
-            let expected = all.attempts as f64 * baseline.share();
-            let is_enough = expected >= if is_weak { 1.0 } else { EXPECTED_SUCCESSES_MIN };
+            let expected_min = if is_weak { 1.0 } else { EXPECTED_SUCCESSES_MIN };
+            let uncontended = attempts.iter().filter(|attempt| !baseline.is_conflict(attempt)).count();
+            let expected = uncontended as f64 * baseline.share();
+            let is_low = |successes: u64| expected >= expected_min && (successes as f64) < expected / 5.0;
             return match all.attempts - all.failures {
-                0 => is_enough.then_some(Shortfall::Everything(all)),
-                successes if is_enough && (successes as f64) < expected / 5.0 => Some(Shortfall::Share(None, all)),
+                0 => (all.attempts as f64 * baseline.share() >= expected_min).then_some(Shortfall::Everything(all)),
+                successes if is_low(successes) => Some(Shortfall::Share(None, all)),
                 _ => unavailable_keys(attempts, baseline, proof).map(|keys| Shortfall::Keys(None, keys)),
             };
         }

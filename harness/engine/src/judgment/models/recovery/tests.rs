@@ -171,6 +171,10 @@ fn stated_conflicts_of_plain_writes_are_no_outage_unless_every_write_fails() {
         result(|at, is_late| if is_late { [CONFLICT, OTHER, OTHER, ":ok"][at as usize % 4] } else { ":ok" }),
         "low-success"
     );
+
+    // These writes also fail in the warm-up.
+    assert_eq!(result(|at, is_late| if at % if is_late { 13 } else { 2 } == 0 { ":ok" } else { CONFLICT }), "holds");
+    assert_eq!(result(|at, is_late| if at % if is_late { 13 } else { 2 } == 0 { ":ok" } else { OTHER }), "low-success");
 }
 
 #[test]
