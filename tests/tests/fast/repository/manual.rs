@@ -114,9 +114,9 @@ fn example_campaigns_pass() {
 
 #[test]
 fn every_placeholder_and_built_in_client_is_documented() {
-    let guide = read(&repository().join("docs/guides/test-your-database.md"));
+    let keys = read(&repository().join("docs/reference/subject-keys.md"));
     for (name, _) in PLACEHOLDERS {
-        assert!(guide.contains(&format!("\n| `{{{name}}}` |")), "the guide omits the placeholder {{{name}}}");
+        assert!(keys.contains(&format!("\n| `{{{name}}}` |")), "the reference omits the placeholder {{{name}}}");
     }
     let reference = read(&repository().join("docs/reference/client-protocol.md"));
     for (name, ..) in CLIENTS {
