@@ -184,7 +184,8 @@ fn the_report_shows_why_a_node_died() {
                  echo 'panic: the log is corrupt'\nyes 'main.replay(0x1)' | head -5000\nexit 2";
     write_subject(&place, start, "");
     let ended = run(&mut campaign(&place, "crash"));
-    ended.expect_code(1).expect_printed("panic: the log is corrupt").expect_printed("Fault at that time: f1 crash");
+    // The node can exit during its restart or just after it, so f1 is either the active or the previous fault.
+    ended.expect_code(1).expect_printed("panic: the log is corrupt").expect_printed(": f1 crash (n1)");
     assert!(!report_with(&place, "panic: the log is corrupt").to_string().contains("harmless"));
 }
 
