@@ -205,6 +205,10 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
         if final_reads_from(run.case).is_none() {
             return Some(verdict.unknown(Reason::NotObserved, "The run ended before its recovery was complete."));
         }
+        if let Some(fault) = run.record.outcome.faults.iter().find(|it| it.bit && !it.left_out && !it.healed) {
+            let sentence = format!("Hearsay's probes did not verify the recovery from {} ({}).", fault.id, fault.name);
+            return Some(verdict.unknown(Reason::NotObserved, sentence));
+        }
         let has_operations =
             service.times.iter().any(Option::is_some) || Topic::from_plan(examination.plan) == Some(Topic::Views);
         let times = examination.calms.iter().zip(service.times).filter_map(|(calm, time)| Some((calm.fault, time?)));

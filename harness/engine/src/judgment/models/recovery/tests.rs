@@ -56,6 +56,16 @@ fn a_reliable_operation_must_succeed_on_every_node_and_key() {
 }
 
 #[test]
+fn a_recovery_that_the_probes_did_not_verify_is_unknown() {
+    let result = |succeeds: fn(&Write) -> bool| {
+        let fixture = fixture(45, succeeds).with(|it| it.record.outcome.faults[0].healed = false);
+        summary(&fixture.verdict("recovery")).to_owned()
+    };
+    assert_eq!(result(|_| true), "unknown");
+    assert_eq!(result(|it| it.time_ms < 3_000), "no-service");
+}
+
+#[test]
 fn an_outage_that_keeps_returning_has_not_ended() {
     assert_eq!(result(|_| true, |it| it.time_ms % 5_000 < 1_500), "low-success");
     assert_eq!(result(|_| true, |it| it.time_ms % 5_000 < 1_500 || it.time_ms > 20_000), "holds");
