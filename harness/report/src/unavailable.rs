@@ -8,7 +8,7 @@ pub(crate) const HEADING: &str = "Unavailable faults";
 
 /// Returns the sentences of the section: the reason for each kind, and the effect on the verdict.
 pub(crate) fn sentences(unavailable: &UnavailableFaults) -> impl Iterator<Item = &str> {
-    let effect = unavailable.are_required.then_some("The run cannot pass, because it used --require-faults.");
+    let effect = unavailable.failure().map(|_| "The run cannot pass, because it used --require-faults.");
     unavailable.kinds.iter().map(|fault| fault.explanation.as_str()).chain(effect)
 }
 

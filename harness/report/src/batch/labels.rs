@@ -7,12 +7,13 @@
 pub(super) fn label(stored: &str) -> &str {
     match stored {
         "a fault never bit" => "a fault did not take effect",
-        "the cluster was not whole again after the faults" => "the cluster did not recover from the faults",
+        "the cluster was not whole again after the faults" => "a recovery was not verified",
         "a node died" => "a node exited unexpectedly",
         "marks were never hit" => "required coverage probes were not hit",
         "not violated, though expected" => "the expected violation was not found",
         "the run did not end" => "the run did not finish",
         "did not end" => "did not finish",
+        "nothing ran" => "too few runs",
         "no time" => "out of time",
         other => other,
     }

@@ -46,4 +46,5 @@ fn a_required_fault_makes_a_batch_and_its_stored_runs_unknown() {
 fn only_the_faults_of_the_campaign_are_required() {
     let output = run(&TestDirectory::new(), &POWER_CUT.replace("power-cut", "crash"), &["--require-faults"]);
     assert!(!output.expect_code(0).stdout.contains("could not inject"), "{output:?}");
+    assert!(!output.stdout.contains("cannot pass"), "{output:?}");
 }

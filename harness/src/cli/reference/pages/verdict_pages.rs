@@ -157,7 +157,7 @@ fn meaning(outcome: Outcome) -> &'static str {
         Outcome::NotConverged => {
             "The replicas did not converge within `phases.converge_within`, or the cluster did not recover from a fault."
         }
-        Outcome::NothingRan => "No operation succeeded, so there was nothing to check.",
+        Outcome::NothingRan => "No operation succeeded, or a batch had fewer runs than `--at-least` requires.",
         Outcome::HarnessFailed => "Hearsay itself failed. This says nothing about the system under test.",
     }
 }
