@@ -158,7 +158,8 @@ fn write_text(out: &mut String, shrunk: &Shrunk, plan: &Plan, scenario: Option<&
     writeln!(out, "\nevidence: {directory}\nreplay: {replay}")?;
     let count = |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
     let (faults, operations) = (count(shrunk.after.faults, "fault"), count(shrunk.after.operations, "operation"));
-    writeln!(out, "shrunk to {faults} and {operations} (the replay exits with code {code})")
+    let result = if shrunk.after.rows() == shrunk.before.rows() { "not shrunk: the plan keeps" } else { "shrunk to" };
+    writeln!(out, "{result} {faults} and {operations} (the replay exits with code {code})")
 }
 
 /// Returns the plan's faults and operations as lines, sorted by time.
