@@ -115,7 +115,8 @@ impl ReportWriter {
         } else {
             let mut counts: SortedMap<(&str, &str), usize> = SortedMap::new();
             for fault in &report.faults {
-                *counts.entry((state(fault), fault.name.split(' ').next().unwrap_or_default())).or_default() += 1;
+                *counts.entry((state(fault), fault.name.split([' ', ',']).next().unwrap_or_default())).or_default() +=
+                    1;
             }
             Vec::from_iter(counts.iter().map(|((state, kind), count)| qualified(format!("{count} {kind}"), state)))
                 .join(", ")
