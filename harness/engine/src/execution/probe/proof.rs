@@ -46,12 +46,24 @@ impl Neighbourhood {
             // Adding a node can only separate others. Two nodes that share a range in the ring of
             // all nodes therefore share one at all times.
             let changes = plan.faults.iter().filter_map(|planned| planned.fault.ring_change());
-            let joining = changes.filter(|change| change.leaving_node().is_none()).filter_map(RingChange::joining_node);
+            let joins = changes.clone().filter(|change| change.leaving_node().is_none());
+            let joining = joins.filter_map(RingChange::joining_node);
             let ever: BTreeSet<NodeId> = cluster.members.iter().copied().chain(joining).collect();
-            return Neighbourhood::on(&plan.ring_of(&Vec::from_iter(ever)));
+            let neighbourhood = Neighbourhood::on(&plan.ring_of(&Vec::from_iter(ever)));
+            return changes.fold(neighbourhood, Neighbourhood::with_successor);
         }
         let pairs = nodes.iter().flat_map(|&a| nodes.range(a..).skip(1).map(move |&b| (a, b)));
         Neighbourhood { pairs: pairs.collect() }
+    }
+
+    /// Adds the pairs of a replacement, which takes the ranges and therefore the neighbours of its predecessor.
+    fn with_successor(mut self, change: RingChange) -> Neighbourhood {
+        if let RingChange::Replace { node, by } = change {
+            let peers = self.pairs.iter().filter_map(|&(a, b)| (a == node).then_some(b).or((b == node).then_some(a)));
+            let inherited = Vec::from_iter(peers.map(|peer| (peer.min(by), peer.max(by))));
+            self.pairs.extend(inherited);
+        }
+        self
     }
 
     /// Returns the pairs for a ring.
@@ -233,6 +245,14 @@ mod tests {
         let mut answers = healthy();
         answers.insert(n(3), Err("timed out".to_owned()));
         assert_eq!(unreached(&answers), ["clients cannot reach n3 (timed out)"]);
+    }
+
+    #[test]
+    fn a_replacement_needs_the_links_of_its_predecessor() {
+        let chain = Neighbourhood { pairs: vec![(n(1), n(2)), (n(2), n(3)), (n(3), n(4))] };
+        let changes = [(2, 5), (5, 6)].map(|(node, by)| RingChange::Replace { node: n(node), by: n(by) });
+        let pairs = changes.into_iter().fold(chain, Neighbourhood::with_successor).pairs;
+        assert_eq!(pairs[3..], [(n(1), n(5)), (n(3), n(5)), (n(1), n(6)), (n(3), n(6))]);
     }
 
     #[test]
