@@ -513,6 +513,9 @@ def lasting_campaign(seed: int, nodes_max: int) -> Section:
         lasting += [{"partition": {"target": "n2", "shapes": "one-way"}}, {"partition": {"target": "n1", "from": "n3"}}]
         lasting += [{"partition": {"target": "n2", "shapes": "clients"}}]
     schedule["lasting"] = [rng.choice(lasting)]
+    if profile is campaign:
+        # A lasting fault leaves less time for the longest combinations of required faults.
+        result["phases"]["faults"] = "25s"
     return result | {"campaign": f"lasting-{seed}"}
 
 
