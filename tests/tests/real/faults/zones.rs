@@ -1,7 +1,7 @@
 //! Tests zones on real processes.
 
 use hearsay_soak::cores::{Load, reserve};
-use hearsay_tests::{TestDirectory, require_tool, skip};
+use hearsay_tests::{TestDirectory, require, require_tool};
 
 /// A server that answers a line with its zone. For an address, it first makes a round trip to that server.
 const SERVER: &str = r#"
@@ -30,7 +30,8 @@ assert (near[0], far[0]) == ("east", "west") and near[1] < 0.3 <= far[1], (near,
 
 #[test]
 fn a_subject_knows_its_zone_and_keeps_its_latency_after_a_link_fault() {
-    let Some(workdir) = skip::has(skip::python).then(TestDirectory::new) else { return };
+    require!(python, tun);
+    let workdir = TestDirectory::new();
     workdir.file("server.py", SERVER);
     workdir.file("check.py", CHECK);
     workdir.file(
@@ -54,6 +55,7 @@ fn a_subject_knows_its_zone_and_keeps_its_latency_after_a_link_fault() {
 
 #[test]
 fn real_nodes_are_monotonic_within_a_zone_but_not_after_a_failover() {
+    require!(tun);
     reserve(Load::Medium);
     let workdir = TestDirectory::new();
     let line = "run zone-failover --seed 1 --set cluster.nodes=3 --set zones.replication=1";
@@ -65,6 +67,7 @@ fn real_nodes_are_monotonic_within_a_zone_but_not_after_a_failover() {
 
 #[test]
 fn only_the_local_reads_of_etcd_are_stale_across_zones() {
+    require!(tun);
     reserve(Load::Medium);
     let Some(workdir) = require_tool("etcd", "etcd-server").then(TestDirectory::new) else { return };
     workdir.run_line("run etcd-zones --seed 1").expect_code(0);
