@@ -2,7 +2,7 @@
 //!
 //! The forms of a history start a new session there, because the linearizability checks need that.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::internal::{SortedMap, SortedSet};
 
 use crate::checker::case::Case;
 use crate::checker::per_key::has_nothing_to_judge;
@@ -15,9 +15,18 @@ use crate::verdict::{Judgement, Verdict};
 
 /// Runs a checker. A session model of registers must also hold across indeterminate operations.
 pub(super) fn check(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
+    check_if(reuses_a_process, checker, case, options)
+}
+
+/// Like [`check`], for some keys of a history. The indeterminate operation may belong to another key.
+pub(super) fn check_part(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
+    check_if(splits_a_process, checker, case, options)
+}
+
+fn check_if(is_reused: fn(&Case) -> bool, checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
     let verdict = (checker.check)(case, options);
     let applies = checker.order == TimeOrder::Sessions && checker.register_properties().is_some();
-    if !applies || verdict.judgement == Judgement::Violated || !reuses_a_process(case) {
+    if !applies || verdict.judgement == Judgement::Violated || !is_reused(case) {
         return verdict;
     }
     let Ok(registers) = case.registers() else { return verdict };
@@ -36,6 +45,13 @@ pub(super) fn check(checker: &Checker, case: &Case, options: &CheckOptions) -> V
         }
         _ => verdict,
     }
+}
+
+/// Returns whether the operations of a process belong to several sessions.
+fn splits_a_process(case: &Case) -> bool {
+    let mut sessions = SortedMap::new();
+    let mut operations = case.registers.iter().flat_map(|registers| &registers.ops);
+    operations.any(|op| *sessions.entry(op.process).or_insert(op.session) != op.session)
 }
 
 fn reuses_a_process(case: &Case) -> bool {

@@ -54,6 +54,11 @@ pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions
     check_model_with(checker, case, options, &|| reused_processes::check(checker, case, options))
 }
 
+/// Like [`check_model`], for the registers of some keys of a streamed history.
+pub(crate) fn check_part(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
+    check_model_with(checker, case, options, &|| reused_processes::check_part(checker, case, options))
+}
+
 /// Like [`check_model`], but calls `check_as_recorded` in place of the checker where the case and
 /// the options are unchanged. The caller can thus share work between models.
 pub(crate) fn check_model_with(

@@ -445,7 +445,7 @@ fn check_events<E: Events, S: AsRef<str>>(
             let case = Case { registers: Some(registers), ..Case::default() };
             for at in &wanted {
                 let checker = find(models[*at].as_ref()).expect("the models were validated above");
-                verdicts_by_part[*at].push(uncertain_order::check_model(checker, &case, options));
+                verdicts_by_part[*at].push(uncertain_order::check_part(checker, &case, options));
             }
         }
         for at in wanted {

@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use hearsay_checkers::import::{Format, ImportOptions, read_recording};
-use hearsay_checkers::stream::{ForeignFile, JudgedForeign, can_judge, judge_jsonl, judge_records};
+use hearsay_checkers::stream::{ForeignFile, JudgedForeign, OPERATION_BYTES, can_judge, judge_jsonl, judge_records};
 use hearsay_checkers::{
     Budget, Case, CheckOptions, Event, EventType, FaultWindow, Function, Judgement, ProcessId, Verdict, checkers,
     judge, read_jsonl, registers_from_jsonl,
@@ -219,6 +219,29 @@ fn a_read_of_zero_can_be_the_initial_value_while_zero_is_written() {
 
     let lost = format!("{correct}; 2 invoke write 2; 2 ok write 2; 2 invoke read nil; 2 ok read 0");
     assert_eq!(judgements(&lost), [Judgement::Violated; 2]);
+}
+
+#[test]
+fn a_session_continues_after_a_timeout_on_a_key_of_another_part() {
+    let operations = [
+        (0, "ok", "write", "x", "1"),
+        (0, "ok", "write", "x", "2"),
+        (1, "ok", "read", "x", "2"),
+        (1, "info", "read", "y", "nil"),
+        (1, "ok", "read", "x", "1"),
+        (1, "ok", "read", "x", "1"),
+    ];
+    let mut text = String::new();
+    for (process, outcome, f, key, value) in operations {
+        let argument = if f == "write" { value } else { "nil" };
+        let _ = writeln!(text, "{{:process {process}, :type :invoke, :f :{f}, :value {argument}, :key :{key}}}");
+        let _ = writeln!(text, "{{:process {process}, :type :{outcome}, :f :{f}, :value {value}, :key :{key}}}");
+    }
+
+    // The memory suffices for the five operations on x, but not for both keys.
+    let judged = check_edn(&text, ImportOptions::default(), 5 * OPERATION_BYTES).judged;
+    let verdict = judged.verdicts.iter().find(|verdict| verdict.checker == "sequential").unwrap();
+    assert_eq!(verdict.judgement, Judgement::Violated, "{verdict:#?}");
 }
 
 #[test]
