@@ -82,6 +82,12 @@ def merge(documents: dict[str, Json], exported: list[str]) -> Json:
             if item["crate_id"] == 0 or ids[int(old)] not in index:
                 index[ids[int(old)]] = renumber(item, ids)
 
+    # These modules are unsupported. The tool would call a trait sealed if they also exported a type of its methods.
+    internal = {key for key, item in index.items() if item["name"] == "internal" and "module" in item["inner"]}
+    for item in index.values():
+        if module := item["inner"].get("module"):
+            module["items"] = [child for child in module["items"] if child not in internal]
+
     roots = {crate: new_ids[crate][document["root"]] for crate, document in documents.items()}
     for root in roots.values():
         module = index[root]["inner"]["module"]
@@ -97,6 +103,15 @@ def merge(documents: dict[str, Json], exported: list[str]) -> Json:
     root = add("", {"module": {"is_crate": True, "items": children, "is_stripped": False}})
     paths[root] = {"crate_id": 0, "path": [""], "kind": "module"}
     return next(iter(documents.values())) | {"root": root, "index": index, "paths": paths, "external_crates": {}}
+
+
+def forget_deprecations(document: Json) -> None:
+    """Prevents cargo-semver-checks from treating the hidden items of a deprecated module as supported.
+
+    An item that was supported before it was hidden is still compared with the earlier releases.
+    """
+    for item in document["index"].values():
+        item["deprecation"] = None
 
 
 def broken_features(release: Json, current: Json) -> list[str]:
@@ -137,7 +152,10 @@ def main(commit: str, release_docs: str, current_docs: str, *names: str) -> None
         old, new = Path(directory, "release.json"), Path(directory, "current.json")
         for merged, docs, crates in [(old, release_docs, release), (new, current_docs, current)]:
             documents = {crate: json.loads(Path(docs, f"{crate}.json").read_bytes()) for crate in crates}
-            merged.write_text(json.dumps(merge(documents, selected)))
+            document = merge(documents, selected)
+            if merged == old:
+                forget_deprecations(document)
+            merged.write_text(json.dumps(document))
         problems = broken_items(old, new, ALLOWED.get(commit, set()))
     problems += [problem for crate in selected if crate in current for problem in broken_features(release[crate], current[crate])]
 
