@@ -39,7 +39,7 @@ fn prepare_directory(popped: i32, model: &str) -> TestDirectory {
     let operations = "{push: {weight: 2, value: [unique, {choice: [a, b]}]}, pop: {}, size: {read_only: true}}";
     let workload =
         format!("keys: 2, clients: 2, rate: 60, client_timeout: 20s, model: [{model}], operations: {operations}");
-    let rest = format!("workload: {{custom: {{{workload}}}}}\nphases: {{warmup: 1s}}");
+    let rest = format!("workload: {{custom: {{{workload}}}}}\nphases: {{warmup: 4s}}");
     place.file("stack/campaign.yaml", &format!("campaign: stack\nsubject: subject.yaml\n{rest}\n"));
     place
 }

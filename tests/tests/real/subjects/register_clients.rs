@@ -38,7 +38,7 @@ fn run(arguments: &str, subject_keys: &str) -> ProcessOutput {
     place.file("subject.yaml", &format!("subject: files\nnodes: 1\n{start}\n{client}\n{subject_keys}\n"));
     place.file(
         "campaign.yaml",
-        "campaign: deletes\nsubject: subject.yaml\nphases: {warmup: 2s}\n\
+        "campaign: deletes\nsubject: subject.yaml\nphases: {warmup: 4s}\n\
          workload: {register: {keys: 2, clients: 2, mix: {read: 2, write: 1, delete: 1}, deletes: if-supported}}\n\
          expect: {linearizable: holds, read-your-writes: holds}\n",
     );

@@ -55,7 +55,7 @@ fn a_crash_in_the_final_shutdown_counts_but_an_error_code_does_not() {
     require!(python);
 
     let run = |start: &str, handler: &str| {
-        let place = workspace(start, "phases: {warmup: 1s}");
+        let place = workspace(start, "phases: {warmup: 4s}");
         place.file("node.sh", &format!("trap '{handler}' TERM\nsleep 600 &\nwait\n"));
         place.run(&RUN)
     };
@@ -73,7 +73,7 @@ fn an_uncaught_exception_in_the_final_shutdown_counts_but_an_earlier_traceback_d
     let run = |handler: &str| {
         let place = workspace(
             "start: [python3, node.py, '{node}']\nready: {run: [test, -e, '{node}']}",
-            "phases: {warmup: 1s}",
+            "phases: {warmup: 4s}",
         );
         let program = format!(
             "import signal, sys, traceback\ntry: 1 / 0\nexcept Exception: traceback.print_exc()\n\

@@ -102,7 +102,7 @@ fn a_later_read_does_not_excuse_a_wrong_read_of_a_linearizable_store() {
         let place = store(flaw, "", WIPE);
         let campaign = "campaign: cold\nsubject: subject.yaml\ncluster: {nodes: 1}\npreload: {keys: 200, clients: 2}\n\
                         workload: {register: {keys: 2, clients: 2, rate: 40, client_timeout: 5s}}\n\
-                        phases: {warmup: 1s}\nexpect: {linearizable: holds}\n";
+                        phases: {warmup: 5s}\nexpect: {linearizable: holds}\n";
         place.file("campaign.yaml", campaign);
         place.run_line("run campaign.yaml --seed 1").expect_code(code).expect_output(text);
     }
