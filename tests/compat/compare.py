@@ -30,7 +30,9 @@ LINT_FAILED = 100
 # The lints that may fail for a release, because `de60aa7` and `cc3977e` added fields and variants to
 # its types. CHANGELOG.md lists them. The comparison with `cc3977e` allows no further additions.
 ADDITIONS = {"constructible_struct_adds_field", "enum_variant_added"}
-ALLOWED = {"72e3c52": ADDITIONS, "de60aa7": ADDITIONS}
+# `e39d0d8` reordered the variants of `v2::Fault`. They have fields, so no program can cast them to numbers.
+REORDERING = {"enum_no_repr_variant_discriminant_changed"}
+ALLOWED = {"72e3c52": ADDITIONS, "de60aa7": ADDITIONS, "71eee71": REORDERING}
 
 
 def libraries(docs: str) -> dict[str, Json]:
