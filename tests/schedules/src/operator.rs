@@ -144,7 +144,9 @@ impl Operator {
         let has_recovered = match &mut self.loss {
             None => false,
             Some(Loss::Wiped(node)) => is_ready(world, *node) || world.machine(*node).has_exited,
-            Some(Loss::Restored { node, repair }) => continue_repair(world, *node, repair),
+            Some(Loss::Restored { node, repair }) => {
+                continue_repair(world, *node, repair) || world.machine(*node).has_exited
+            }
             Some(Loss::Evicted(evicted)) => world.nodes().filter(|node| node != evicted).all(|node| {
                 let knows = world.replica(node).is_some_and(|it| it.topology().phase(*evicted) == Some(Phase::Left));
                 (knows && is_ready(world, node)) || world.machine(node).has_exited || self.destroyed.contains(&node)
@@ -230,5 +232,5 @@ fn continue_repair(world: &mut World, node: NodeId, repair: &mut Option<(Request
         }
         _ => *repair = world.request(node, ClientRequest::Repair).map(|id| (id, incarnation)),
     }
-    world.machine(node).has_exited
+    false
 }
