@@ -65,6 +65,11 @@ fn a_sample_of_the_search_breaks_no_guarantee() {
 }
 
 #[test]
+fn the_search_does_not_wait_for_a_restored_node_that_has_left_the_ring() {
+    assert_eq!(Case::generate(20_823_020_785, Planted::NONE).run(false).err(), None);
+}
+
+#[test]
 fn a_failure_replays_from_its_seed_and_shrinks() {
     let generate = |seed| Case::generate(seed, Planted::named("leaves-not-ordered").unwrap());
     let (seed, failure) = (1..2_000).find_map(|seed| Some((seed, generate(seed).run(false).err()?))).unwrap();
