@@ -18,6 +18,7 @@ pub fn examples() -> TestDirectory {
     let unsynced = fs::read_to_string(examples.join("unsynced.yaml")).expect("the path exists");
     let synced = unsynced
         .replace("unsynced-subject.yaml", "python.yaml")
+        .replace("at_least: 3, torn: false", "at_least: 2")
         .replace("linearizable: violated", "linearizable: holds");
     assert_ne!(synced, unsynced);
     workdir.file("synced.yaml", &synced);

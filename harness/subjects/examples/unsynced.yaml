@@ -12,5 +12,6 @@ faults:
   between: [500ms, 1s]
   kinds:
     - crash: {nodes: one, for: 500ms}
-    - power-cut: {nodes: one, for: 500ms, at_least: 2}
+    # A torn power cut may keep every write, so these power cuts are not torn.
+    - power-cut: {nodes: one, for: 500ms, at_least: 3, torn: false}
 expect: {linearizable: violated}
