@@ -19,6 +19,8 @@ pub(crate) const TIMER_MIN: u64 = SECOND / 2;
 pub(crate) const REACTION_MAX: u64 = 5 * SECOND;
 /// The longest time that a system is assumed to need for the work that a short delay has held up.
 pub(crate) const BACKLOG_MAX: u64 = 2 * SECOND;
+/// A request may time out if more than this percentage of its time is lost.
+pub(crate) const DISTURBING_PERCENT: u64 = 25;
 
 /// A period in which the run could not use all of the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,8 +116,8 @@ impl Delays {
 
     /// Returns whether the delays can have made a request or a message of this period time out.
     pub(crate) fn disturb(&self, time: &Range<u64>) -> bool {
-        self.covers(time.clone(), 25)
-            || self.covers(time.start.saturating_sub(BACKLOG_MAX)..time.start, 25)
+        self.covers(time.clone(), DISTURBING_PERCENT)
+            || self.covers(time.start.saturating_sub(BACKLOG_MAX)..time.start, DISTURBING_PERCENT)
             || self.may_have_triggered(time.end)
     }
 

@@ -31,7 +31,7 @@ use metrics::{counters_before, sampled_counters, sampled_marks};
 use observation::load_observations;
 
 pub(crate) use baseline::{Attempt, Baseline, Tally};
-pub(crate) use delays::{BACKLOG_MAX, REACTION_MAX, SECOND, TIMER_MIN};
+pub(crate) use delays::{BACKLOG_MAX, DISTURBING_PERCENT, REACTION_MAX, SECOND, TIMER_MIN};
 pub(crate) use facts::incidents::Cause;
 pub(crate) use facts::runtimes::Severity;
 pub(crate) use facts::{

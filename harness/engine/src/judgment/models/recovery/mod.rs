@@ -29,7 +29,7 @@ use hearsay_support::internal::{NS_PER_MS, OrderBy};
 use hearsay_workloads::internal::RECOVERY;
 
 use crate::judgment::Run;
-use crate::record::{RunRecord, final_reads_from, load_end, seconds};
+use crate::record::{DISTURBING_PERCENT, RunRecord, final_reads_from, load_end, seconds};
 use crate::report::{Elapsed, RecoveryTimes};
 use crate::schedule::{Topic, list, recovery_limit};
 
@@ -151,6 +151,9 @@ impl<'r, 'a> Examination<'r, 'a> {
         let fault = self.run.case.faults.iter().max_by_key(|fault| fault.to)?;
         let clause = format!("the cluster had not passed Hearsay's probes {unmet}");
         let until = load_end(self.run.case);
+        // A probe has a timeout like any other request, so a longer wait does not help while the machine is slow.
+        let wait_end = until.max(self.deadline(fault.to));
+        let is_delayed = self.run.records.delays.covers(wait_end - self.limit / 2..wait_end, DISTURBING_PERCENT);
         Some(Damage {
             fault,
             kind: "not-ready",
@@ -160,7 +163,7 @@ impl<'r, 'a> Examination<'r, 'a> {
             since: fault.to,
             until,
             differed_at: None,
-            doubt: None,
+            doubt: is_delayed.then_some(Doubt::Delays),
         })
     }
 

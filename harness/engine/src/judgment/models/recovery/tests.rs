@@ -1,5 +1,7 @@
 //! Tests the model on histories in which a function decides whether each write succeeds.
 
+use std::ops::Range;
+
 use hearsay_checkers::{Judgement, Verdict};
 
 use crate::judgment::rules::fixture::{Fixture, stall};
@@ -207,6 +209,20 @@ fn the_delays_of_the_machine_do_not_count_toward_the_limit() {
         summary(&fixture.verdict("recovery")).to_owned()
     };
     assert_eq!([result(600), result(6_000)], ["low-success", "holds"]);
+}
+
+#[test]
+fn probes_that_fail_on_a_slow_machine_prove_no_violation() {
+    // The machine loses 40% of the given period, which does not exhaust the extension of the limit.
+    let result = |delayed_s: Range<u64>| {
+        let lost = (delayed_s.end - delayed_s.start) * SECOND / 10 * 4;
+        let fixture = fixture(55, |_| true)
+            .with_facts(|facts| facts.recovery.get_or_insert_default().unmet = Some("after 30 s".to_owned()))
+            .with(|it| it.record.records.to_mut().delays.add(delayed_s.start * SECOND..delayed_s.end * SECOND, lost));
+        summary(&fixture.verdict("recovery")).to_owned()
+    };
+    assert_eq!([result(0..0), result(4..30), result(50..55)], ["not-ready"; 3]);
+    assert_eq!([result(4..55), result(40..55)], ["unknown"; 2]);
 }
 
 #[test]
