@@ -512,6 +512,8 @@ def lasting_campaign(seed: int, nodes_max: int) -> Section:
     if not any(name in CHURN for kind in schedule["kinds"] for name in kind):
         lasting += [{"partition": {"target": "n2", "shapes": "one-way"}}, {"partition": {"target": "n1", "from": "n3"}}]
         lasting += [{"partition": {"target": "n2", "shapes": "clients"}}]
+        if settings["nodes"] >= 5:
+            lasting += [{"partition": {"target": "n1", "from": ["n3", "n4"]}}]
     schedule["lasting"] = [rng.choice(lasting)]
     if profile is campaign:
         # A lasting fault leaves less time for the longest combinations of required faults.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::{FinalEntry, FinalNode, FinalState};
 use hearsay_core::{ClientRequest, Conflict, Key};
-use hearsay_faults::HarnessResult;
+use hearsay_faults::{Evidence, HarnessResult, KillTime, Step};
 use hearsay_plan::internal::topology_at_end;
 use hearsay_workloads::{DataKind, Expectation};
 
@@ -24,6 +24,19 @@ const WATCHED_NODES_MAX: usize = 64;
 const WATCH_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Execution<'_> {
+    /// Kills the lost nodes that still reach a member. Their replicas are not compared and may never be repaired, so
+    /// they must not answer the final reads that other nodes coordinate.
+    pub(super) async fn kill_lost_replicas(&self) -> HarnessResult<()> {
+        let primitives = self.environment.primitives();
+        let mut nodes = Vec::from_iter(self.probe.non_members.borrow().audible().iter().copied());
+        nodes.retain(|node| primitives.runs(*node));
+        let Some(fault) = &self.plan.lasting_fault else { return Ok(()) };
+        if !nodes.is_empty() && !self.plan.workload.kind().is_fully_replicated() {
+            primitives.kill(&mut Evidence::new(fault, Step::Inject), &nodes, KillTime::Now).await?;
+        }
+        Ok(())
+    }
+
     /// Scans all nodes until the replicas converge or the deadline passes. Returns the
     /// final state and, if they did not converge, an explanation.
     pub(super) async fn await_convergence(&self, deadline: &Deadline<'_>) -> (FinalState, Vec<String>) {

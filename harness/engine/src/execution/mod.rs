@@ -267,6 +267,7 @@ impl<'a> Execution<'a> {
             self.is_overdue.set(self.unless_ended(observer.await_agreement(began)).await??);
         }
         if self.environment.primitives().nodes_tell() {
+            self.kill_lost_replicas().await?;
             let deadline = Deadline::of_convergence(self.environment, self.plan);
             let (mut state, explanation) = self.unless_ended(self.await_convergence(&deadline)).await?;
             state.nodes = self.unless_ended(self.collect_end_state(state.converged_after.is_some())).await?;

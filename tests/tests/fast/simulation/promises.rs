@@ -57,6 +57,13 @@ fn expiring_fallback_copies_lose_acknowledged_writes() {
 }
 
 #[test]
+fn a_lost_replica_that_is_never_repaired_answers_no_final_read() {
+    let workload = "register: {keys: 20, rate: 60, read_level: one, write_level: quorum}";
+    let faults = "kinds: [crash: {nodes: one, for: 1s}], lasting: [partition: {target: n1, from: [n3, n4]}]";
+    assert_exit(0, &campaign("nodes: 5, replication: 3", workload, faults), "--seeds 4");
+}
+
+#[test]
 fn a_fast_clock_orders_a_write_before_its_read() {
     let faults = "kinds: [clock: {nodes: one, offset: 2s, for: 3s}]";
     assert_not_guaranteed("writes-follow-reads", &campaign("nodes: 3", "register: {keys: 2}", faults));
