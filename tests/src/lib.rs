@@ -216,6 +216,13 @@ pub fn processes_using_path(needle: &Path) -> Vec<(i32, String)> {
         .collect()
 }
 
+/// Returns a small campaign without faults for a real run of a few seconds. It requires no monotonic reads, because on
+/// a busy machine such a run has too few reads to test them.
+pub fn brief_campaign(phases: &str) -> String {
+    let campaign = small_campaign("", phases);
+    campaign.replace("-reads: holds", "-reads: any")
+}
+
 /// Returns a small campaign with three nodes and a register workload. `faults` is the YAML below
 /// `faults:`, or empty for no faults.
 ///

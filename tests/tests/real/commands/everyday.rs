@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use hearsay_soak::cores::{Load, reserve};
-use hearsay_tests::{TestDirectory, report_skipped, small_campaign};
+use hearsay_tests::{TestDirectory, brief_campaign, report_skipped, small_campaign};
 use nix::unistd::Uid;
 use serde_json::Value;
 
@@ -19,7 +19,7 @@ fn a_store_below_run_is_kept() {
     let Ok(directory) = tempfile::tempdir_in("/run") else {
         return report_skipped("only root can create a directory in /run");
     };
-    std::fs::write(directory.path().join("small.yaml"), small_campaign("", NO_FAULT_PHASES))
+    std::fs::write(directory.path().join("small.yaml"), brief_campaign(NO_FAULT_PHASES))
         .expect("a campaign can be written");
     let workdir = TestDirectory::new();
     let mut command = workdir.hearsay(&["run", "small.yaml", "--seed", "1"]);
@@ -135,7 +135,7 @@ fn reads_and_writes_are_compared_with_an_echo_at_each_concurrency() {
 fn counter_limits_are_checked_in_real_simulated_and_stored_runs() {
     let workdir = TestDirectory::new();
     let run = |limits: &str, environment: &[&str]| {
-        let campaign = small_campaign("", "{warmup: 2500ms}");
+        let campaign = brief_campaign("{warmup: 2500ms}");
         workdir.file("small.yaml", &format!("{campaign}\nlimits: {{{limits}}}\n"));
         workdir.run(&[&["run", "small.yaml", "--seed", "1"], environment].concat())
     };

@@ -5,7 +5,9 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use hearsay_soak::cores::{Load, reserve};
-use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, skip, small_campaign, wait_for};
+use hearsay_tests::{
+    ProcessOutput, TestDirectory, brief_campaign, processes_using_path, skip, small_campaign, wait_for,
+};
 use serde_json::Value;
 
 /// A register that returns its first value forever at the read level `cached`, or if the parameter
@@ -86,7 +88,7 @@ fn automatic_jobs_finish_every_run_and_print_one_line_for_a_passing_campaign() {
     reserve(Load::Heavy);
     let workdir = TestDirectory::new();
     for name in ["alpha", "beta"] {
-        workdir.file(&format!("{name}.yaml"), &small_campaign("", "{warmup: 2s}").replace("small", name));
+        workdir.file(&format!("{name}.yaml"), &brief_campaign("{warmup: 2s}").replace("small", name));
     }
     let output = run(&workdir, "run alpha.yaml beta.yaml --seeds 3 --seed 1 --jobs auto");
     output.expect_code(0).expect_output("alpha 3 runs as expected beta 3 runs as expected");

@@ -6,7 +6,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 
 use hearsay_tests::{
-    ProcessOutput, TestDirectory, processes_using_path, require, require_tool, small_campaign, wait_for,
+    ProcessOutput, TestDirectory, brief_campaign, processes_using_path, require, require_tool, wait_for,
 };
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
@@ -67,7 +67,7 @@ fn example(line: &str) -> TestDirectory {
     let place = TestDirectory::new();
     place.run(&["init", "."]).expect_code(0);
     place.file("server.py", &read(&place, "server.py").replace("import json", &format!("import json, signal\n{line}")));
-    place.file("small.yaml", &small_campaign("", "{warmup: 1s, converge_within: 30s}"));
+    place.file("small.yaml", &brief_campaign("{warmup: 1s, converge_within: 30s}"));
     place
 }
 
@@ -106,10 +106,9 @@ fn wait_for_handler(place: &TestDirectory) {
 fn commands_under_nohup_survive_a_hangup_at_any_moment() {
     require!(python);
     let place = example("");
-    // On a busy machine, a brief real run has too few reads to test a session guarantee.
     for line in [
-        "run small.yaml --set expect.monotonic-reads=any --set expect.monotonic-quorum-reads=any",
-        "run small.yaml --set expect.monotonic-reads=any --set expect.monotonic-quorum-reads=any --seeds 1 --junit a.xml",
+        "run small.yaml",
+        "run small.yaml --seeds 1 --junit a.xml",
         "run small.yaml --sim --set phases.warmup=30s",
         "run small.yaml --sim --for 2s --jobs 1",
         "shell subject.yaml -- true",
