@@ -70,6 +70,11 @@ fn the_search_does_not_wait_for_a_restored_node_that_has_left_the_ring() {
 }
 
 #[test]
+fn a_scan_does_not_read_an_undecided_key_from_fallback_replicas() {
+    assert_eq!(Case::generate(6_247_160_702, Planted::NONE).run(false).err(), None);
+}
+
+#[test]
 fn a_failure_replays_from_its_seed_and_shrinks() {
     let generate = |seed| Case::generate(seed, Planted::named("leaves-not-ordered").unwrap());
     let (seed, failure) = (1..2_000).find_map(|seed| Some((seed, generate(seed).run(false).err()?))).unwrap();

@@ -327,9 +327,10 @@ impl Coordinator {
             cx.node.counters.scan_reads += 1;
 
             let token = cx.membership.ring().token(&key);
-            let admitted =
-                Admitted { token, replicas: cx.membership.ring().replicas_at(token).to_vec(), needed, primaries: 0 };
-            let options = ReadLevels { level, primaries: None };
+            let replicas = cx.membership.ring().replicas_at(token).to_vec();
+            // The read replaces the pages of primary replicas, so the answer of a fallback replica must not count.
+            let admitted = Admitted { token, replicas, needed, primaries: needed };
+            let options = ReadLevels { level, primaries: Some(level) };
             if let Err(error) = self.begin_read::<P>(cx, Requester::Scan(id), key, options, admitted) {
                 return self.finish::<P>(cx, id, ClientResponse::Failed(error));
             }
