@@ -146,6 +146,7 @@ pub use verdict::{Judgement, KindCount, Verdict};
 pub mod internal {
     pub use crate::checker::properties::{Needs, OrderOfWrites, Properties, RefutedBy, Timing};
     pub use crate::cluster::availability::check as check_availability;
+    pub use crate::cluster::final_state::READ_DIFFERS;
     pub use crate::datatypes::locks::fenced_lock::doubt_fencing_tokens;
     pub use crate::durability::LOSS_KINDS;
     pub use crate::history::siblings::{SIBLINGS_MARKER, encode_siblings};

@@ -175,7 +175,7 @@ fn describe_loss(change: &Operation, sources: &[Vec<Source<'_>>], order: &WriteO
 }
 
 /// The kind of violation for a final read that contradicts the replicas.
-pub(crate) const READ_DIFFERS: &str = "final-read-differs";
+pub const READ_DIFFERS: &str = "final-read-differs";
 
 /// Returns the start of the final reads, if the run completed them.
 pub(crate) fn final_reads_start(case: &Case) -> Option<u64> {

@@ -1,9 +1,9 @@
 //! The faults that are never healed.
 
-use hearsay_engine::exit::Outcome::{AsExpected, NotConverged};
-use hearsay_simulated_subject::{Bug, Case, Design, Run};
+use hearsay_engine::exit::Outcome::{AsExpected, NotConverged, Unknown};
+use hearsay_simulated_subject::{Bug, Case, DataType, Design, Run};
 
-use crate::cases::{Expect, run, with_bug};
+use crate::cases::{Expect, run, storing, with_bug};
 
 const LOAD: &str = "workload: {register: {keys: 9, clients: 3, rate: 60, key_life: 1s}}";
 
@@ -62,4 +62,27 @@ fn the_times_count_from_the_start_of_the_fault_and_ignore_the_lost_node() {
     // An election takes half a second.
     let times = run(&with_leader(), &campaign("target: leader")).report.recoveries.remove(0);
     assert!(times.service.is_some_and(|time| time.reached && time.ms >= 500), "{times}");
+}
+
+#[test]
+fn a_final_read_that_a_lost_replica_can_have_answered_proves_no_violation() {
+    // No other replica reaches n1 for some keys, and n4 and n5 read those keys from n1.
+    let five = Case { design: Design { nodes: 5, write_copies: 2, ..Design::default() }, ..Case::default() };
+    for (data_type, model) in [
+        (DataType::Register, "convergence"),
+        (DataType::Set, "eventual"),
+        (DataType::Set, "set"),
+        (DataType::Set, "set-full"),
+        (DataType::Counter, "eventual"),
+    ] {
+        let (case, workload) = storing(data_type, five.clone());
+        let campaign = format!(
+            "workload: {{{workload}: {{keys: 10, clients: 5, rate: 100}}}}\nexpect: {{{model}: holds}}\n\
+             phases: {{warmup: 2s, faults: 4s, healed: 3s, converge_within: 5s}}\nfaults: {{between: 500ms, \
+             kinds: [partition: {{target: n3, for: 3s}}], lasting: [partition: {{target: n1, from: [n2, n3]}}]}}"
+        );
+        run(&case, &campaign).expect(Unknown).expect_text("through n4 n5 may have come from a lost node");
+        let broken = run(&with_bug(Bug::NoAntiEntropy, case), &campaign);
+        assert!(matches!(broken.report.exit_code, 1 | 3), "{}", broken.text());
+    }
 }

@@ -7,7 +7,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
-use hearsay_faults::HarnessResult;
+use hearsay_faults::internal::Fault;
+use hearsay_faults::{ActiveFaults, Endpoint, HarnessResult};
 use hearsay_plan::internal::lost_nodes;
 use hearsay_support::internal::NS_PER_MS;
 
@@ -65,6 +66,7 @@ impl Nemesis<'_> {
         let mut facts = self.environment.facts();
         let facts = facts.recovery.get_or_insert_default();
         facts.unreplicated = since.saturating_sub(SECOND)..self.now();
+        facts.neighbors_of_lost = neighbors(&lost, &fault, &members);
         facts.lost = lost;
         self.ledger.reports.insert(index, report);
         Ok(())
@@ -91,4 +93,15 @@ impl Nemesis<'_> {
         };
         lost_nodes(&fault, &members, rank)
     }
+}
+
+/// Returns the remaining nodes that can still read from a lost node which is cut off from another member.
+fn neighbors(lost: &BTreeSet<NodeId>, fault: &Fault, members: &[NodeId]) -> BTreeSet<NodeId> {
+    let ActiveFaults { down, blocked, .. } = ActiveFaults::combined([fault]);
+    let reaches = |from, to| !blocked.contains(&(Endpoint::Node(from), Endpoint::Node(to)));
+    let connects = |one: &NodeId, other: &NodeId| reaches(*one, *other) && reaches(*other, *one);
+    let is_cut_off = |node: &&NodeId| members.iter().any(|member| !connects(node, member));
+    let stale = Vec::from_iter(lost.difference(&down).filter(is_cut_off));
+    let remaining = members.iter().filter(|node| !lost.contains(node));
+    remaining.filter(|node| stale.iter().any(|replica| connects(node, replica))).copied().collect()
 }

@@ -31,7 +31,7 @@ pub fn checks_final_state(plan: &Plan) -> bool {
 ///
 /// Maelstrom has no such requirement. A plan without settings comes from a release that did not wait
 /// for late commits, so its stored history cannot show that a commit is lost.
-fn checks_commits(plan: &Plan) -> bool {
+pub(super) fn checks_commits(plan: &Plan) -> bool {
     let WorkloadSpec::Data(spec) = &plan.workload else { return false };
     matches!(spec.data, DataType::ListAppend | DataType::RwRegister | DataType::Bank | DataType::Log | DataType::Watch)
         && !spec.load.settings.is_empty()
@@ -109,7 +109,7 @@ pub(super) fn lost_commit(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
 ///
 /// The nodes are read concurrently, so the verdict would otherwise depend on which node responded
 /// last. Repeating the reads would then hide a node that never catches up.
-fn require_every_node(case: &Case, verdict: &Verdict) -> Option<Verdict> {
+pub(super) fn require_every_node(case: &Case, verdict: &Verdict) -> Option<Verdict> {
     if verdict.judgement != Judgement::Holds || properties(&verdict.checker).needs != Needs::FinalSetOfEachNode {
         return None;
     }

@@ -3,7 +3,7 @@
 use hearsay_checkers::Judgement;
 
 use super::Action::{self, Blame, Change, Recorded, Refuse, Revise, ReviseAll};
-use super::{Rule, blame, evidence, final_reads, late_nodes, programs, replies, unexercised};
+use super::{Rule, blame, evidence, final_reads, late_nodes, lost_replicas, programs, replies, unexercised};
 use crate::record::facts::incidents::Cause;
 use crate::record::problem::ProblemKind::{
     DidNotEnd, FaultDidNotBite, HealNotProven, MarksNotHit, NothingRan, OperationNeverSucceeded, ProtocolError,
@@ -43,6 +43,9 @@ pub const RULES: &[Rule] = &[
         "The final read of a set at one node lacks an acknowledged element."),
     rule("lost-commit", AddsFailure, Revise(final_reads::lost_commit),
         "The final reads lack an acknowledged transaction, message or event."),
+    rule("stale-lost-node", WithdrawsFailure, Revise(lost_replicas::stale_lost_replica),
+        "Data is missing only in final reads that a subject's lost node can have answered, after a partial \
+        partition that is never healed."),
     rule("no-opportunity", RefusesPass, Revise(evidence::no_opportunity),
         "A subject had no opportunity for any anomaly that characterizes the model."),
     rule("no-repair", RefusesPass, Revise(evidence::no_repair),

@@ -12,7 +12,7 @@ use super::RULES;
 use super::fixture::{Fixture, exit, history_file, stall};
 use crate::exit::Outcome::{self, AsExpected, HarnessFailed, NotConverged, NothingRan, Unknown, Violation};
 use crate::facts::Ending::{Exited, Stopped};
-use crate::facts::{PreloadCheck, PreloadFacts, StepStatus};
+use crate::facts::{Defect, Findings, PreloadCheck, PreloadFacts, StepStatus};
 use crate::record::facts::incidents::Fact;
 use crate::record::faults::UnavailableFault;
 use crate::record::problem::ProblemKind;
@@ -77,6 +77,10 @@ fn set_history(result: &str, elements: [&str; 2]) -> String {
     let read = |time_ms, node, elements| edn(time_ms, result, &format!(":read, :node \"{node}\", :value {elements}"));
     let earlier = edn(10, "ok", ":add, :value 1") + &edn(20, "ok", ":read, :value []");
     earlier + &read(19_100, "n1", elements[0]) + &read(19_200, "n2", elements[1])
+}
+
+fn with_neighbor_of_lost(fixture: Fixture, node: u16) -> Fixture {
+    fixture.with_facts(|facts| facts.recovery.get_or_insert_default().neighbors_of_lost = [NodeId(node)].into())
 }
 
 /// Returns a run with a stale read at 5 s, and an incident just before or just after it.
@@ -147,6 +151,9 @@ const BOUNDARIES: &[Boundary] = &[
         fixture
             .with_plan(|plan| plan.steps = scenario("regular: any", "", StepStatus::Done).plan.steps)
             .with_steps(StepStatus::Done)
+    }),
+    boundary("stale-lost-node", [Unknown, NotConverged], |applies| {
+        with_neighbor_of_lost(subject("set", "set", &set_history("ok", ["[]", "[1]"])), either(applies, 1, 2))
     }),
     boundary("no-opportunity", [Unknown, AsExpected], |applies| {
         let add = either(applies, String::new(), edn(10, "ok", ":add, :value 1"));
@@ -371,5 +378,33 @@ fn an_unexecuted_sync_excuses_nothing_before_a_node_stops() {
         let fixture =
             fixture.with_plan(|plan| plan.faults = vec![PlannedFault::new("f1".to_owned(), 1_000, 1_000, fault)]);
         assert_eq!(fixture.report().outcome, expected);
+    }
+}
+
+#[test]
+fn a_lost_replica_excuses_only_the_commits_that_its_neighbors_lack() {
+    let read = |time_ms, node, list| edn(time_ms, "ok", &format!(":txn, :node \"{node}\", :value [[:r 1 {list}]]"));
+    for (lists, expected) in [(["[]", "[1]"], Unknown), (["[1]", "[]"], NotConverged), (["[]", "[]"], Violation)] {
+        let append = edn(10, "ok", ":txn, :value [[:append 1 1]]");
+        let history = append + &read(19_100, "n1", lists[0]) + &read(19_200, "n2", lists[1]);
+        let fixture = subject("list-append", "read-committed", &history).given("read-committed", "");
+        assert_eq!(with_neighbor_of_lost(fixture, 1).report().outcome, expected, "{lists:?}");
+    }
+}
+
+#[test]
+fn a_lost_replica_excuses_only_ordinary_reads_of_a_preloaded_key_that_has_a_correct_copy() {
+    for (node, is_local, is_permanent, expected) in [
+        (1, false, false, Unknown),
+        (2, false, false, NotConverged),
+        (1, true, false, NotConverged),
+        (1, false, true, Violation),
+    ] {
+        let findings = [(Defect::Stale, Findings { counts: [(node, 1)].into(), examples: Vec::new() })].into();
+        let check = Some(PreloadCheck { keys: 9, is_local, is_permanent, findings, ..PreloadCheck::default() });
+        let fixture = subject("set", "set", &set_history("ok", ["[1]", "[1]"]))
+            .with_plan(|plan| plan.expect.extend([("preload".to_owned(), Holds)]))
+            .with_facts(|facts| facts.preload = Some(PreloadFacts { keys: 9, check, ..PreloadFacts::default() }));
+        assert_eq!(with_neighbor_of_lost(fixture, 1).report().outcome, expected, "n{node} {is_local} {is_permanent}");
     }
 }
