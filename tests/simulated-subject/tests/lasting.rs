@@ -75,7 +75,7 @@ fn a_final_read_that_a_lost_replica_can_have_answered_proves_no_violation() {
         (DataType::Set, "set-full"),
         (DataType::Counter, "eventual"),
     ] {
-        let (case, workload) = storing(data_type, five.clone());
+        let (case, workload) = storing(data_type, five);
         let campaign = format!(
             "workload: {{{workload}: {{keys: 10, clients: 5, rate: 100}}}}\nexpect: {{{model}: holds}}\n\
              phases: {{warmup: 2s, faults: 4s, healed: 3s, converge_within: 5s}}\nfaults: {{between: 500ms, \
