@@ -2,6 +2,9 @@
 
 use hearsay_engine::exit::Outcome::{AsExpected, NotConverged, Unknown};
 use hearsay_simulated_subject::{Bug, Case, DataType, Design, Run};
+use hearsay_workloads::stream;
+use rand::RngExt;
+use rand::seq::{IndexedRandom, SliceRandom};
 
 use crate::cases::{Expect, run, storing, with_bug};
 
@@ -84,5 +87,33 @@ fn a_final_read_that_a_lost_replica_can_have_answered_proves_no_violation() {
         run(&case, &campaign).expect(Unknown).expect_text("through n4 n5 may have come from a lost node");
         let broken = run(&with_bug(Bug::NoAntiEntropy, case), &campaign);
         assert!(matches!(broken.report.exit_code, 1 | 3), "{}", broken.text());
+    }
+}
+
+#[test]
+fn no_partial_partition_makes_a_correct_store_violate_a_model() {
+    let models = [
+        (DataType::Register, "convergence"),
+        (DataType::Set, "eventual"),
+        (DataType::Set, "set"),
+        (DataType::Set, "set-full"),
+        (DataType::Counter, "eventual"),
+    ];
+    for seed in 1..=hearsay_soak::seeds(50) {
+        let random = &mut stream(seed, "lasting-links", 0);
+        let &(data_type, model) = models.choose(random).unwrap();
+        let design = Design { nodes: 5, write_copies: 2, ..Design::default() };
+        let (case, workload) = storing(data_type, Case { seed, design, ..Case::default() });
+        let mut nodes = ["n1", "n2", "n3", "n4", "n5"];
+        nodes.shuffle(random);
+        let peers = nodes[1..=random.random_range(1..=3)].join(", ");
+        let campaign = format!(
+            "workload: {{{workload}: {{keys: 10, clients: 5, rate: 100}}}}\nexpect: {{{model}: holds}}\n\
+             phases: {{warmup: 2s, faults: 4s, healed: 3s, converge_within: 5s}}\nfaults: {{between: 500ms, \
+             kinds: [partition: {{target: {}, for: 3s}}], lasting: [partition: {{target: {}, from: [{peers}]}}]}}",
+            nodes[4], nodes[0]
+        );
+        let run = run(&case, &campaign);
+        assert!(matches!(run.report.outcome, AsExpected | Unknown), "seed {seed}: {campaign}\n{}", run.text());
     }
 }

@@ -13,6 +13,7 @@ use hearsay_plan::internal::lost_nodes;
 use hearsay_support::internal::NS_PER_MS;
 
 use super::Nemesis;
+use crate::facts::RecoveryFacts;
 use crate::record::SECOND;
 use crate::schedule::list;
 
@@ -66,8 +67,8 @@ impl Nemesis<'_> {
         let mut facts = self.environment.facts();
         let facts = facts.recovery.get_or_insert_default();
         facts.unreplicated = since.saturating_sub(SECOND)..self.now();
-        facts.neighbors_of_lost = neighbors(&lost, &fault, &members);
         facts.lost = lost;
+        note_stale_replicas(facts, &fault, &members);
         self.ledger.reports.insert(index, report);
         Ok(())
     }
@@ -95,13 +96,17 @@ impl Nemesis<'_> {
     }
 }
 
-/// Returns the remaining nodes that can still read from a lost node which is cut off from another member.
-fn neighbors(lost: &BTreeSet<NodeId>, fault: &Fault, members: &[NodeId]) -> BTreeSet<NodeId> {
+/// Records the ways in which a client can still read from a lost node that is cut off from another member.
+fn note_stale_replicas(facts: &mut RecoveryFacts, fault: &Fault, members: &[NodeId]) {
     let ActiveFaults { down, blocked, .. } = ActiveFaults::combined([fault]);
-    let reaches = |from, to| !blocked.contains(&(Endpoint::Node(from), Endpoint::Node(to)));
-    let connects = |one: &NodeId, other: &NodeId| reaches(*one, *other) && reaches(*other, *one);
-    let is_cut_off = |node: &&NodeId| members.iter().any(|member| !connects(node, member));
-    let stale = Vec::from_iter(lost.difference(&down).filter(is_cut_off));
-    let remaining = members.iter().filter(|node| !lost.contains(node));
-    remaining.filter(|node| stale.iter().any(|replica| connects(node, replica))).copied().collect()
+    let connects = |node: &NodeId, other: Endpoint| {
+        !blocked.contains(&(Endpoint::Node(*node), other)) && !blocked.contains(&(other, Endpoint::Node(*node)))
+    };
+    let is_cut_off = |node: &&NodeId| members.iter().any(|member| !connects(node, Endpoint::Node(*member)));
+    let stale = Vec::from_iter(facts.lost.difference(&down).filter(is_cut_off).copied());
+
+    let remaining = members.iter().copied().filter(|node| !facts.lost.contains(node));
+    let is_neighbor = |node: &NodeId| stale.iter().any(|replica| connects(node, Endpoint::Node(*replica)));
+    facts.neighbors_of_lost = remaining.filter(is_neighbor).collect();
+    facts.lost_servers = stale.into_iter().filter(|node| connects(node, Endpoint::Clients)).collect();
 }

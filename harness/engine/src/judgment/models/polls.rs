@@ -2,7 +2,7 @@
 
 use hearsay_checkers::gossip::{CONVERGENCE, Changes, Setup, State, broadcast, membership, replicas};
 use hearsay_checkers::internal::Properties;
-use hearsay_checkers::{Semantics, Verdict};
+use hearsay_checkers::{Case, Semantics, Verdict};
 use hearsay_plan::internal::Plan;
 
 use crate::judgment::Run;
@@ -18,6 +18,11 @@ pub(super) const MEMBERSHIP_PROPERTIES: Properties = Properties {
 
 /// Returns the verdict of a model, unless the run has no polls for it.
 pub(crate) fn check(run: &Run<'_>, model: &str, semantics: &Semantics) -> Option<Verdict> {
+    check_case(run, run.case, model, semantics)
+}
+
+/// Works like [`check`], with another history than the run's.
+pub(crate) fn check_case(run: &Run<'_>, case: &Case, model: &str, semantics: &Semantics) -> Option<Verdict> {
     let plan = run.plan?;
     let topic = Topic::from_plan(plan).filter(|topic| topic.checkers().contains(&model))?;
     if topic == Topic::Views {
@@ -26,11 +31,9 @@ pub(crate) fn check(run: &Run<'_>, model: &str, semantics: &Semantics) -> Option
     }
 
     let state = polled_state(plan, run.records);
-    let changes = Changes::with_losses(run.case, run.facts.unreplicated(), &state);
+    let changes = Changes::with_losses(case, run.facts.unreplicated(), &state);
     match topic {
-        Topic::Replicas => {
-            Some(replicas::check_with(&state, &changes, &facts_of(plan, run.case, run.records, semantics)))
-        }
+        Topic::Replicas => Some(replicas::check_with(&state, &changes, &facts_of(plan, case, run.records, semantics))),
         // A run waits for the nodes to have the same messages only if its plan checks that.
         _ if model == CONVERGENCE => {
             plan.expect.contains_key(model).then(|| broadcast::check_convergence(&state, &changes))

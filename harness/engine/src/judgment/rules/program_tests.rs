@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::fixture::{Fixture, exit, history_file};
 use crate::facts::Ending::{Cancelled, Exited, Stopped, TimedOut};
-use crate::facts::{Assertions, DriverTraffic, Ending, Facts, FailedTest, ProgramExit, TestResults};
+use crate::facts::{Assertions, DriverTraffic, Ending, Facts, FailedTest, ProgramExit, RecoveryFacts, TestResults};
 
 /// Returns the judgement on one driver and some checks in a run with faults at the times 10 and 20.
 fn judgement_of(checks: usize, programs: Vec<ProgramExit>) -> Judgement {
@@ -185,6 +185,24 @@ fn operations_that_a_killed_driver_may_not_have_recorded_cause_no_violation() {
 
     let enqueues = [(NOW + 10, "enqueue", 1), (NOW + 20, "enqueue", 2), (NOW + 30, "enqueue", 3)];
     assert_eq!(check_files("total-queue", Stopped, [&enqueues, &[(NOW + 50, "dequeue", 1)]]), Unknown);
+}
+
+#[test]
+fn a_program_may_have_read_from_any_lost_node_that_it_reaches() {
+    let operations = [(NOW + 10, "enqueue", 1), (NOW + 20, "enqueue", 2), (NOW + 30, "dequeue", 1)];
+    let lost = || [hearsay_core::NodeId(1)].into();
+    for (facts, expected) in [
+        (RecoveryFacts { lost: lost(), ..RecoveryFacts::default() }, Violated),
+        (RecoveryFacts { lost_servers: lost(), ..RecoveryFacts::default() }, Unknown),
+        (RecoveryFacts { neighbors_of_lost: lost(), ..RecoveryFacts::default() }, Unknown),
+    ] {
+        let mut fixture = Fixture::of_programs(0, "total-queue").with_facts(|it| {
+            it.programs = vec![exit("first", Exited(0), 60, "")];
+            it.recovery = Some(facts);
+        });
+        fixture.record.records.to_mut().histories = vec![history_file("first", &operations)];
+        assert_eq!(fixture.verdict("total-queue").judgement, expected);
+    }
 }
 
 #[test]

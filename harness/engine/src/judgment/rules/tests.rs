@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use hearsay_checkers::ReportedVersions;
+use hearsay_checkers::gossip::Item;
+use hearsay_checkers::{Judgement, ReportedVersions};
 use hearsay_core::NodeId;
 use hearsay_faults::internal::Fault;
 use hearsay_plan::internal::PlannedFault;
@@ -15,6 +16,7 @@ use crate::facts::Ending::{Exited, Stopped};
 use crate::facts::{Defect, Findings, PreloadCheck, PreloadFacts, StepStatus};
 use crate::record::facts::incidents::Fact;
 use crate::record::faults::UnavailableFault;
+use crate::record::observation::Observation;
 use crate::record::problem::ProblemKind;
 use crate::record::reply_error::ReplyError;
 
@@ -53,7 +55,11 @@ fn correct() -> Fixture {
 
 /// Returns a run of a subject that plans about as few operations as the history has.
 fn subject(workload: &str, model: &str, history: &str) -> Fixture {
-    let name = if workload == "set" { "redis" } else { "etcd" };
+    let name = match (workload, model) {
+        ("set", _) => "redis",
+        (_, "convergence") => "couchdb",
+        _ => "etcd",
+    };
     let workload = format!("workload: {{{workload}: {{rate: 2}}}}");
     Fixture::new(
         &format!("subject: {name}\n{workload}\nphases: {{warmup: 1s}}\nexpect: {{{model}: holds}}"),
@@ -406,5 +412,48 @@ fn a_lost_replica_excuses_only_ordinary_reads_of_a_preloaded_key_that_has_a_corr
             .with_plan(|plan| plan.expect.extend([("preload".to_owned(), Holds)]))
             .with_facts(|facts| facts.preload = Some(PreloadFacts { keys: 9, check, ..PreloadFacts::default() }));
         assert_eq!(with_neighbor_of_lost(fixture, 1).report().outcome, expected, "n{node} {is_local} {is_permanent}");
+    }
+}
+
+#[test]
+fn a_node_that_repeats_the_result_of_a_neighbor_may_have_forwarded_its_read() {
+    let read = |time_ms, node: &str, key, elements: &str| {
+        let read = edn(time_ms, "ok", &format!(":read, :node \"{node}\", :key \"{key}\", :value {elements}"));
+        read.replacen(elements, "nil", 1)
+    };
+    let add = |time_ms, key| edn(time_ms, "ok", &format!(":add, :key \"{key}\", :value 1"));
+    // The neighbor n1 always lacks the element of `a`, and n2 once lacks the element of `b`.
+    let earlier = [add(10, "a"), add(20, "b"), read(30, "n2", "a", "[]"), read(19_010, "n2", "b", "[]")].concat();
+    for (a, b, expected) in [
+        (["[]", "[]", "[1]"], ["[1]", "[1]", "[1]"], Judgement::Unknown),
+        (["[]", "[1]", "[1]"], ["[1]", "[1]", "[1]"], Judgement::Unknown),
+        (["[]", "[]", "[1]"], ["[1]", "[1]", "[]"], Judgement::Violated),
+        (["[]", "[]", "[]"], ["[1]", "[1]", "[1]"], Judgement::Violated),
+    ] {
+        let reads = [(19_100, "n1"), (19_200, "n2"), (19_300, "n3")].into_iter().zip(a.into_iter().zip(b));
+        let reads = reads.map(|((time, node), (a, b))| read(time, node, "a", a) + &read(time + 10, node, "b", b));
+        let fixture = subject("set", "set", &(earlier.clone() + &String::from_iter(reads)));
+        assert_eq!(with_neighbor_of_lost(fixture, 1).verdict("set").judgement, expected, "{a:?} {b:?}");
+    }
+}
+
+#[test]
+fn a_doubtful_read_does_not_hide_a_later_read_that_contradicts_the_replicas() {
+    for (last, expected) in [(3, Judgement::Unknown), (1, Judgement::Unknown), (2, Judgement::Violated)] {
+        let history = format!(
+            "p0 w x=1 [0..10]\np0 w x=2 [20..30]\np0 w x=3 [40..50]\np1 r x=1 [19100..19110] ok @n1\n\
+             p2 r x=3 [19200..19210] ok @n2\np3 r x={last} [19300..19310] ok @n3"
+        );
+        let time = 18_000_000_000;
+        let added = || vec![Item::Value("x".to_owned(), 3)];
+        let answer = |node| Observation::Answer { time, asked: time, node, added: added(), removed: Vec::new() };
+        let polls = (1..=3).map(NodeId).map(answer).chain([Observation::End { time, waited: 0 }]).collect();
+        let fixture = subject("register", "convergence", &history);
+        let fixture = fixture.with(|it| it.record.records.to_mut().observations = polls);
+
+        let verdict = with_neighbor_of_lost(fixture, 1).verdict("convergence");
+        let text = if expected == Judgement::Violated { "final read at n3" } else { "from a lost node" };
+        assert_eq!(verdict.judgement, expected, "{verdict:?}");
+        assert!(verdict.explanation.concat().contains(text), "{verdict:?}");
     }
 }

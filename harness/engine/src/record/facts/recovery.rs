@@ -23,6 +23,9 @@ pub struct RecoveryFacts {
     /// The remaining nodes that can read from a lost node which is cut off from another member.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) neighbors_of_lost: BTreeSet<NodeId>,
+    /// The lost nodes that are cut off from a member, and still answer the clients.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) lost_servers: BTreeSet<NodeId>,
     /// The period whose writes may not have reached the other nodes.
     #[serde(skip_serializing_if = "Range::is_empty")]
     pub(crate) unreplicated: Range<u64>,
