@@ -4,21 +4,25 @@
 //! its *neighbors*. Its replica need not converge, and a correct system that reads from one replica may choose it for a
 //! final read. Hearsay kills its own lost nodes before those reads. A subject's node keeps running, because it may be
 //! the leader.
+//!
+//! A violation remains if a node returns a result that no neighbor has returned. It also remains if all nodes lack a
+//! write that the lost node must have.
 
 use std::collections::BTreeSet;
 
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::internal::READ_DIFFERS;
-use hearsay_checkers::{Case, Judgement, Reason, Verdict, judge, lost_writes};
+use hearsay_checkers::record::{Datum, RecordedOperation};
+use hearsay_checkers::{Case, EventType, Judgement, Reason, Verdict, judge, lost_writes};
 use hearsay_core::NodeId;
 use hearsay_plan::internal::PRELOAD;
 use hearsay_support::internal::{SortedMap, SortedSet};
 
 use super::final_reads::{checks_commits, only_lacks_data, require_every_node};
-use crate::facts::Findings;
+use crate::facts::{Findings, RecoveryFacts};
 use crate::judgment::Run;
 use crate::judgment::models::polls;
-use crate::record::final_reads_from;
+use crate::record::{final_reads_from, spans};
 use crate::schedule::list;
 
 const ADVICE: &str = "Cut that node off from all others, or let the system read from a quorum.";
@@ -45,17 +49,23 @@ pub(super) fn stale_lost_replica(run: &Run<'_>, verdict: &Verdict) -> Option<Ver
         return (!proves_preload_defect(run, verdict, neighbors)).then(|| withdraw(verdict, neighbors, ADVICE));
     }
 
-    match without_doubtful_reads(run.case, final_reads_from(run.case)?, neighbors) {
-        Some(case) if verdict.checker == CONVERGENCE => {
-            let proof = polls::check_case(run, &case, CONVERGENCE, run.semantics());
-            let proof = proof.filter(|proof| proof.judgement == Judgement::Violated);
-            // The first verdict may cite a doubtful read.
-            let proof = proof.map(|proof| Verdict { evidence: verdict.evidence.clone(), ..proof });
-            Some(proof.unwrap_or_else(|| withdraw(verdict, neighbors, ADVICE)))
-        }
-        Some(case) if lacks_data(run, &case, &verdict.checker) => None,
-        _ => Some(withdraw(verdict, neighbors, ADVICE)),
+    let from = final_reads_from(run.case)?;
+    // A dequeue changes the data, so a stale replica cannot answer it, and the check cannot omit it.
+    if run.spans().iter().any(|span| span.time.start >= from && matches!(span.f, "dequeue" | "drain")) {
+        return None;
     }
+
+    let prove = |case: Case| Some((find_violation(run, &case, &verdict.checker)?, case));
+    let proof = without_doubtful_reads(run.case, from, neighbors, Agreement::Doubted).and_then(prove).or_else(|| {
+        // `convergence` compares the reads with the polls, so it cannot disregard the late writes.
+        let case = without_doubtful_reads(run.case, from, neighbors, Agreement::Trusted);
+        prove(without_late_writes(case.filter(|_| verdict.checker != CONVERGENCE)?, from, facts)?)
+    });
+    let Some((proof, case)) = proof else { return Some(withdraw(verdict, neighbors, ADVICE)) };
+
+    let reliable = SortedSet::from_iter(spans(&case).iter().filter(|span| span.is_ok()).map(|span| span.index));
+    let cites_doubt = verdict.operations.iter().any(|index| !reliable.contains(index));
+    cites_doubt.then(|| Verdict { explanation: proof.explanation, operations: proof.operations, ..verdict.clone() })
 }
 
 fn withdraw(verdict: &Verdict, readers: &BTreeSet<NodeId>, advice: &str) -> Verdict {
@@ -77,25 +87,59 @@ fn proves_preload_defect(run: &Run<'_>, verdict: &Verdict, neighbors: &BTreeSet<
     })
 }
 
-fn lacks_data(run: &Run<'_>, case: &Case, model: &str) -> bool {
-    let is_violated = |it: &Verdict| it.judgement == Judgement::Violated || require_every_node(case, it).is_some();
-    (run.plan.is_some_and(checks_commits) && lost_writes(case).is_some())
-        || judge(case, &[model], &run.options(model)).is_ok_and(|verdicts| verdicts.iter().any(is_violated))
+/// Checks a model on a part of the run's history, with the rules that add failures.
+fn find_violation(run: &Run<'_>, case: &Case, model: &str) -> Option<Verdict> {
+    let verdict = polls::check_case(run, case, model, run.semantics());
+    let verdict = verdict.or_else(|| judge(case, &[model], &run.options(model)).ok()?.pop())?;
+    if verdict.judgement == Judgement::Violated {
+        return Some(verdict);
+    }
+    require_every_node(case, &verdict).or_else(|| run.plan.is_some_and(checks_commits).then(|| lost_writes(case))?)
+}
+
+/// Makes the writes indeterminate that a lost node can have missed.
+fn without_late_writes(mut case: Case, from: u64, facts: &RecoveryFacts) -> Option<Case> {
+    let recording = case.recording.as_mut()?;
+    let operations = recording.operations().ok()?.all;
+    let (reads, earlier): (Vec<_>, Vec<_>) = operations.iter().partition(|it| it.invoked_at() >= Some(from));
+    let reads = SortedSet::from_iter(reads.into_iter().map(request_of));
+    let lost = SortedSet::from_iter(facts.lost.iter().map(NodeId::to_string));
+
+    let late = earlier.into_iter().filter(|write| {
+        // A single lost node has the writes that it acknowledged.
+        let is_own = lost.len() == 1 && write.invocation.node.as_deref().is_some_and(|node| lost.contains(node));
+        let is_late = write.is_ok() && write.ended_at() >= Some(facts.unreplicated.start);
+        is_late && !is_own && !reads.contains(&request_of(write))
+    });
+    let late = SortedSet::from_iter(late.filter_map(|write| Some(write.completion?.index)));
+    recording.records.iter_mut().filter(|record| late.contains(&record.index)).for_each(|it| it.kind = EventType::Info);
+    Some(case)
+}
+
+fn request_of<'r>(operation: &RecordedOperation<'r>) -> (&'r str, Option<&'r Datum>, &'r Datum) {
+    (operation.f(), operation.key(), operation.argument())
+}
+
+/// The treatment of a result that all nodes return. They may all have forwarded their reads to a lost node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Agreement {
+    Doubted,
+    Trusted,
 }
 
 /// Returns the case without the reads that a lost node can explain, or `None` if no final read would remain.
-fn without_doubtful_reads(case: &Case, from: u64, neighbors: &BTreeSet<NodeId>) -> Option<Case> {
+fn without_doubtful_reads(case: &Case, from: u64, neighbors: &BTreeSet<NodeId>, agreement: Agreement) -> Option<Case> {
     let neighbors = SortedSet::from_iter(neighbors.iter().map(NodeId::to_string));
     let mut reliable = case.clone();
     if let Some((recording, copy)) = case.recording.as_ref().zip(reliable.recording.as_mut()) {
         let operations = recording.operations().ok()?.all;
         let attempts = operations.iter().map(|it| Attempt {
-            request: (it.f(), it.key(), it.argument()),
+            request: request_of(it),
             node: it.invocation.node.as_deref().unwrap_or_default(),
             is_final: it.invoked_at() >= Some(from),
             result: it.result(),
         });
-        let doubts = find_doubts(&Vec::from_iter(attempts), &neighbors)?;
+        let doubts = find_doubts(&Vec::from_iter(attempts), &neighbors, agreement)?;
         let doubtful = operations.iter().zip(doubts).filter(|(_, is_doubtful)| *is_doubtful);
         let records = doubtful.flat_map(|(read, _)| [Some(read.invocation), read.completion]).flatten();
         let removed = SortedSet::from_iter(records.map(|record| record.index));
@@ -108,7 +152,7 @@ fn without_doubtful_reads(case: &Case, from: u64, neighbors: &BTreeSet<NodeId>) 
             // The field `error` of a successful read holds its siblings.
             result: it.acknowledged().map(|_| (it.value, &it.error)),
         });
-        let mut doubts = find_doubts(&Vec::from_iter(attempts), &neighbors)?.into_iter();
+        let mut doubts = find_doubts(&Vec::from_iter(attempts), &neighbors, agreement)?.into_iter();
         reliable.history.operations.retain(|_| doubts.next() != Some(true));
     }
     Some(reliable)
@@ -127,8 +171,11 @@ struct Attempt<'a, Q, R> {
 /// Returns whether each operation is doubtful, or `None` if all final reads are.
 ///
 /// Any node may forward a read to a neighbor, so a node is doubtful if its last result equals a result of a neighbor.
-/// However, if all nodes agree, no client can read the missing data, and only the neighbors are doubtful.
-fn find_doubts<Q: Ord, R: Ord>(attempts: &[Attempt<'_, Q, R>], neighbors: &SortedSet<String>) -> Option<Vec<bool>> {
+fn find_doubts<Q: Ord, R: Ord>(
+    attempts: &[Attempt<'_, Q, R>],
+    neighbors: &SortedSet<String>,
+    agreement: Agreement,
+) -> Option<Vec<bool>> {
     let mut last_results: SortedMap<&Q, SortedMap<&str, &R>> = SortedMap::new();
     let mut of_neighbors = SortedSet::new();
     for read in attempts.iter().filter(|attempt| attempt.is_final) {
@@ -138,7 +185,7 @@ fn find_doubts<Q: Ord, R: Ord>(attempts: &[Attempt<'_, Q, R>], neighbors: &Sorte
     }
 
     let reliable_nodes = SortedMap::from_iter(last_results.iter().map(|(request, results)| {
-        let agree = results.values().min() == results.values().max();
+        let agree = agreement == Agreement::Trusted && results.values().min() == results.values().max();
         let candidates = results.iter().filter(|(node, _)| !neighbors.contains(**node));
         let reliable = candidates.filter(|(_, result)| agree || !of_neighbors.contains(&(*request, **result)));
         (*request, Vec::from_iter(reliable.map(|(node, _)| *node)))

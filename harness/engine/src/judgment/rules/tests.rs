@@ -56,7 +56,7 @@ fn correct() -> Fixture {
 /// Returns a run of a subject that plans about as few operations as the history has.
 fn subject(workload: &str, model: &str, history: &str) -> Fixture {
     let name = match (workload, model) {
-        ("set", _) => "redis",
+        ("set" | "queue", _) => "redis",
         (_, "convergence") => "couchdb",
         _ => "etcd",
     };
@@ -86,7 +86,12 @@ fn set_history(result: &str, elements: [&str; 2]) -> String {
 }
 
 fn with_neighbor_of_lost(fixture: Fixture, node: u16) -> Fixture {
-    fixture.with_facts(|facts| facts.recovery.get_or_insert_default().neighbors_of_lost = [NodeId(node)].into())
+    fixture.with_facts(|facts| {
+        let facts = facts.recovery.get_or_insert_default();
+        facts.lost = [NodeId(9)].into();
+        facts.neighbors_of_lost = [NodeId(node)].into();
+        facts.unreplicated = 2_000_000_000..3_000_000_000;
+    })
 }
 
 /// Returns a run with a stale read at 5 s, and an incident just before or just after it.
@@ -433,8 +438,28 @@ fn a_node_that_repeats_the_result_of_a_neighbor_may_have_forwarded_its_read() {
         let reads = [(19_100, "n1"), (19_200, "n2"), (19_300, "n3")].into_iter().zip(a.into_iter().zip(b));
         let reads = reads.map(|((time, node), (a, b))| read(time, node, "a", a) + &read(time + 10, node, "b", b));
         let fixture = subject("set", "set", &(earlier.clone() + &String::from_iter(reads)));
-        assert_eq!(with_neighbor_of_lost(fixture, 1).verdict("set").judgement, expected, "{a:?} {b:?}");
+        let verdict = with_neighbor_of_lost(fixture, 1).verdict("set");
+        assert_eq!(verdict.judgement, expected, "{a:?} {b:?}");
+        assert!(expected == Judgement::Unknown || !verdict.explanation.concat().contains("at n1"), "{verdict:?}");
     }
+}
+
+#[test]
+fn a_write_that_no_node_returns_is_lost_if_the_lost_node_must_have_it() {
+    let read = |time_ms, node| edn(time_ms, "ok", &format!(":read, :node \"{node}\", :value []"));
+    for (time_ms, node, expected) in [(1_000, "n2", Violation), (5_000, "n2", Unknown), (5_000, "n9", Violation)] {
+        let add = edn(time_ms, "ok", &format!(":add, :node \"{node}\", :value 1"));
+        let fixture = subject("set", "set", &(add + &read(19_100, "n1") + &read(19_200, "n2")));
+        assert_eq!(with_neighbor_of_lost(fixture, 1).report().outcome, expected, "{time_ms} {node}");
+    }
+}
+
+#[test]
+fn a_lost_replica_explains_no_loss_in_a_queue() {
+    let enqueue = |time_ms, value| edn(time_ms, "ok", &format!(":enqueue, :value {value}"));
+    let dequeue = edn(19_100, "ok", ":dequeue, :node \"n1\", :value 1");
+    let fixture = subject("queue", "total-queue", &[enqueue(10, 1), enqueue(5_000, 2), dequeue].concat());
+    assert_eq!(with_neighbor_of_lost(fixture, 1).verdict("total-queue").judgement, Judgement::Violated);
 }
 
 #[test]
