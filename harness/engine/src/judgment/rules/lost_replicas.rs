@@ -15,11 +15,11 @@ use hearsay_checkers::internal::READ_DIFFERS;
 use hearsay_checkers::record::{Datum, RecordedOperation};
 use hearsay_checkers::{Case, EventType, Judgement, Reason, Verdict, judge, lost_writes};
 use hearsay_core::NodeId;
-use hearsay_plan::internal::PRELOAD;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_plan::internal::{PRELOAD, Preload};
+use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
 
 use super::final_reads::{checks_commits, only_lacks_data, require_every_node};
-use crate::facts::{Findings, RecoveryFacts};
+use crate::facts::{Defect, Findings, RecoveryFacts};
 use crate::judgment::Run;
 use crate::judgment::models::polls;
 use crate::record::{final_reads_from, spans};
@@ -59,7 +59,7 @@ pub(super) fn stale_lost_replica(run: &Run<'_>, verdict: &Verdict) -> Option<Ver
     let proof = without_doubtful_reads(run.case, from, neighbors, Agreement::Doubted).and_then(prove).or_else(|| {
         // `convergence` compares the reads with the polls, so it cannot disregard the late writes.
         let case = without_doubtful_reads(run.case, from, neighbors, Agreement::Trusted);
-        prove(without_late_writes(case.filter(|_| verdict.checker != CONVERGENCE)?, from, facts)?)
+        prove(without_late_writes(case.filter(|_| verdict.checker != CONVERGENCE)?, from, facts, spread_until(run)?)?)
     });
     let Some((proof, case)) = proof else { return Some(withdraw(verdict, neighbors, ADVICE)) };
 
@@ -83,8 +83,31 @@ fn proves_preload_defect(run: &Run<'_>, verdict: &Verdict, neighbors: &BTreeSet<
     let check = run.facts.preload.as_ref().and_then(|facts| facts.check.as_ref());
     check.is_none_or(|check| {
         let spares_neighbors = |found: &Findings| found.counts.keys().all(|node| !neighbors.contains(&NodeId(*node)));
-        check.is_local || !verdict.liveness || check.findings.values().any(spares_neighbors)
+        // Every node returned preloaded keys before the first fault, but the lost node can have missed a later change.
+        let lacks_change = [Defect::Stale, Defect::Resurrected].iter().any(|it| check.findings.contains_key(it));
+        let is_strict = run.plan.is_some_and(|plan| Preload::is_strict(&plan.expect));
+        let is_loss = !verdict.liveness && (is_strict || !lacks_change);
+        check.is_local || is_loss || check.findings.values().any(spares_neighbors)
     })
+}
+
+/// Returns the time before which every write had `converge_within` without a fault to reach all replicas.
+fn spread_until(run: &Run<'_>) -> Option<u64> {
+    let limit = run.plan?.phases.converge_within_ms * NS_PER_MS;
+    let mut faults = Vec::from_iter(&run.case.faults);
+    faults.order_by_key(|fault| fault.from);
+
+    let mut calm_since = 0;
+    let mut until = 0;
+    for fault in faults {
+        let calm = calm_since.min(fault.from)..fault.from;
+        let latest = calm.end.saturating_sub(limit + run.records.delays.lost(calm.clone()));
+        if latest > calm.start {
+            until = latest;
+        }
+        calm_since = calm_since.max(fault.to);
+    }
+    Some(until)
 }
 
 /// Checks a model on a part of the run's history, with the rules that add failures.
@@ -98,7 +121,7 @@ fn find_violation(run: &Run<'_>, case: &Case, model: &str) -> Option<Verdict> {
 }
 
 /// Makes the writes indeterminate that a lost node can have missed.
-fn without_late_writes(mut case: Case, from: u64, facts: &RecoveryFacts) -> Option<Case> {
+fn without_late_writes(mut case: Case, from: u64, facts: &RecoveryFacts, spread_until: u64) -> Option<Case> {
     let recording = case.recording.as_mut()?;
     let operations = recording.operations().ok()?.all;
     let (reads, earlier): (Vec<_>, Vec<_>) = operations.iter().partition(|it| it.invoked_at() >= Some(from));
@@ -108,7 +131,7 @@ fn without_late_writes(mut case: Case, from: u64, facts: &RecoveryFacts) -> Opti
     let late = earlier.into_iter().filter(|write| {
         // A single lost node has the writes that it acknowledged.
         let is_own = lost.len() == 1 && write.invocation.node.as_deref().is_some_and(|node| lost.contains(node));
-        let is_late = write.is_ok() && write.ended_at() >= Some(facts.unreplicated.start);
+        let is_late = write.is_ok() && write.ended_at() >= Some(spread_until);
         is_late && !is_own && !reads.contains(&request_of(write))
     });
     let late = SortedSet::from_iter(late.filter_map(|write| Some(write.completion?.index)));

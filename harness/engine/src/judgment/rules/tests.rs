@@ -86,11 +86,10 @@ fn set_history(result: &str, elements: [&str; 2]) -> String {
 }
 
 fn with_neighbor_of_lost(fixture: Fixture, node: u16) -> Fixture {
-    fixture.with_facts(|facts| {
+    fixture.with_plan(|plan| plan.phases.converge_within_ms = 500).with_facts(|facts| {
         let facts = facts.recovery.get_or_insert_default();
         facts.lost = [NodeId(9)].into();
         facts.neighbors_of_lost = [NodeId(node)].into();
-        facts.unreplicated = 2_000_000_000..3_000_000_000;
     })
 }
 
@@ -404,20 +403,34 @@ fn a_lost_replica_excuses_only_the_commits_that_its_neighbors_lack() {
 }
 
 #[test]
-fn a_lost_replica_excuses_only_ordinary_reads_of_a_preloaded_key_that_has_a_correct_copy() {
-    for (node, is_local, is_permanent, expected) in [
-        (1, false, false, Unknown),
-        (2, false, false, NotConverged),
-        (1, true, false, NotConverged),
-        (1, false, true, Violation),
+fn a_lost_replica_excuses_only_ordinary_reads_of_a_preloaded_key_that_may_have_a_correct_copy() {
+    for (defect, node, is_local, is_permanent, expected) in [
+        (Defect::Stale, 1, false, false, Unknown),
+        (Defect::Stale, 2, false, false, NotConverged),
+        (Defect::Stale, 1, true, false, NotConverged),
+        (Defect::Stale, 1, false, true, Unknown),
+        (Defect::Resurrected, 1, false, true, Unknown),
+        (Defect::Lost, 1, false, false, Unknown),
+        (Defect::Lost, 1, false, true, Violation),
     ] {
-        let findings = [(Defect::Stale, Findings { counts: [(node, 1)].into(), examples: Vec::new() })].into();
+        let findings = [(defect, Findings { counts: [(node, 1)].into(), examples: Vec::new() })].into();
         let check = Some(PreloadCheck { keys: 9, is_local, is_permanent, findings, ..PreloadCheck::default() });
         let fixture = subject("set", "set", &set_history("ok", ["[1]", "[1]"]))
             .with_plan(|plan| plan.expect.extend([("preload".to_owned(), Holds)]))
             .with_facts(|facts| facts.preload = Some(PreloadFacts { keys: 9, check, ..PreloadFacts::default() }));
-        assert_eq!(with_neighbor_of_lost(fixture, 1).report().outcome, expected, "n{node} {is_local} {is_permanent}");
+        let outcome = with_neighbor_of_lost(fixture, 1).report().outcome;
+        assert_eq!(outcome, expected, "{defect:?} n{node} {is_local} {is_permanent}");
     }
+}
+
+#[test]
+fn a_lost_replica_excuses_no_stale_preloaded_key_under_a_strong_model() {
+    let findings = [(Defect::Stale, Findings { counts: [(1, 1)].into(), examples: Vec::new() })].into();
+    let check = Some(PreloadCheck { keys: 9, is_permanent: true, findings, ..PreloadCheck::default() });
+    let fixture = subject("register", "linearizable", CORRECT)
+        .with_plan(|plan| plan.expect.extend([("preload".to_owned(), Holds)]))
+        .with_facts(|facts| facts.preload = Some(PreloadFacts { keys: 9, check, ..PreloadFacts::default() }));
+    assert_eq!(with_neighbor_of_lost(fixture, 1).verdict("preload").judgement, Judgement::Violated);
 }
 
 #[test]
@@ -447,10 +460,20 @@ fn a_node_that_repeats_the_result_of_a_neighbor_may_have_forwarded_its_read() {
 #[test]
 fn a_write_that_no_node_returns_is_lost_if_the_lost_node_must_have_it() {
     let read = |time_ms, node| edn(time_ms, "ok", &format!(":read, :node \"{node}\", :value []"));
-    for (time_ms, node, expected) in [(1_000, "n2", Violation), (5_000, "n2", Unknown), (5_000, "n9", Violation)] {
+    // The first fault begins at 1 s, and a write needs 500 ms to spread.
+    for (time_ms, node, last_fault, expected) in [
+        (400, "n2", "[2400..3000]", Violation),
+        (600, "n2", "[2400..3000]", Unknown),
+        (600, "n2", "[2600..3000]", Violation),
+        (1_500, "n2", "[2600..3000]", Violation),
+        (2_200, "n2", "[2600..3000]", Unknown),
+        (5_000, "n2", "[2600..3000]", Unknown),
+        (5_000, "n9", "[2600..3000]", Violation),
+    ] {
         let add = edn(time_ms, "ok", &format!(":add, :node \"{node}\", :value 1"));
-        let fixture = subject("set", "set", &(add + &read(19_100, "n1") + &read(19_200, "n2")));
-        assert_eq!(with_neighbor_of_lost(fixture, 1).report().outcome, expected, "{time_ms} {node}");
+        let history = format!("{add}{}{}fault f2 {last_fault}", read(19_100, "n1"), read(19_200, "n2"));
+        let fixture = with_neighbor_of_lost(subject("set", "set", &history), 1);
+        assert_eq!(fixture.report().outcome, expected, "{time_ms} {node} {last_fault}");
     }
 }
 
