@@ -429,6 +429,56 @@ fn replicas_may_bring_back_only_the_declared_loser_of_a_conflict() {
     sibling.round(900, [&[7, 8]; 3]).end().expect(Violated, &["lost-write"]);
 }
 
+/// Returns a script for a store whose deletes reveal conflicts, in which all replicas have the value 7.
+fn with_conflicts() -> Script {
+    let mut script = Script { deletes_reveal_conflicts: true, ..acknowledged(Topic::Replicas) };
+    script.state.setup.has_faults = true;
+    script.round(200, [&[7]; 3]);
+    script
+}
+
+#[test]
+fn a_value_that_created_a_key_again_on_differing_replicas_may_survive_a_delete() {
+    let run = |prepare: fn(&mut Script) -> &mut Script| {
+        let mut script = with_conflicts();
+        prepare(&mut script).round(600, [&[]; 3]).change(700, 3, Some(9), Outcome::Ok).round(800, [&[9]; 3]);
+        script.change(900, 3, None, Outcome::Ok).round(1000, [&[9]; 3]).end().verdict().judgement
+    };
+    assert_eq!(run(|script| script.change(300, 1, None, Outcome::Ok)), Violated);
+    assert_eq!(
+        run(|script| {
+            script.change(300, 1, Some(8), Outcome::Ok).change(310, 1, None, Outcome::Ok);
+            script.change(320, 2, None, Outcome::Ok).round(500, [&[]; 3])
+        }),
+        Holds
+    );
+}
+
+#[test]
+fn a_value_that_replaced_a_shared_value_has_only_one_version() {
+    let mut script = with_conflicts();
+    script.change(300, 1, None, Outcome::Ok).change(310, 2, None, Outcome::Ok).round(400, [&[]; 3]);
+    script.change(500, 1, Some(8), Outcome::Ok).round(600, [&[8]; 3]);
+    script.change(700, 3, Some(9), Outcome::Ok).round(800, [&[9]; 3]);
+    script.change(900, 3, None, Outcome::Ok).round(1000, [&[9]; 3]).end().expect(Violated, &["lost-write"]);
+}
+
+#[test]
+fn polls_can_miss_the_deleted_winner_of_a_conflict() {
+    let run = |rival_outcome, polled_before_delete: [&[u64]; 3], last_change| {
+        let mut script = with_conflicts();
+        script.change(300, 2, Some(8), rival_outcome).round(350, [&[7]; 3]);
+        script.change(400, 1, Some(9), Outcome::Ok).round(500, polled_before_delete);
+        script.change(600, 1, last_change, Outcome::Ok).round(700, [&[9]; 3]).end();
+        script.state.setup.has_faults = false;
+        script.verdict().judgement
+    };
+    assert_eq!(run(Outcome::Ok, [&[9]; 3], None), Violated);
+    assert_eq!(run(Outcome::Ok, [&[9], &[8], &[9]], None), Holds);
+    assert_eq!(run(Outcome::Info, [&[9]; 3], None), Holds);
+    assert_eq!(run(Outcome::Info, [&[9]; 3], Some(10)), Violated);
+}
+
 #[test]
 fn replicas_follow_the_declared_order_of_writes() {
     let run = |second_replica: &[u64], semantics| {

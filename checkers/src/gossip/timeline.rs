@@ -154,7 +154,7 @@ impl<'a> KeyPolls<'a> {
         let steps = self.sightings.get(&earlier.index).and_then(|by_node| by_node.get(&node));
         let Some([first, rest @ ..]) = steps else { return false };
         let may_have_forgotten = || {
-            let ended = later.acknowledged().unwrap_or(u64::MAX);
+            let ended = latest_effect(later);
             receiver(later) == Some(node)
                 && rest.iter().take_while(|step| step.after < ended).any(|step| !step.is_continuous)
         };
@@ -172,6 +172,48 @@ impl<'a> KeyPolls<'a> {
         let mut replicas = replicas.peekable();
         replicas.peek().is_some() && replicas.all(|(node, _)| self.knew(node, earlier, later))
     }
+
+    fn writes(&self) -> impl Iterator<Item = &Operation> {
+        self.key.writes.iter().map(|write| self.key.operation(*write))
+    }
+
+    fn deletes(&self) -> impl Iterator<Item = &Operation> {
+        self.key.deletes.iter().map(|delete| self.key.operation(*delete))
+    }
+
+    /// Returns whether a write can have lost a conflict whose winner a client then deleted.
+    fn may_outlive_rival(&self, write: &Operation) -> bool {
+        let Some(deleted_until) = self.deletes().map(latest_effect).max() else { return false };
+        let was_replaced = self.sightings(write).any(|steps| steps.len() > 1);
+        // Polls can miss the winner if it arrived after them, or if a delete removed it before them.
+        let polled_from = self.sightings(write).map(|steps| steps[0].after).min().unwrap_or(0);
+        let later_deletes = || self.deletes().filter(|delete| write.invoked < latest_effect(delete));
+        let has_early_delete = later_deletes().any(|delete| !self.all_knew(write, delete));
+        let may_win = |rival: &Operation| {
+            was_replaced || has_early_delete || (write.invoked < deleted_until && polled_from < latest_effect(rival))
+        };
+
+        let conflicts = |rival: &Operation| {
+            rival.index != write.index && !self.all_knew(write, rival) && !self.all_knew(rival, write)
+        };
+        self.writes().any(|rival| rival.invoked < deleted_until && may_win(rival) && conflicts(rival))
+    }
+
+    /// Returns whether a write can have created a key again while the replicas had different tombstones. Each replica
+    /// then extends its own tombstone, so the value has several versions, and a later change replaces only one.
+    fn may_conflict_with_itself(&self, write: &Operation) -> bool {
+        let is_earlier = |change: &&Operation| change.index != write.index && change.invoked < latest_effect(write);
+        let shared_writes = self.writes().filter(|earlier| self.all_knew(earlier, write));
+        let present_since = shared_writes.map(|earlier| earlier.invoked).max();
+
+        let may_be_deleted = self.deletes().filter(is_earlier).any(|it| present_since < Some(latest_effect(it)));
+        may_be_deleted && self.writes().chain(self.deletes()).filter(is_earlier).any(|it| !self.all_knew(it, write))
+    }
+}
+
+/// Returns the time by which a change took effect, if it did. An indeterminate change has no such limit.
+fn latest_effect(change: &Operation) -> u64 {
+    change.acknowledged().unwrap_or(u64::MAX)
 }
 
 fn receiver(change: &Operation) -> Option<Node> {
@@ -234,24 +276,7 @@ impl Polls for KeyPolls<'_> {
         (has_acknowledged || self.knew(node, earlier, later)).then_some("the receiving node had it")
     }
 
-    /// A value may return if it can have lost a conflict, and a client may have deleted the winner.
     fn may_return(&self, write: &Operation) -> bool {
-        let key = self.key;
-        let may_be_deleted = |rival: &Operation| {
-            key.deletes
-                .iter()
-                .rev()
-                .any(|delete| key.operation(*delete).acknowledged().is_none_or(|end| rival.invoked < end))
-        };
-        let conflicts = |rival: &Operation| {
-            rival.index != write.index && !self.all_knew(write, rival) && !self.all_knew(rival, write)
-        };
-        self.facts.deletes_reveal_conflicts
-            && self.sightings(write).any(|steps| steps.len() > 1)
-            && key
-                .writes
-                .iter()
-                .map(|rival| key.operation(*rival))
-                .any(|rival| conflicts(rival) && may_be_deleted(rival))
+        self.facts.deletes_reveal_conflicts && (self.may_outlive_rival(write) || self.may_conflict_with_itself(write))
     }
 }
