@@ -15,7 +15,11 @@ const POLL_DELAY_MAX: u64 = SECOND;
 /// Returns the first difference that outlasted the limit, or else one that the delays of the machine leave in doubt.
 pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a>> {
     let Examination { run, plan, limit, .. } = *examination;
-    let long = Vec::from_iter(examination.calms.iter().filter(|calm| calm.time.end - calm.time.start > limit));
+    // The first fault can also hide a difference, by restarting its node or by cutting that node off for good.
+    let first = run.case.faults.iter().min_by_key(|fault| fault.from)?;
+    let warmup = Calm { fault: first, time: 0..first.from, is_last: false };
+    let calms = std::iter::once(&warmup).chain(&examination.calms);
+    let long = Vec::from_iter(calms.filter(|calm| calm.time.end - calm.time.start > limit));
     let last = long.last().filter(|_| checks_agreement(plan))?;
 
     let mut state = State::new(setup(plan));

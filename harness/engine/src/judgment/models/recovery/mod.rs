@@ -44,7 +44,7 @@ const OUTAGE_MIN_MS: u64 = 100;
 
 /// A period without faults.
 struct Calm<'a> {
-    /// The fault that ended last.
+    /// The fault that ended last, or the first fault if the period precedes it.
     fault: &'a FaultWindow,
     time: Range<u64>,
     /// Whether the period lasts until the end of the workload.
@@ -83,7 +83,12 @@ enum Doubt {
 
 impl Damage<'_> {
     fn describe(&self, plan: &Plan) -> String {
-        let FaultWindow { id, name, to, .. } = self.fault;
+        let FaultWindow { id, name, from, to, .. } = self.fault;
+        if self.until < *from {
+            let age = seconds(self.until - self.since);
+            return format!("Before the first fault, {} after {age} (`{}`).", self.clause, self.kind);
+        }
+
         let age = seconds(self.until.saturating_sub(*to));
         let lead = match plan.lasting_fault.as_ref() == Some(id) {
             true => {

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use hearsay_checkers::{Judgement, Verdict};
+use serde_json::json;
 
 use crate::judgment::rules::fixture::{Fixture, stall};
 use crate::record::SECOND;
@@ -257,4 +258,30 @@ fn failures_that_the_machine_can_explain_show_no_recovery() {
 fn a_run_in_which_no_write_succeeds_again_does_not_pass() {
     assert_eq!(summary(&fixture(5, |it| it.time_ms < 3_000).verdict("recovery")), "unknown");
     assert_eq!(summary(&fixture(5, |it| it.time_ms < 3_000 || it.time_ms > 4_900).verdict("recovery")), "holds");
+}
+
+#[test]
+fn the_first_fault_hides_no_difference_that_outlasted_the_limit() {
+    // The replica on n2 lacks a value until the fault begins.
+    let run = |fault_s: u64| {
+        let campaign = "subject: couchdb\nworkload: {register: {}}\nphases: {warmup: 1s}\n\
+            expect: {convergence: holds, recovery: holds}";
+        let history = format!("fault f1 [{fault_s}000..{fault_s}500]\nphase final-reads [50000..50001]");
+        let answer = |second: u64, node: u64| {
+            let added = Vec::from_iter((second == if node == 2 { fault_s } else { 1 }).then_some(("k", 7)));
+            let time = second * SECOND;
+            let answer = json!({"event": "answer", "time": time, "asked": time, "node": node, "added": added});
+            serde_json::from_value(answer).unwrap()
+        };
+        let answers = (1..50).flat_map(|second| [1, 2, 3].map(|node| answer(second, node))).collect();
+        Fixture::new(campaign, &history).with(|it| it.record.records.to_mut().observations = answers)
+    };
+    assert_eq!(summary(&run(25).verdict("recovery")), "holds");
+
+    let verdict = run(35).verdict("recovery");
+    assert_eq!(summary(&verdict), "replicas-differ");
+    assert!(verdict.explanation[0].starts_with("Before the first fault, the replicas of k still"), "{verdict:?}");
+
+    let stalled = run(35).with(|it| it.record.records.to_mut().delays = stall(5_000, 10_000));
+    assert_eq!(summary(&stalled.verdict("recovery")), "holds");
 }
