@@ -42,7 +42,10 @@ pub enum TlsError {
     Unfit(String),
 }
 
-fn provider() -> Arc<CryptoProvider> {
+/// Returns the cryptography of every connection.
+#[doc(hidden)]
+#[expect(deprecated, reason = "ring lacks post-quantum key exchange, but AWS-LC would add a large C build")]
+pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 

@@ -57,7 +57,7 @@ impl Fixture {
         roots
             .add(CertificateDer::from_pem_slice(self.cluster.authority.certificate_pem().as_bytes()).unwrap())
             .unwrap();
-        rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        rustls::ClientConfig::builder_with_provider(hearsay_node::tls::provider())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .unwrap()
             .with_root_certificates(roots)

@@ -61,13 +61,13 @@ fn spread(hash: u64) -> u64 {
 /// A hash of bytes.
 pub(crate) fn hash_bytes(bytes: &[u8]) -> u64 {
     let mut hash = 0xcbf2_9ce4_8422_2325_u64 ^ bytes.len() as u64;
-    let mut chunks = bytes.chunks_exact(8);
-    for chunk in &mut chunks {
-        let word = u64::from_le_bytes(chunk.try_into().expect("eight bytes"));
+    let (chunks, remainder) = bytes.as_chunks();
+    for chunk in chunks {
+        let word = u64::from_le_bytes(*chunk);
         hash = (hash ^ word).wrapping_mul(0x9fb2_1c65_1e98_df25);
         hash ^= hash >> 35;
     }
-    for byte in chunks.remainder() {
+    for byte in remainder {
         hash = (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     }
     hash

@@ -93,7 +93,7 @@ fn calls<C>(steps: &[Step], call: impl Fn(&Step) -> C) -> Vec<Called<C>> {
         .map(|step| {
             let began = clocks[step.3] + step.4 + 1;
             clocks[step.3] = began + step.5;
-            let ended = Some(began + step.5).filter(|_| step.6 > 1);
+            let ended = (step.6 > 1).then_some(began + step.5);
             Called { call: call(step), began, ended, optional: step.6 == 11 }
         })
         .collect();

@@ -105,7 +105,7 @@ fn run(steps: &[Step], first: impl Fn(usize, &Step) -> Action, gap: impl Fn(&Ste
         let end = clocks[step.0] * 64 + at as u64 * 2 + 1;
         let action = first(at, step);
         let is_open = step.7 == 0 && !matches!(action, Action::Read(_));
-        let op = Op { process: step.0, action, version: None, began, ended: Some(end).filter(|_| !is_open) };
+        let op = Op { process: step.0, action, version: None, began, ended: (!is_open).then_some(end) };
         ops.push((began + (end - began) * step.6 / 100, op));
     }
 
@@ -121,7 +121,7 @@ fn run(steps: &[Step], first: impl Fn(usize, &Step) -> Action, gap: impl Fn(&Ste
         } else if let Some(value) = step_value(&state, op) {
             state = State { version: state.version + gap(&steps[at]), value };
             // Omit some versions, as systems often do for the first write of a key.
-            op.version = Some(state.version).filter(|_| op.ended.is_some() && steps[at].7 != 1);
+            op.version = (op.ended.is_some() && steps[at].7 != 1).then_some(state.version);
         }
     }
     ops.into_iter().map(|(_, op)| op).collect()

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use hearsay_batch::internal::merge;
@@ -13,6 +12,7 @@ use hearsay_engine::store::{RunDirectory, load_json};
 use hearsay_report::internal::CampaignTally;
 use serde::{Deserialize, Serialize};
 use walkdir::WalkDir;
+use walkdir::os::unix::MetadataExt;
 
 use crate::archive;
 

@@ -24,7 +24,7 @@ pub fn make_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, RunsErr
 
 /// Returns the current local time as it appears in the names in a store.
 pub fn timestamp() -> String {
-    jiff::Zoned::now().strftime("%Y%m%dT%H%M%S").to_string()
+    jiff::ZonedDateTime::now().strftime("%Y%m%dT%H%M%S").to_string()
 }
 
 /// Gives the new directories to the user who invoked sudo. `store` is set only if it is new too.

@@ -37,6 +37,7 @@ use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, FdFlag, OFlag, fcntl};
+use nix::libc::NETLINK_ROUTE;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
@@ -46,7 +47,6 @@ use nix::unistd::{Gid, Pid, Uid, getpid, getppid, pipe2};
 use rtnetlink::LinkMessageBuilder;
 use rtnetlink::LinkUnspec;
 use rtnetlink::packet_route::RouteNetlinkMessage;
-use rtnetlink::sys::protocols::NETLINK_ROUTE;
 
 use super::doctor;
 use super::host;
@@ -425,7 +425,7 @@ fn host_run_directories() -> Result<Vec<(PathBuf, fs::File)>, SandboxError> {
 
 fn bring_up_loopback() -> Result<(), NetlinkError> {
     let mut batch = Batch::default();
-    let up = LinkMessageBuilder::<LinkUnspec>::new().index(1).up().build();
+    let up = LinkMessageBuilder::<LinkUnspec>::new().ifindex(1).up().build();
     push(&mut batch, RouteNetlinkMessage::SetLink(up), 0);
     Netlink::open(NETLINK_ROUTE)?.execute(batch, 0)
 }

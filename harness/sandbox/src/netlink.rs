@@ -111,11 +111,10 @@ impl Batch {
         self.finish_message(start);
     }
 
-    /// Appends a message whose body is `len` bytes, written by `emit`.
-    pub(crate) fn raw(&mut self, kind: u16, flags: u16, len: usize, emit: impl FnOnce(&mut [u8])) {
+    /// Appends a message whose body is `payload`.
+    pub(crate) fn raw(&mut self, kind: u16, flags: u16, payload: &[u8]) {
         let start = self.begin_message(kind, flags);
-        self.bytes.resize(start + HEADER_BYTES + len, 0);
-        emit(&mut self.bytes[start + HEADER_BYTES..]);
+        self.bytes.extend_from_slice(payload);
         self.finish_message(start);
     }
 
@@ -241,10 +240,10 @@ pub(crate) struct Netlink {
 }
 
 impl Netlink {
-    /// Opens a socket for a protocol from `rtnetlink::sys::protocols`.
-    pub(crate) fn open(protocol: isize) -> Result<Netlink, NetlinkError> {
+    /// Opens a socket for a protocol such as `NETLINK_ROUTE`.
+    pub(crate) fn open(protocol: i32) -> Result<Netlink, NetlinkError> {
         let failed = |what| move |source| NetlinkError::Socket { what, source };
-        let mut socket = Socket::new(protocol).map_err(failed("cannot open a netlink socket"))?;
+        let socket = Socket::new(protocol).map_err(failed("cannot open a netlink socket"))?;
         socket.bind_auto().map_err(failed("cannot bind a netlink socket"))?;
         socket.set_cap_ack(true).map_err(failed("cannot configure a netlink socket"))?;
         // Request textual error messages, which kernels before 4.12 do not support.

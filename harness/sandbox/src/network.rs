@@ -31,14 +31,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
+use nix::libc::NETLINK_ROUTE;
 use nix::sched::{CloneFlags, setns, unshare};
-use rtnetlink::packet_core::{NetlinkPayload, NetlinkSerializable};
+use rtnetlink::packet_core::Emitable;
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::RouteNetlinkMessage as Change;
 use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute};
 use rtnetlink::packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState};
 use rtnetlink::packet_route::route::{RouteScope, RouteType};
-use rtnetlink::sys::protocols::NETLINK_ROUTE;
 use rtnetlink::{AddressMessageBuilder, LinkMessageBuilder, LinkUnspec, LinkVeth, RouteMessageBuilder};
 
 use super::addresses::{self, AddressBook};
@@ -343,23 +343,23 @@ fn harness_address() -> Result<(), NetlinkError> {
 fn pair(end: Endpoint, router: RawFd) -> rtnetlink::packet_route::link::LinkMessage {
     let near = LinkMessageBuilder::<LinkUnspec>::new()
         .name(addresses::interface(end))
-        .index(addresses::interface_index(end))
+        .ifindex(addresses::interface_index(end))
         .address(addresses::hardware(end, true).to_vec())
-        .append_extra_attribute(LinkAttribute::NetNsFd(router))
+        .append_attribute(LinkAttribute::NetNsFd(router))
         .build();
     LinkMessageBuilder::<LinkVeth>::new(FAR_NAME, "")
-        .set_info_data(InfoData::Veth(InfoVeth::Peer(near)))
-        .index(FAR_INDEX)
+        .set_info_data(InfoData::Veth(vec![InfoVeth::Peer(near)]))
+        .ifindex(FAR_INDEX)
         .address(addresses::hardware(end, false).to_vec())
         .build()
 }
 
 fn up(index: u32) -> Change {
-    Change::SetLink(LinkMessageBuilder::<LinkUnspec>::new().index(index).up().build())
+    Change::SetLink(LinkMessageBuilder::<LinkUnspec>::new().ifindex(index).up().build())
 }
 
 fn address(index: u32, address: Ipv4Addr) -> Change {
-    Change::NewAddress(AddressMessageBuilder::<Ipv4Addr>::new().index(index).address(address, 32).build())
+    Change::NewAddress(AddressMessageBuilder::<Ipv4Addr>::new().ifindex(index).address(address, 32).build())
 }
 
 fn route(index: u32, to: Ipv4Addr, from: Ipv4Addr) -> Change {
@@ -384,8 +384,9 @@ fn neighbour(index: u32, address: Ipv4Addr, hardware: [u8; 6]) -> Change {
 
 /// Appends a route netlink message to a batch.
 pub(crate) fn push(batch: &mut Batch, change: Change, flags: u16) {
-    let kind = NetlinkPayload::InnerMessage(change.clone()).message_type();
-    batch.raw(kind, flags, change.buffer_len(), |bytes| change.serialize(bytes));
+    let mut payload = Vec::new();
+    change.emit(&mut payload).expect("the sandbox builds only valid route messages");
+    batch.raw(change.message_type(), flags, &payload);
 }
 
 /// Disables IPv6 for future interfaces in this thread's network namespace, so that they come up

@@ -95,7 +95,7 @@ impl Progress {
     /// Updates the status line periodically, if there is one. Never returns.
     pub async fn refresh(&self, recorder: &Recorder) -> std::convert::Infallible {
         if self.bar.is_none() {
-            return std::future::pending().await;
+            std::future::pending::<()>().await;
         }
         let mut ticks = tokio::time::interval(REFRESH_INTERVAL);
         loop {

@@ -47,7 +47,7 @@ pub(super) fn write(record: &Record, hints: Option<Datum>, layout: Layout, line:
     written.expect("writing to memory cannot fail");
 
     let numbers = [
-        ("index", Some(record.index).filter(|_| layout.needs_indices)),
+        ("index", layout.needs_indices.then_some(record.index)),
         ("time", record.time.filter(|_| layout.needs_times)),
         ("version", record.version),
     ];

@@ -44,7 +44,7 @@ impl KnownFile {
     /// # Errors
     /// Returns an error if the file is damaged, has another format, or cannot be created.
     pub(super) fn open(path: &Path, is_shard: bool) -> Result<KnownFile, BatchError> {
-        let date = jiff::Zoned::now().strftime("%Y-%m-%d").to_string();
+        let date = jiff::ZonedDateTime::now().strftime("%Y-%m-%d").to_string();
         let mut file = KnownFile { path: path.to_owned(), known: KnownFindings::default(), date, is_shard };
         if path.exists() {
             file.known = read(path)?;

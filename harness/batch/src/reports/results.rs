@@ -96,7 +96,7 @@ impl ResultsFile {
         plan: Option<&Path>,
     ) -> Result<ResultsFile, BatchError> {
         let shard = shard.unwrap_or(Shard::WHOLE);
-        let time = jiff::Zoned::now().strftime("%Y%m%dT%H%M%S").to_string();
+        let time = jiff::ZonedDateTime::now().strftime("%Y%m%dT%H%M%S").to_string();
         let (begin, end) = NAME_AFFIXES;
         let name = format!("{begin}{}-of-{}-{time}-{}{end}", shard.number, shard.of, std::process::id());
         let campaigns = chosen.iter().map(|campaign| (campaign.name.clone(), hash_campaign(plan, campaign))).collect();

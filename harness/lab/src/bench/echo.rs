@@ -49,7 +49,7 @@ fn load_certificate_and_key(identity: &Identity) -> Result<(Vec<CertificateDer<'
 /// # Errors
 /// Returns an error if TLS or the socket cannot be set up.
 pub(super) async fn serve(authority_pem: &str, identity: &Identity, streams: u32) -> Result<()> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = hearsay_node::tls::provider();
     let verifier =
         WebPkiClientVerifier::builder_with_provider(Arc::new(load_root_store(authority_pem)?), provider.clone())
             .build()?;
@@ -103,7 +103,7 @@ impl EchoClient {
         authority_pem: &str,
         identity: &Identity,
     ) -> Result<EchoClient> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = hearsay_node::tls::provider();
         let (certificates, key) = load_certificate_and_key(identity)?;
         let mut tls = rustls::ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])?

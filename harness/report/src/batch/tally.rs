@@ -490,7 +490,7 @@ pub(crate) fn rows_of<'a>(
     rows.order_by_key(|row| {
         let runs = row.finding.map_or(u64::MAX, |finding| finding.runs);
         let is_known = row.known_since().is_some();
-        (is_known, Reverse((Some(row.outcome).filter(|_| !is_known), runs)))
+        (is_known, Reverse(((!is_known).then_some(row.outcome), runs)))
     });
     rows
 }

@@ -83,9 +83,7 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
     match query.sort.as_str() {
         "campaign" => runs.order_by(|a, b| a.campaign.cmp(&b.campaign)),
         "seed" => runs.order_by_key(|run| run.seed),
-        "verdict" => {
-            runs.order_by_key(|run| std::cmp::Reverse(run.outcome.map_or(Outcome::Unknown, |outcome| outcome)))
-        }
+        "verdict" => runs.order_by_key(|run| std::cmp::Reverse(run.outcome.unwrap_or(Outcome::Unknown))),
         "duration" => runs.order_by_key(|run| std::cmp::Reverse(run.seconds)),
         "size" => runs.order_by_key(|run| std::cmp::Reverse(run.bytes)),
         _ => {}

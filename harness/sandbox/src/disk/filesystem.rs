@@ -11,9 +11,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use fuser::{
-    BsdFileFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags, KernelConfig,
-    LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
-    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
+    FallocateFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags,
+    KernelConfig, LockOwner, Mode, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory,
+    ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, SecurityContext, SetAttr,
+    TimeOrNow, WriteFlags, XattrFlags,
 };
 use hearsay_faults::Operation;
 use hearsay_support::internal::SortedMap;
@@ -100,13 +101,9 @@ fn list(tree: &Tree, ino: Ino) -> Result<Listing> {
     Ok(dots.into_iter().chain(entries).collect())
 }
 
-fn permissions(mode: u32) -> u16 {
-    (mode & 0o7777) as u16
-}
-
 /// Returns the attributes of a new inode. The kernel has already applied the umask to `mode`.
-fn new_attributes(owner: Owner, mode: u32) -> Attributes {
-    Attributes::new(permissions(mode), (owner.uid, owner.gid))
+fn new_attributes(owner: Owner, mode: Mode) -> Attributes {
+    Attributes::new(mode.bits(), (owner.uid, owner.gid))
 }
 
 fn resolve_time(time: TimeOrNow) -> SystemTime {
@@ -227,8 +224,8 @@ impl DiskFilesystem {
         self.add_entry(entry, |volume| volume.create(entry, attributes, kind))
     }
 
-    fn open_created(&self, created: Result<FileAttr>, flags: i32, reply: ReplyCreate) {
-        match created.and_then(|file| self.with_volume(|volume| Ok((file, volume.open_with(file.ino.0, flags))))) {
+    fn open_created(&self, created: Result<FileAttr>, flags: OpenFlags, reply: ReplyCreate) {
+        match created.and_then(|file| self.with_volume(|volume| Ok((file, volume.open_with(file.ino.0, flags.0))))) {
             Ok((file, handle)) => reply.created(&CACHE_TIME, &file, Generation(0), FileHandle(handle), OPEN_FLAGS),
             Err(errno) => reply.error(fuse_error(errno)),
         }
@@ -274,6 +271,8 @@ impl Filesystem for DiskFilesystem {
         let _ = config.set_max_readahead(TRANSFER_MAX);
         // Without this capability, the kernel asks for `security.capability` before every write.
         let _ = config.add_capabilities(InitFlags::FUSE_HANDLE_KILLPRIV_V2);
+        // With this capability, a short direct write fails with EIO, and the parts of a write can be reordered.
+        config.remove_capabilities(InitFlags::FUSE_ASYNC_DIO);
         Ok(())
     }
 
@@ -298,25 +297,8 @@ impl Filesystem for DiskFilesystem {
         reply_attributes(reply, self.with_volume(|volume| stat(volume.tree(), ino.0)));
     }
 
-    fn setattr(
-        &self,
-        _: &Request,
-        ino: INodeNo,
-        mode: Option<u32>,
-        uid: Option<u32>,
-        gid: Option<u32>,
-        size: Option<u64>,
-        atime: Option<TimeOrNow>,
-        mtime: Option<TimeOrNow>,
-        _: Option<SystemTime>,
-        _: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
-        _: bool,
-        reply: ReplyAttr,
-    ) {
+    fn setattr(&self, _: &Request, ino: INodeNo, changes: SetAttr, _: Option<FileHandle>, _: bool, reply: ReplyAttr) {
+        let SetAttr { mode, uid, gid, size, atime, mtime, .. } = changes;
         // A truncation updates the modification time by itself.
         let mtime = mtime.filter(|_| size.is_none());
         let truncated = size.map_or(Ok(()), |length| {
@@ -324,9 +306,9 @@ impl Filesystem for DiskFilesystem {
         });
         let result = self.with_volume(|volume| {
             truncated?;
-            if mode.or(uid).or(gid).is_some() || atime.or(mtime).is_some() {
+            if mode.is_some() || uid.or(gid).is_some() || atime.or(mtime).is_some() {
                 volume.set_attributes(ino.0, |attributes| {
-                    attributes.permissions = mode.map_or(attributes.permissions, permissions);
+                    attributes.permissions = mode.map_or(attributes.permissions, |mode| mode.bits());
                     attributes.uid = uid.unwrap_or(attributes.uid);
                     attributes.gid = gid.unwrap_or(attributes.gid);
                     attributes.accessed = atime.map_or(attributes.accessed, resolve_time);
@@ -352,29 +334,53 @@ impl Filesystem for DiskFilesystem {
         _: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        kind: FileType,
+        mode: Mode,
+        _: Mode,
         _: u32,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
-        let kind = match mode & libc::S_IFMT {
-            libc::S_IFREG => Kind::File(Pages::default()),
-            libc::S_IFIFO => Kind::Fifo,
-            libc::S_IFSOCK => Kind::Socket,
+        let kind = match kind {
+            FileType::RegularFile => Kind::File(Pages::default()),
+            FileType::NamedPipe => Kind::Fifo,
+            FileType::Socket => Kind::Socket,
             _ => return reply.error(fuser::Errno::EPERM),
         };
         reply_entry(reply, self.create_entry((parent.0, name), new_attributes(owner, mode), kind));
     }
 
-    fn mkdir(&self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, owner: Owner, reply: ReplyEntry) {
+    fn mkdir(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: Mode,
+        _: Mode,
+        owner: Owner,
+        _: &[SecurityContext<'_>],
+        reply: ReplyEntry,
+    ) {
         let kind = Kind::Directory(Directory::default());
         reply_entry(reply, self.create_entry((parent.0, name), new_attributes(owner, mode), kind));
     }
 
-    fn symlink(&self, _: &Request, parent: INodeNo, name: &OsStr, target: &Path, owner: Owner, reply: ReplyEntry) {
+    fn symlink(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        target: &Path,
+        owner: Owner,
+        _: &[SecurityContext<'_>],
+        reply: ReplyEntry,
+    ) {
         let kind = Kind::Symlink(target.to_owned());
-        reply_entry(reply, self.create_entry((parent.0, name), new_attributes(owner, 0o777), kind));
+        reply_entry(
+            reply,
+            self.create_entry((parent.0, name), new_attributes(owner, Mode::from_bits_retain(0o777)), kind),
+        );
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -436,11 +442,12 @@ impl Filesystem for DiskFilesystem {
         _: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
-        flags: i32,
+        mode: Mode,
+        _: Mode,
+        flags: OpenFlags,
         _: bool,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         let created = self.create_entry((parent.0, name), new_attributes(owner, mode), Kind::File(Pages::default()));
@@ -451,11 +458,12 @@ impl Filesystem for DiskFilesystem {
         &self,
         _: &Request,
         parent: INodeNo,
-        mode: u32,
-        _: u32,
-        flags: i32,
+        mode: Mode,
+        _: Mode,
+        flags: OpenFlags,
         _: bool,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         let created = self.add_entry((parent.0, "O_TMPFILE".as_ref()), |volume| {
@@ -594,8 +602,18 @@ impl Filesystem for DiskFilesystem {
         reply.statfs(space.total, space.free, space.free, inodes.total, inodes.free, PAGE as u32, 255, PAGE as u32);
     }
 
-    fn setxattr(&self, _: &Request, ino: INodeNo, name: &OsStr, value: &[u8], flags: i32, _: u32, reply: ReplyEmpty) {
-        let must_exist = match flags {
+    fn setxattr(
+        &self,
+        _: &Request,
+        ino: INodeNo,
+        name: &OsStr,
+        value: &[u8],
+        flags: XattrFlags,
+        _: u32,
+        _: bool,
+        reply: ReplyEmpty,
+    ) {
+        let must_exist = match flags.bits() {
             0 => None,
             libc::XATTR_CREATE => Some(false),
             libc::XATTR_REPLACE => Some(true),
@@ -627,11 +645,11 @@ impl Filesystem for DiskFilesystem {
         _: FileHandle,
         offset: u64,
         length: u64,
-        mode: i32,
+        mode: FallocateFlags,
         reply: ReplyEmpty,
     ) {
-        let keep_size = mode & libc::FALLOC_FL_KEEP_SIZE != 0;
-        let mode = match mode & !libc::FALLOC_FL_KEEP_SIZE {
+        let keep_size = mode.contains(FallocateFlags::FALLOC_FL_KEEP_SIZE);
+        let mode = match mode.bits() & !libc::FALLOC_FL_KEEP_SIZE {
             0 => Allocation::Reserve { keep_size },
             libc::FALLOC_FL_ZERO_RANGE => Allocation::ZeroRange { keep_size },
             libc::FALLOC_FL_PUNCH_HOLE => Allocation::PunchHole,

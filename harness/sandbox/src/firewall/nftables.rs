@@ -31,7 +31,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use hearsay_faults::internal::PacketFilter;
-use rtnetlink::sys::protocols::NETLINK_NETFILTER;
+use nix::libc::NETLINK_NETFILTER;
 
 use super::{AddressPair, Firewall, FirewallError};
 use crate::netlink::{APPEND, Batch, CREATE, Netlink, NetlinkError, Writer, attribute, attributes};

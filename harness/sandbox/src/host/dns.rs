@@ -95,8 +95,9 @@ impl Zone {
     /// Returns the reply to a query, or `None` if the packet is not a query or must time out.
     fn reply(&mut self, bytes: &[u8], sender: Ipv4Addr, transport: Transport) -> Option<Vec<u8>> {
         let &[id_high, id_low, flags @ ..0x80, ..] = bytes.first_chunk::<HEADER_BYTES>()? else { return None };
-        let refusal =
-            |code: RCODE| Some([&[id_high, id_low, 0x80 | (flags & 0x79), 0x80 | code as u8][..], &[0; 8]].concat());
+        let refusal = |code: RCODE| {
+            Some([&[id_high, id_low, 0x80 | (flags & 0x79), 0x80 | u16::from(code) as u8][..], &[0; 8]].concat())
+        };
         let Some(kind) = type_position(bytes) else { return refusal(RCODE::FormatError) };
         // The parser refuses the types and classes that it does not know.
         let substitute = [&bytes[..kind.start], &UNUSED_TYPE, &bytes[kind.end..]].concat();
@@ -116,7 +117,7 @@ impl Zone {
         }
         reply.questions.push(question.clone());
         *reply.opt_mut() =
-            query.opt().map(|_| OPT { opt_codes: Vec::new(), udp_packet_size: EDNS_BYTES_MAX, version: 0 });
+            query.opt().map(|_| OPT { opt_codes: Vec::new(), udp_packet_size: EDNS_BYTES_MAX, version: 0, flags: 0 });
         *reply.rcode_mut() = self.answer(question, sender, &mut reply.answers)?;
 
         let offered = query.opt().map_or(0, |options| options.udp_packet_size).clamp(PLAIN_BYTES_MAX, EDNS_BYTES_MAX);
@@ -268,7 +269,7 @@ mod tests {
     fn a_large_reply_needs_edns_or_tcp() {
         let plain = query(7, "app", TYPE::A).unwrap();
         let mut extended = Packet::parse(&plain).unwrap();
-        *extended.opt_mut() = Some(OPT { opt_codes: Vec::new(), udp_packet_size: 4_096, version: 0 });
+        *extended.opt_mut() = Some(OPT { opt_codes: Vec::new(), udp_packet_size: 4_096, version: 0, flags: 0 });
         let extended = extended.build_bytes_vec().unwrap();
         for (query, transport, is_truncated) in
             [(&plain, Transport::Udp, true), (&plain, Transport::Tcp, false), (&extended, Transport::Udp, false)]
@@ -287,14 +288,14 @@ mod tests {
         for kind in [[1, 0, 0, 1], [0, 52, 0, 1], [0xff, 0xfe, 0, 1], [0, 1, 0, 77]] {
             let query = [&valid[..valid.len() - 4], &kind].concat();
             let reply = reply_to(&query);
-            assert_eq!(reply[3] & 0x0f, RCODE::NoError as u8);
+            assert_eq!(reply[3] & 0x0f, u16::from(RCODE::NoError) as u8);
             assert_eq!(reply[4..], query[4..], "the reply repeats the question, and has no record");
         }
         for length in HEADER_BYTES..valid.len() {
-            assert_eq!(reply_to(&valid[..length])[3] & 0x0f, RCODE::FormatError as u8);
+            assert_eq!(reply_to(&valid[..length])[3] & 0x0f, u16::from(RCODE::FormatError) as u8);
         }
         let update = [&[0, 7, 5 << 3], &valid[3..]].concat();
-        assert_eq!(reply_to(&update)[3] & 0x0f, RCODE::NotImplemented as u8);
+        assert_eq!(reply_to(&update)[3] & 0x0f, u16::from(RCODE::NotImplemented) as u8);
     }
 
     #[test]

@@ -11,10 +11,10 @@
 use std::net::Ipv4Addr;
 
 use hearsay_support::internal::{SortedMap, SortedSet};
+use nix::libc::NETLINK_ROUTE;
 use rtnetlink::packet_route::RouteNetlinkMessage as Change;
 use rtnetlink::packet_route::link::LinkAttribute;
 use rtnetlink::packet_route::route::{RouteMessage, RouteScope};
-use rtnetlink::sys::protocols::NETLINK_ROUTE;
 use rtnetlink::{LinkMessageBuilder, LinkUnspec, RouteMessageBuilder};
 
 use crate::addresses::{self, AddressBook};
@@ -42,7 +42,7 @@ const BATCH_MAX: usize = 1_000;
 /// root on the host, whereas netlink also works in a user namespace.
 pub(super) fn bring_up(index: u32, queue_packets: u32) -> Result<(), NetlinkError> {
     let mut batch = Batch::default();
-    let mut up = LinkMessageBuilder::<LinkUnspec>::new().index(index).up().build();
+    let mut up = LinkMessageBuilder::<LinkUnspec>::new().ifindex(index).up().build();
     up.attributes.push(LinkAttribute::TxQueueLen(queue_packets));
     push(&mut batch, Change::SetLink(up), 0);
     Netlink::open(NETLINK_ROUTE)?.execute(batch, 0)

@@ -69,7 +69,7 @@ fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
 
 /// Returns the Internet checksum of an even number of bytes (RFC 1071).
 fn checksum(bytes: &[u8]) -> [u8; 2] {
-    let sum = bytes.chunks_exact(2).fold(0_u16, |sum, word| {
+    let sum = bytes.as_chunks::<2>().0.iter().fold(0_u16, |sum, word| {
         let (sum, carry) = sum.overflowing_add(u16::from_be_bytes([word[0], word[1]]));
         sum + u16::from(carry)
     });

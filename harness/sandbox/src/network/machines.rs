@@ -13,11 +13,11 @@ use std::sync::Arc;
 
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
+use nix::libc::NETLINK_ROUTE;
 use nix::sched::{CloneFlags, unshare};
 use rtnetlink::packet_route::route::RouteType;
 use rtnetlink::packet_route::rule::{RuleAction, RuleAttribute, RuleMessage};
 use rtnetlink::packet_route::{AddressFamily, IpProtocol, RouteNetlinkMessage as Change};
-use rtnetlink::sys::protocols::NETLINK_ROUTE;
 use rtnetlink::{LinkMessageBuilder, LinkUnspec, RouteMessageBuilder};
 
 use super::{FAR_INDEX, NAMESPACE, Network, configure_far_side, push, route_to, wait_until_active, without_ipv6};
@@ -86,7 +86,8 @@ impl Network {
             let _ = ports.and_then(|ports| fs::write(UNPRIVILEGED_PORTS, ports));
 
             let namespace = File::open(NAMESPACE)?;
-            let interface = LinkMessageBuilder::<LinkUnspec>::new().index(FAR_INDEX).setns_by_fd(namespace.as_raw_fd());
+            let interface =
+                LinkMessageBuilder::<LinkUnspec>::new().ifindex(FAR_INDEX).setns_by_fd(namespace.as_raw_fd());
             let mut batch = Batch::default();
             push(&mut batch, Change::SetLink(interface.build()), 0);
             former.execute(batch, 0).map_err(io::Error::other)?;
@@ -106,10 +107,10 @@ fn silencing_rules(node: NodeId) -> [RuleMessage; 2] {
     [IpProtocol::Tcp, IpProtocol::Icmp].map(|protocol| {
         let mut rule = RuleMessage::default();
         rule.header.family = AddressFamily::Inet;
-        rule.header.action = RuleAction::Blackhole;
+        rule.header.action = RuleAction::BlackHole;
         rule.attributes = vec![
             RuleAttribute::Priority(RULE_PRIORITY),
-            RuleAttribute::Iifname(addresses::interface(Endpoint::Node(node))),
+            RuleAttribute::IifName(addresses::interface(Endpoint::Node(node))),
             RuleAttribute::IpProtocol(protocol),
         ];
         rule

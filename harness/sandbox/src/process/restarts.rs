@@ -100,7 +100,7 @@ impl Supervisor {
             Ok(None) => {}
             Ok(Some(doubt)) => drop(self.doubt.get_or_insert(format!("{} exited ({status}) {doubt}", exit.0.node))),
             Err(reason) => {
-                self.refusal = Some(reason).filter(|_| self.policy != RestartPolicy::No);
+                self.refusal = (self.policy != RestartPolicy::No).then_some(reason);
                 return false;
             }
         }

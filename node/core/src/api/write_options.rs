@@ -16,7 +16,8 @@ impl ClientRequest {
     /// without a value is a delete.
     pub fn write(key: Key, value: Option<Value>, options: WriteOptions, mut context: Vec<u8>) -> ClientRequest {
         if options != options.level.into() {
-            let prefix = postcard::to_extend(&options, alloc::vec![WITH_OPTIONS]).expect("options always serialize");
+            let prefix =
+                postcard::serialize_with_flavor(&options, alloc::vec![WITH_OPTIONS]).expect("options always serialize");
             context = [prefix, context].concat();
         }
         ClientRequest::Write { key, value, level: options.level, context }

@@ -45,34 +45,7 @@ pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
 
 /// Appends the encoding of `message` to `bytes`, without the version byte.
 pub fn append<T: Serialize>(message: &T, bytes: &mut Vec<u8>) {
-    postcard::serialize_with_flavor(message, Append(bytes)).expect("messages of this crate always serialize");
-}
-
-/// A postcard flavor that appends to a vector. Postcard's own `to_extend` copies byte by byte
-/// unless the caller is optimized for speed.
-struct Append<'a>(&'a mut Vec<u8>);
-
-impl postcard::ser_flavors::Flavor for Append<'_> {
-    type Output = ();
-
-    #[inline]
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        match bytes {
-            [byte] => self.0.push(*byte),
-            _ => self.0.extend_from_slice(bytes),
-        }
-        Ok(())
-    }
-
-    #[inline]
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        self.0.push(byte);
-        Ok(())
-    }
-
-    fn finalize(self) -> postcard::Result<()> {
-        Ok(())
-    }
+    postcard::serialize_with_flavor(message, bytes).expect("messages of this crate always serialize");
 }
 
 /// Decodes the message in `frame`. Trailing bytes are an error.

@@ -91,8 +91,7 @@ impl ZoneReplication {
         if self.is_empty() {
             return digest;
         }
-        let zones = postcard::to_extend(&(&self.names, &self.factors, &self.listed), Vec::new())
-            .expect("zones always serialize");
+        let zones = postcard::to_vec(&(&self.names, &self.factors, &self.listed)).expect("zones always serialize");
         *blake3::keyed_hash(&digest, &zones).as_bytes()
     }
 

@@ -140,8 +140,7 @@ impl BroadcastService {
             .take(limit)
             .take_while(|delivered| {
                 bytes += delivered.payload.0.len();
-                encoded += postcard::serialize_with_flavor(delivered, postcard::ser_flavors::Size::default())
-                    .expect("messages of this crate always serialize");
+                encoded += postcard::serialized_size(delivered).expect("messages of this crate always serialize");
                 bytes <= PAGE_BYTES_MAX && encoded <= PAGE_ENCODED_MAX
             })
             .cloned()
@@ -185,7 +184,7 @@ impl Gossip {
             cx,
             DisseminationInput::Publish(tagged(
                 METADATA,
-                &postcard::to_allocvec(records).expect("messages of this crate always serialize"),
+                &postcard::to_vec(records).expect("messages of this crate always serialize"),
             )),
         );
     }

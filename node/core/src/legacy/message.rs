@@ -174,14 +174,14 @@ mod inner {
     use crate::ring::topology::View;
 
     pub(super) fn serialize<S: Serializer>(message: &PeerMessage, serializer: S) -> Result<S::Ok, S::Error> {
-        let bytes = postcard::to_extend(message, Vec::new()).map_err(ser::Error::custom)?;
+        let bytes = postcard::to_vec(message).map_err(ser::Error::custom)?;
         serde_bytes::serialize(&bytes, serializer)
     }
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Box<PeerMessage>, D::Error> {
         let bytes: Vec<u8> = serde_bytes::deserialize(deserializer)?;
         let nested = PeerMessage::InView { view: View::INITIAL, message: Box::new(PeerMessage::Heartbeat) };
-        let tag = postcard::to_extend(&nested, Vec::new()).map_err(de::Error::custom)?[0];
+        let tag = postcard::to_vec(&nested).map_err(de::Error::custom)?[0];
         if bytes.first() == Some(&tag) {
             return Err(de::Error::custom("a view-tagged message is nested in another view-tagged message"));
         }

@@ -103,7 +103,7 @@ mod tests {
                 prop_assert_eq!(both.contains(token), held(&a) && held(&b));
             }
             prop_assert_eq!(both.clone(), in_b.intersection(&in_a));
-            let bytes = postcard::to_allocvec(&both).unwrap();
+            let bytes = postcard::to_vec(&both).unwrap();
             prop_assert_eq!(postcard::from_bytes::<TokenSet>(&bytes).unwrap(), both);
         }
     }

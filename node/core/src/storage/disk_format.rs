@@ -78,7 +78,7 @@ pub(crate) fn metadata_entry(name: &Name, record: &Record) -> (Vec<u8>, Vec<u8>)
 
 /// Encodes `value` with postcard, after the prefix byte `first`.
 pub(crate) fn encode_with_prefix<T: Serialize>(first: u8, value: &T) -> Vec<u8> {
-    postcard::to_extend(value, alloc::vec![first]).expect("messages of this crate always serialize")
+    postcard::serialize_with_flavor(value, alloc::vec![first]).expect("messages of this crate always serialize")
 }
 
 /// Returns the key of a stored data entry, or `None` if the entry is of another kind or unreadable.

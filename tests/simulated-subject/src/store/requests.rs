@@ -188,7 +188,7 @@ impl Store {
         }
         self.promised.insert(cell, write.clone());
         let context = BTreeSet::from_iter(has_siblings.then_some(write.stamp));
-        Ok(Response { result: Value::Null, version: Some(write).filter(|_| cell.element == 0), context })
+        Ok(Response { result: Value::Null, version: (cell.element == 0).then_some(write), context })
     }
 
     fn read_one_replica(&mut self, node: NodeId, key: Key, token: &Token) -> Result<Response, Failure> {

@@ -310,7 +310,10 @@ fn of_date(text: &str) -> Option<Stamp> {
     if text.len() <= "2024-05-06".len() {
         return None;
     }
-    Some(Stamp::Date { nanoseconds: nanoseconds(time.to_zoned(TimeZone::UTC).ok()?.timestamp())?, has_zone: false })
+    Some(Stamp::Date {
+        nanoseconds: nanoseconds(time.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp())?,
+        has_zone: false,
+    })
 }
 
 /// Parses a date that is not in ISO 8601, such as `2024/05/06 07:08:09` or `Mon, 6 May 2024 07:08:09

@@ -12,7 +12,7 @@ use crate::formats::import::fields::row::{Cell, FIELDS_MAX, Fields, Row, Untermi
 use crate::formats::import::fields::{functions, numbers};
 use crate::formats::import::source::{NOT_UTF8, Next, Parsed, Source, Stop, syntax_error};
 
-const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const DELIMITERS: [u8; 4] = *b",;\t|";
 /// The maximum number of title lines above a header.
 const TITLES_MAX: usize = 12;
 /// A header has at least a function, a value and a time or an event type.

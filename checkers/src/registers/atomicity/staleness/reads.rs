@@ -213,7 +213,7 @@ impl FenwickTree {
         let mut at = self.0.len() - 1 - position;
         while at < self.0.len() {
             self.0[at] += 1;
-            at += at & at.wrapping_neg();
+            at += at.isolate_lowest_one();
         }
     }
 

@@ -35,12 +35,13 @@ impl Search<'_> {
 
         // A trial on real processes is expensive, so the most likely simplification comes first.
         self.accept_first(1, &|best, _| {
-            Some(changed(best, |plan| {
-                plan.steps.retain(|step| !is_pause(step));
-                plan.steps.iter_mut().for_each(|step| step.waits = true);
-                share_clients(plan);
-            }))
-            .filter(|_| !checks_results && !best.runs_workload())
+            (!checks_results && !best.runs_workload()).then(|| {
+                changed(best, |plan| {
+                    plan.steps.retain(|step| !is_pause(step));
+                    plan.steps.iter_mut().for_each(|step| step.waits = true);
+                    share_clients(plan);
+                })
+            })
         });
         loop {
             let kept = self.kept();
@@ -51,10 +52,9 @@ impl Search<'_> {
                 break;
             }
         }
-        self.accept_first(1, &|best, _| Some(changed(best, share_clients)).filter(|_| !checks_results));
+        self.accept_first(1, &|best, _| (!checks_results).then(|| changed(best, share_clients)));
         self.accept_first(1, &|best, _| {
-            Some(changed(best, |plan| plan.steps.iter_mut().for_each(|step| step.waits = true)))
-                .filter(|_| !checks_results)
+            (!checks_results).then(|| changed(best, |plan| plan.steps.iter_mut().for_each(|step| step.waits = true)))
         });
     }
 

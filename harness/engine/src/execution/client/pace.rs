@@ -115,7 +115,7 @@ impl PaceState {
     /// Holds the clients, or lets them continue with the operations that were next.
     pub(crate) fn switch(&mut self, runs: bool, now: u64) {
         self.pause += self.held_since.take_if(|_| runs).map_or(0, |since| now.saturating_sub(since));
-        self.held_since = self.held_since.or(Some(now).filter(|_| !runs));
+        self.held_since = self.held_since.or((!runs).then_some(now));
     }
 
     /// Sends all later operations for the `lost` nodes to the `remaining` servers.

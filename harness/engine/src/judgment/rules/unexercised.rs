@@ -71,7 +71,7 @@ fn describe_untested(spans: &[&Span<'_>], load_ended: u64, planned: Option<u64>,
         // Successful read-only transactions must not hide that every transaction that writes failed.
         let multi_step = span.first_write().and(Some(MULTI_STEP)).filter(|_| span.steps.len() > 1 && planned.is_some());
         let is_final = span.time.start >= load_ended && planned.is_some();
-        let own = Some((span.f, is_final)).filter(|_| !is_final || !kinds.contains_key(&(span.f, false)));
+        let own = (!is_final || !kinds.contains_key(&(span.f, false))).then_some((span.f, is_final));
         for kind in own.into_iter().chain(span.first_write().into_iter().chain(multi_step).map(|kind| (kind, false))) {
             let attempts = kinds.entry(kind).or_default();
             attempts.count += 1;

@@ -110,7 +110,7 @@ fn own_cluster(plan: &Plan) -> FlowMap {
     cluster.add("nodes", config.members.len());
     for setting in SETTINGS {
         let is_needed = setting.campaign_key == "detection" && config.members.len() >= SWIM_NODES_MIN;
-        let value = Some(&values[setting.name]).filter(|_| is_needed || setting.differs(config, &defaults));
+        let value = (is_needed || setting.differs(config, &defaults)).then_some(&values[setting.name]);
         let yaml = value.map(|value| match (setting.values, value.as_u64()) {
             (SettingValues::Milliseconds(..), Some(ms)) => show_ms(ms),
             _ => flow(value),

@@ -40,8 +40,8 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
     let mut deno_cases = Vec::new();
     loop {
         match reader.read_event()? {
-            Event::Start(element) if matches!(element.local_name().as_ref(), b"failure" | b"error") => {
-                let body = reader.read_text(element.name())?.decode()?;
+            Event::Start(element) if matches!(element.local_name().as_ref(), "failure" | "error") => {
+                let body = reader.read_text(element.name())?;
                 let details = match body.trim().strip_prefix("<![CDATA[") {
                     Some(literal) => literal.trim_end_matches("]]>").into(),
                     None => unescape(body.trim()).unwrap_or(body.trim().into()),
@@ -50,9 +50,9 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                 // A case can have several failures, of which a hook reports the first.
                 is_hook_error |= events.has_hook_error(&name, &message);
                 let is_error =
-                    element.local_name().as_ref() == b"error" || is_group || is_java_fixture_error(&name, &details);
+                    element.local_name().as_ref() == "error" || is_group || is_java_fixture_error(&name, &details);
                 if is_deno {
-                    let kind = if element.local_name().as_ref() == b"error" { Kind::Error } else { Kind::Failed };
+                    let kind = if element.local_name().as_ref() == "error" { Kind::Error } else { Kind::Failed };
                     deno_cases.push(deno::Case { kind, file: suite.clone(), name: name.clone(), message });
                 } else if !is_hook_error {
                     failures.push((if is_error { Kind::Error } else { Kind::Failed }, test.clone(), message));
@@ -61,7 +61,7 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
             }
             Event::Start(element) => {
                 match element.local_name().as_ref() {
-                    b"testsuites" | b"testsuite" => {
+                    "testsuites" | "testsuite" => {
                         events.add(Kind::Suite, "", "");
                         suite = attribute(&element, "name")?;
                         is_deno |= suite == "deno test";
@@ -70,7 +70,7 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                         name.clone_from(&suite);
                         is_hook_error = false;
                     }
-                    b"testcase" => {
+                    "testcase" => {
                         let class = attribute(&element, "classname")?;
                         name = attribute(&element, "name")?;
                         is_hook_error = false;
@@ -82,13 +82,13 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                         let is_disabled = ["notrun", "disabled", "skipped"].contains(&&*attribute(&element, "status")?);
                         result = Some(if is_disabled { Kind::Skipped } else { Kind::Passed });
                     }
-                    b"skipped" => {
+                    "skipped" => {
                         result = Some(Kind::Skipped);
                         is_todo = attribute(&element, "type")? == "todo";
                     }
                     _ => {}
                 }
-                open.push(String::from_utf8_lossy(element.local_name().as_ref()).into_owned());
+                open.push(element.local_name().as_ref().to_owned());
             }
             Event::End(_) => {
                 let is_case = open.pop().as_deref() == Some("testcase");

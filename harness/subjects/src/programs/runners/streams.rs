@@ -110,7 +110,7 @@ pub(super) fn read_libtest(output: &str, events: &mut Events) {
 
         if let Some((name, result)) = line.strip_prefix("test ").and_then(|rest| rest.split_once(" ... ")) {
             // With `--nocapture`, the test's output can precede its result.
-            running = Some(name.trim_end_matches(" - should panic")).filter(|_| result != "ok");
+            running = (result != "ok").then_some(name.trim_end_matches(" - should panic"));
             failed.extend(running.take_if(|_| result == "FAILED"));
         } else if *line == "FAILED" {
             failed.extend(running.take());

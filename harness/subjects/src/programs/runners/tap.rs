@@ -89,7 +89,7 @@ fn outside_blocks<'a>(lines: &'a [&str]) -> impl Iterator<Item = (usize, &'a str
             block_depth.take_if(|block| *block == depth && line.trim() == "...");
             return false;
         }
-        block_depth = Some(depth).filter(|_| depth > 0 && line.trim() == "---");
+        block_depth = (depth > 0 && line.trim() == "---").then_some(depth);
         true
     })
 }

@@ -231,8 +231,7 @@ impl DisseminationMessage {
 
     /// Returns the encoded size in bytes, excluding framing and transport.
     pub fn bytes(&self) -> usize {
-        let size = postcard::ser_flavors::Size::default();
-        postcard::serialize_with_flavor(self, size).expect("messages of this crate always serialize")
+        postcard::serialized_size(self).expect("messages of this crate always serialize")
     }
 }
 

@@ -264,7 +264,7 @@ mod inner {
     const TAGGED: [u32; 2] = [15, 18];
 
     pub(super) fn serialize<S: Serializer>(message: &PeerMessage, serializer: S) -> Result<S::Ok, S::Error> {
-        let bytes = postcard::to_extend(message, Vec::new()).map_err(ser::Error::custom)?;
+        let bytes = postcard::to_vec(message).map_err(ser::Error::custom)?;
         serde_bytes::serialize(&bytes, serializer)
     }
 

@@ -93,7 +93,7 @@ impl HintedHandoff {
             if to_one_holder {
                 recipients(topology, None, key, cx.planted).into_iter().min().into_iter().collect()
             } else {
-                recipients(topology, Some(owner).filter(|_| !to_all_holders), key, cx.planted)
+                recipients(topology, (!to_all_holders).then_some(owner), key, cx.planted)
             }
         };
 

@@ -120,7 +120,7 @@ pub(super) fn put_spoken_for(durable: &mut WriteBatch, tokens: Option<&TokenSet>
 
 /// Puts a value in postcard's encoding.
 pub(super) fn put(durable: &mut WriteBatch, key: Vec<u8>, value: &impl serde::Serialize) {
-    durable.put(key, postcard::to_allocvec(value).expect("messages of this crate always serialize"));
+    durable.put(key, postcard::to_vec(value).expect("messages of this crate always serialize"));
 }
 
 pub(super) fn put_clock(durable: &mut WriteBatch, actor: ActorId, clock: &NodeClock) {

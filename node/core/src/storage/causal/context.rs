@@ -50,7 +50,8 @@ impl CausalContext {
 
     /// Encodes the context for a client that read `key`.
     pub fn encode(&self, key: &Key) -> Vec<u8> {
-        let mut bytes = postcard::to_extend(&self.vector, alloc::vec![FORMAT]).expect("a vector always serializes");
+        let mut bytes =
+            postcard::serialize_with_flavor(&self.vector, alloc::vec![FORMAT]).expect("a vector always serializes");
         let checksum = checksum(&bytes, key);
         bytes.extend_from_slice(&checksum);
         bytes
@@ -117,7 +118,7 @@ mod tests {
         assert_eq!(CausalContext::decode(&[1], &key("k")), Err(ContextError::Foreign));
         // The checksum is valid, but the vector lists an actor twice.
         let twice = (ActorId { node: NodeId(1), life: 1 }, 5_u64);
-        let mut bytes = postcard::to_extend(&alloc::vec![twice, twice], alloc::vec![1]).unwrap();
+        let mut bytes = postcard::serialize_with_flavor(&alloc::vec![twice, twice], alloc::vec![1]).unwrap();
         let checksum = checksum(&bytes, &key("k"));
         bytes.extend_from_slice(&checksum);
         assert_eq!(CausalContext::decode(&bytes, &key("k")), Err(ContextError::Foreign));

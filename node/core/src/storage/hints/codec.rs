@@ -24,7 +24,7 @@ pub(crate) fn hint_value(hint: &StoredHint) -> Vec<u8> {
         HintContent::Version(version) => bytes.extend_from_slice(&data_value(version)),
         HintContent::ContainerUpdate(update) => {
             bytes.push(codec::FORMAT);
-            bytes = postcard::to_extend(update, bytes).expect("a container always serializes");
+            bytes = postcard::serialize_with_flavor(update, bytes).expect("a container always serializes");
         }
     }
     bytes

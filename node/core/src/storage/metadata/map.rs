@@ -125,7 +125,7 @@ pub struct MetadataMap {
 
 /// Returns the first 64 bits of the BLAKE3 hash of the value's encoding.
 fn hash<T: Serialize>(value: &T) -> u64 {
-    let bytes = postcard::to_allocvec(value).expect("messages of this crate always serialize");
+    let bytes = postcard::to_vec(value).expect("messages of this crate always serialize");
     let digest = blake3::hash(&bytes);
     u64::from_be_bytes(*digest.as_bytes().first_chunk().expect("a digest has 32 bytes"))
 }

@@ -186,7 +186,7 @@ impl Decoder {
                 record.value.as_name().is_some_and(|text| self.mapping.synonyms.stated.errors.contains_key(text));
             if let Some(error) = is_stated
                 .then_some(Signal::Error)
-                .or_else(|| outcome::of_error_result(Some(&record.value).filter(|_| may_be_error)?))
+                .or_else(|| outcome::of_error_result(may_be_error.then_some(&record.value)?))
             {
                 slots.reply.push((text_of(&record.value), None));
                 signal = signal.max(error);

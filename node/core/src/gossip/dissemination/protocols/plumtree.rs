@@ -186,9 +186,9 @@ impl Plumtree {
 
     /// Pushes or announces a broadcast to all neighbors except those in `known_at`.
     fn spread(&mut self, context: &mut Context<'_>, id: MessageId, known_at: &[NodeId]) {
-        for index in 0..self.eager.len() {
-            if !known_at.contains(&self.eager[index]) {
-                context.send_gossip(self.eager[index], id);
+        for &peer in &self.eager {
+            if !known_at.contains(&peer) {
+                context.send_gossip(peer, id);
             }
         }
         for index in 0..self.lazy.len() {

@@ -82,7 +82,7 @@ fn exchange(one: &mut MetadataMap, other: &mut MetadataMap) -> (usize, usize, us
     let (mut count, mut bytes, mut longest) = (0, 0, 0);
     while !sent.is_empty() {
         let (to_other, message) = sent.remove(0);
-        let length = postcard::to_allocvec(&message).expect("the value serializes").len();
+        let length = postcard::to_vec(&message).expect("the value serializes").len();
         (count, bytes, longest) = (count + 1, bytes + length, longest.max(length));
         assert!(count < 10_000, "the exchange does not terminate");
         let receiver = if to_other { &mut *other } else { &mut *one };
@@ -333,7 +333,7 @@ fn the_names_of_a_full_map_fill_their_messages_and_none_overflows() {
         map_of((0..OPTIONS_MAX).map(|number| (Name::Option(format!("schema.t{number:050}")), record.clone())));
     let replies = map.on_message(MetadataMessage::Buckets { hashes: vec![1; BUCKETS] }).replies;
     let lengths: Vec<usize> =
-        replies.iter().map(|reply| postcard::to_allocvec(reply).expect("the reply serializes").len()).collect();
+        replies.iter().map(|reply| postcard::to_vec(reply).expect("the reply serializes").len()).collect();
     let (last, full) = lengths.split_last().expect("the buckets differ");
     // The last name on a page also appears as its bound.
     let about_full = BYTES_MAX * 8 / 10..BYTES_MAX + 200;

@@ -136,7 +136,7 @@ fn announcements_fit_a_payload_each() {
         Plane::start_on(MetadataMap::configured(members), own, vec![], 2_000, rng, Planted::NONE, Time(0));
     let all: Vec<NodeId> = (2..=5_000).map(NodeId).collect();
     let effects = plane.mark_down(&all);
-    let length = |records: &Vec<(Name, Record)>| postcard::to_allocvec(records).expect("the value serializes").len();
+    let length = |records: &Vec<(Name, Record)>| postcard::to_vec(records).expect("the value serializes").len();
     assert!(effects.announce.len() > 3);
     assert!(effects.announce.iter().all(|list| length(list) <= crate::api::peer::dissemination::Payload::LENGTH_MAX));
     assert_eq!(announced(&effects).len(), 4_999);

@@ -256,7 +256,7 @@ impl Model {
                 self.act(to, |store, _, durable| (store.apply(update, durable), Vec::new()));
             }
             Message::Exchange(message) => {
-                let frame = postcard::to_allocvec(&message).unwrap();
+                let frame = postcard::to_vec(&message).unwrap();
                 let message = postcard::from_bytes(&frame).unwrap();
                 self.act(to, |store, exchanges, durable| {
                     let reaction = exchanges.on_message(Time(0), from, message, store, durable).unwrap_or_default();

@@ -31,7 +31,7 @@ fn some_dots(counter_max: u64) -> impl Strategy<Value = BTreeSet<Dot>> {
 }
 
 fn recoded<T: serde::Serialize + serde::de::DeserializeOwned>(value: &T) -> T {
-    postcard::from_bytes(&postcard::to_allocvec(value).unwrap()).unwrap()
+    postcard::from_bytes(&postcard::to_vec(value).unwrap()).unwrap()
 }
 
 proptest! {
@@ -124,9 +124,9 @@ fn a_dot_far_ahead_costs_one_word_and_the_last_one_does_not_overflow() {
 #[test]
 fn an_unordered_vector_or_container_from_outside_is_refused() {
     let twice = vec![(actor(1), 5_u64), (actor(1), 6)];
-    assert!(postcard::from_bytes::<VersionVector>(&postcard::to_allocvec(&twice).unwrap()).is_err());
+    assert!(postcard::from_bytes::<VersionVector>(&postcard::to_vec(&twice).unwrap()).is_err());
     let backwards = (vec![(dot(2, 1), Value(vec![])), (dot(1, 1), Value(vec![]))], Vec::<(ActorId, u64)>::new());
-    assert!(postcard::from_bytes::<Container>(&postcard::to_allocvec(&backwards).unwrap()).is_err());
+    assert!(postcard::from_bytes::<Container>(&postcard::to_vec(&backwards).unwrap()).is_err());
 }
 
 #[test]

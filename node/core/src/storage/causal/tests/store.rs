@@ -172,7 +172,7 @@ fn counter_zero_is_not_a_valid_dot() {
 #[test]
 fn a_clock_from_outside_is_brought_to_normal_form() {
     let read = |base: u64, words: &[(u64, u64)]| -> NodeClock {
-        postcard::from_bytes(&postcard::to_allocvec(&vec![(OF_B, (base, words))]).expect("bytes")).expect("a clock")
+        postcard::from_bytes(&postcard::to_vec(&vec![(OF_B, (base, words))]).expect("bytes")).expect("a clock")
     };
     assert_eq!(read(0, &[(3, 0), (u64::MAX / 64, 1)]), NodeClock::default());
     let clock = read(2, &[(100, 1)]);
@@ -184,7 +184,7 @@ fn a_clock_from_outside_is_brought_to_normal_form() {
 fn a_container_from_outside_has_each_dot_once() {
     let value = (Dot { actor: OF_B, counter: 1 }, Value(vec![7]));
     for times in [1, 2] {
-        let bytes = postcard::to_allocvec(&(vec![value.clone(); times], VersionVector::default())).expect("bytes");
+        let bytes = postcard::to_vec(&(vec![value.clone(); times], VersionVector::default())).expect("bytes");
         assert_eq!(postcard::from_bytes::<Container>(&bytes).is_ok(), times == 1);
     }
 }
@@ -201,7 +201,7 @@ fn the_size_of_a_container_is_no_less_than_its_bytes_on_the_wire() {
         let dot = Dot { actor: ActorId::of_store(NodeId(60_000), u64::MAX - life), counter: u64::MAX - 1 };
         container.write(&VersionVector::default(), dot, Some(Value(vec![7; 3])));
     }
-    let wire = postcard::to_allocvec(&container).expect("bytes").len();
+    let wire = postcard::to_vec(&container).expect("bytes").len();
     assert!((wire..2 * wire).contains(&crate::storage::joinable::Joinable::size(&container)));
     assert_eq!(container.vector().len(), 20);
 }
