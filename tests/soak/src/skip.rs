@@ -4,6 +4,7 @@
 use std::fs::File;
 use std::io::Write;
 use std::process::{Command, Stdio};
+use std::sync::LazyLock;
 
 /// Checks one thing that a test needs. The error is the reason for skipping the test.
 pub type Need = fn() -> Result<(), String>;
@@ -50,10 +51,18 @@ pub fn require_tool(program: &str, debian_package: &str) -> bool {
     has(|| tool(program, debian_package))
 }
 
-/// Returns the `PATH` for programs that tests start. It prefers the system's Python, because tests
-/// start hundreds of clients, and a version manager's Python takes several times as long to start.
+/// Returns the `PATH` for programs that tests start. It begins with the directory of the Python interpreter,
+/// because tests start hundreds of clients, and the wrapper of a version manager takes several times as long to start.
 pub fn search_path() -> String {
-    format!("/usr/bin:{}", std::env::var("PATH").unwrap_or_default())
+    static PATH: LazyLock<String> = LazyLock::new(|| {
+        let path = std::env::var("PATH").unwrap_or_default();
+        let script = "import os, sys; print(os.path.dirname(sys.executable), end='')";
+        match Command::new("python3").args(["-c", script]).stdin(Stdio::null()).output() {
+            Ok(output) if output.status.success() => format!("{}:{path}", String::from_utf8_lossy(&output.stdout)),
+            _ => path,
+        }
+    });
+    PATH.clone()
 }
 
 /// Checks that a program can be started.
@@ -64,12 +73,17 @@ pub fn tool(program: &str, debian_package: &str) -> Result<(), String> {
 
 /// Checks for a Python that can run the example programs.
 pub fn python() -> Result<(), String> {
-    succeeds("python3", &["-c", "import sys; sys.exit(sys.version_info < (3, 10))"], "Python 3.10 or later")
+    succeeds("python3", &["-c", "import sys; sys.exit(sys.version_info < (3, 14))"], "Python 3.14 or later")
 }
 
 /// Checks for Python's Redis client.
 pub fn python_redis() -> Result<(), String> {
     python_package("redis")
+}
+
+/// Checks for Python's MessagePack library.
+pub fn python_msgpack() -> Result<(), String> {
+    python_package("msgpack")
 }
 
 /// Checks for the Python SDK of Antithesis.

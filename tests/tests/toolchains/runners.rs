@@ -15,7 +15,7 @@ fn go_reports_its_tests_and_caches_nothing() {
     let failure = "shop.TestBad/card failed: a_test.go:3: charged twice";
     expect_results(
         &[
-            ("go.mod", "module shop\ngo 1.19\n"),
+            ("go.mod", "module shop\ngo 1.27\n"),
             ("a_test.go", suite),
             ("broken/a_test.go", "package broken\nvar a = b"),
             ("tool/main.go", "package main\nfunc main() {}"),

@@ -1,24 +1,15 @@
 //! Runs the shipped subjects `serf` and `redis-cluster` by name, with their embedded clients.
 
-use std::path::Path;
-
 use hearsay_soak::cores::{Load, reserve};
+use hearsay_soak::skip::{has, python_msgpack, python_redis};
 use hearsay_tests::{ProcessOutput, TestDirectory, require_tool};
 
-/// Returns whether Debian's package for a Python module is installed. The tests prefer Debian's
-/// Python to any other.
-fn has_python_module(module: &str) -> bool {
-    let directory = format!("/usr/lib/python3/dist-packages/{module}");
-    let program = if Path::new(&directory).exists() { "/usr/bin/python3" } else { directory.as_str() };
-    require_tool(program, &format!("python3-{module}"))
-}
-
 fn has_serf() -> bool {
-    require_tool("serf", "serf") && has_python_module("msgpack")
+    require_tool("serf", "serf") && has(python_msgpack)
 }
 
 fn has_redis() -> bool {
-    require_tool("redis-server", "redis-server") && has_python_module("redis")
+    require_tool("redis-server", "redis-server") && has(python_redis)
 }
 
 /// Runs a campaign with these keys on a shipped subject.
