@@ -29,6 +29,13 @@ NAMESPACES = {"function": "value", "constant": "value", "static": "value", "macr
 UNSTABLE_TRAITS = {"Freeze", "UnsafeUnpin", "StructuralPartialEq", "TrivialClone"}
 # The module in which the listing shows types that occur in a signature but have no public path.
 UNNAMED = "_"
+# The standard library defines these items outside `std`, and re-exports them. The listing uses the paths on the right.
+STANDARD_PATHS = {
+    "alloc::io::buf_read::BufRead": "std::io::BufRead",
+    "alloc::io::read::Read": "std::io::Read",
+    "core::io::error::": "std::io::error::",
+    "core::io::write::Write": "std::io::Write",
+}
 
 
 def kind_of(item: Json) -> str:
@@ -216,6 +223,8 @@ def main(docs: str, lister: str) -> None:
         file.write(json.dumps(document))
         file.flush()
         listing = subprocess.run([lister, file.name], stdout=subprocess.PIPE, text=True, check=True).stdout
+    for defined, listed in STANDARD_PATHS.items():
+        listing = listing.replace(defined, listed)
     # The root module has an empty name, which puts `::` in front of each crate.
     lines = {line.replace("::hearsay", "hearsay") for line in listing.splitlines() if "hearsay" in line}
     print(*sorted(lines), sep="\n")
