@@ -102,15 +102,15 @@ impl TestDirectory {
     }
 }
 
-/// Returns the path of the `hearsay` binary that is built with the tests. It is in the parent of
-/// the directory that contains the test binaries.
+/// Returns the path of the `hearsay` binary that is built with the tests. It is in a directory above the
+/// test executable, at a depth that depends on the version of Cargo.
 pub fn program() -> PathBuf {
     reserve(Load::Light);
     let test_binary = std::env::current_exe().expect("the test executable has a path");
-    let directory = test_binary.parent().and_then(Path::parent).expect("the test executable is in the build directory");
-    let program = directory.join("hearsay-under-test");
-    assert!(program.exists(), "{} is missing: run the tests with `cargo test`", program.display());
-    program
+    let mut candidates = test_binary.ancestors().map(|directory| directory.join("hearsay-under-test"));
+    candidates
+        .find(|program| program.is_file())
+        .expect("hearsay-under-test is missing: run the tests with `cargo test`")
 }
 
 /// The exit code and output of a finished process.

@@ -365,8 +365,10 @@ impl Netlink {
 
     /// Reads the next datagram into the buffer. Returns false if there is none.
     fn receive(&mut self) -> Result<bool, NetlinkError> {
-        self.buffer.clear();
-        match self.socket.recv(&mut self.buffer, MsgFlags::MSG_DONTWAIT.bits()) {
+        self.buffer.resize(RECEIVE_BYTES, 0);
+        let received = self.socket.recv(&mut self.buffer, MsgFlags::MSG_DONTWAIT.bits());
+        self.buffer.truncate(*received.as_ref().unwrap_or(&0));
+        match received {
             Ok(_) => Ok(true),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(false),
             Err(source) => Err(NetlinkError::Socket { what: "cannot receive from the kernel over netlink", source }),

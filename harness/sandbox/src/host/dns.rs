@@ -17,7 +17,7 @@ use hearsay_faults::Endpoint;
 use hearsay_faults::internal::LookupFailure;
 use rand::seq::SliceRandom;
 use simple_dns::rdata::{OPT, PTR, RData};
-use simple_dns::{CLASS, Name, OPCODE, Packet, PacketFlag, QTYPE, Question, RCODE, ResourceRecord, TYPE};
+use simple_dns::{CLASS, Name, OPCODE, Packet, PacketFlag, QCLASS, QTYPE, Question, RCODE, ResourceRecord, TYPE};
 
 use super::dns_transport::{Transport, listen};
 use crate::addresses::{self, AddressBook, HARNESS};
@@ -34,8 +34,6 @@ const SHORT_TTL_SECONDS: u32 = 1;
 const PLAIN_BYTES_MAX: u16 = 512;
 const EDNS_BYTES_MAX: u16 = 1_232;
 const HEADER_BYTES: usize = 12;
-/// The type NULL and the class IN. No name has such a record.
-const UNUSED_TYPE: [u8; 4] = [0, 10, 0, 1];
 
 /// Controls the running server.
 #[derive(Debug)]
@@ -98,12 +96,7 @@ impl Zone {
         let refusal = |code: RCODE| {
             Some([&[id_high, id_low, 0x80 | (flags & 0x79), 0x80 | u16::from(code) as u8][..], &[0; 8]].concat())
         };
-        let Some(kind) = type_position(bytes) else { return refusal(RCODE::FormatError) };
-        // The parser refuses the types and classes that it does not know.
-        let substitute = [&bytes[..kind.start], &UNUSED_TYPE, &bytes[kind.end..]].concat();
-        let Ok(query) = Packet::parse(bytes).or_else(|_| Packet::parse(&substitute)) else {
-            return refusal(RCODE::FormatError);
-        };
+        let Ok(query) = Packet::parse(bytes) else { return refusal(RCODE::FormatError) };
         let question = match (query.opcode(), &query.questions[..]) {
             (OPCODE::StandardQuery, [question]) => question,
             (OPCODE::StandardQuery, _) => return refusal(RCODE::FormatError),
@@ -129,7 +122,6 @@ impl Zone {
             reply.answers.truncate(reply.answers.len() * bytes_max / built.len());
             built = reply.build_bytes_vec_compressed().ok()?;
         }
-        built.get_mut(kind.clone())?.copy_from_slice(&bytes[kind]);
         Some(built)
     }
 
@@ -160,7 +152,9 @@ impl Zone {
         self.replies += 1;
         records.shuffle(&mut hearsay_workloads::stream(0, "dns-order", self.replies));
         // A name may exist and have no record of the requested type, such as an IPv6 address.
-        let is_wanted = |data: &RData<'_>| [QTYPE::TYPE(data.type_code()), QTYPE::ANY].contains(&question.qtype);
+        let is_internet = [QCLASS::CLASS(CLASS::IN), QCLASS::ANY].contains(&question.qclass);
+        let is_wanted =
+            |data: &RData<'_>| is_internet && [QTYPE::TYPE(data.type_code()), QTYPE::ANY].contains(&question.qtype);
         for data in records.into_iter().map(|(_, data)| data).filter(is_wanted) {
             answers.push(ResourceRecord::new(question.qname.clone(), CLASS::IN, self.ttl_seconds, data));
         }
@@ -184,15 +178,6 @@ impl Zone {
         let found = table.filter(|(.., address)| *address == wanted).min_by_key(|(_, host, _)| *host != asker);
         Vec::from_iter(found.map(|(name, host, _)| (host, RData::PTR(PTR(Name::new_unchecked(name).into_owned())))))
     }
-}
-
-/// Returns the position of the type and the class of a message's first question.
-fn type_position(message: &[u8]) -> Option<std::ops::Range<usize>> {
-    let mut position = HEADER_BYTES;
-    while let length @ 1.. = *message.get(position)? {
-        position += 1 + usize::from(length);
-    }
-    Some(position + 1..position + 1 + UNUSED_TYPE.len()).filter(|kind| kind.end <= message.len())
 }
 
 /// Looks up a name through `socket`, and returns the failure if there is one. A second query, which never fails,
