@@ -233,7 +233,6 @@ pub(crate) fn attribute(bytes: &[u8], wanted: u16) -> Option<&[u8]> {
 /// A netlink socket in the network namespace of the thread that opens it.
 pub(crate) struct Netlink {
     socket: Socket,
-    /// The last datagram that was received.
     buffer: Vec<u8>,
     /// The size last requested for the socket's send buffer.
     send_bytes_max: usize,
@@ -250,7 +249,7 @@ impl Netlink {
         let _ = socket.set_ext_ack(true);
         // Exceeding the system's limit needs CAP_NET_ADMIN. Without it, the default size is used.
         let _ = setsockopt(&socket, sockopt::RcvBufForce, &(8 << 20));
-        Ok(Netlink { socket, buffer: Vec::with_capacity(RECEIVE_BYTES), send_bytes_max: 0 })
+        Ok(Netlink { socket, buffer: vec![0; RECEIVE_BYTES], send_bytes_max: 0 })
     }
 
     /// Sends a batch and checks that the kernel accepted every message.
@@ -267,8 +266,8 @@ impl Netlink {
         let mut done = false;
         let mut refused: Option<NetlinkError> = None;
         let mut refusals = 0;
-        while self.receive()? {
-            for message in split_messages(&self.buffer) {
+        while let Some(datagram) = self.receive()? {
+            for message in split_messages(datagram) {
                 if message.kind != TYPE_ERROR {
                     continue;
                 }
@@ -319,8 +318,8 @@ impl Netlink {
             self.send(&batch)?;
 
             let (mut done, mut interrupted) = (false, false);
-            while !done && self.receive()? {
-                for message in split_messages(&self.buffer) {
+            while !done && let Some(datagram) = self.receive()? {
+                for message in split_messages(datagram) {
                     interrupted |= message.flags & DUMP_INTERRUPTED != 0;
                     match message.kind {
                         TYPE_DONE => done = true,
@@ -363,14 +362,11 @@ impl Netlink {
         }
     }
 
-    /// Reads the next datagram into the buffer. Returns false if there is none.
-    fn receive(&mut self) -> Result<bool, NetlinkError> {
-        self.buffer.resize(RECEIVE_BYTES, 0);
-        let received = self.socket.recv(&mut self.buffer, MsgFlags::MSG_DONTWAIT.bits());
-        self.buffer.truncate(*received.as_ref().unwrap_or(&0));
-        match received {
-            Ok(_) => Ok(true),
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(false),
+    /// Returns the next datagram, if there is one.
+    fn receive(&mut self) -> Result<Option<&[u8]>, NetlinkError> {
+        match self.socket.recv(&mut self.buffer, MsgFlags::MSG_DONTWAIT.bits()) {
+            Ok(length) => Ok(Some(&self.buffer[..length])),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(None),
             Err(source) => Err(NetlinkError::Socket { what: "cannot receive from the kernel over netlink", source }),
         }
     }
@@ -378,7 +374,7 @@ impl Netlink {
     /// Discards responses left by an aborted exchange. This also clears an overrun, which is
     /// reported only once.
     fn discard_stale_responses(&mut self) {
-        while !matches!(self.receive(), Ok(false)) {}
+        while !matches!(self.receive(), Ok(None)) {}
     }
 }
 

@@ -281,7 +281,7 @@ fn configure_far_side(netlink: &mut Netlink, end: Endpoint, own: Ipv4Addr) -> Re
     push(&mut batch, address(FAR_INDEX, own), CREATE | EXCL);
     push(&mut batch, neighbour(FAR_INDEX, addresses::HARNESS, addresses::hardware(end, true)), CREATE | EXCL);
     push(&mut batch, route(FAR_INDEX, addresses::HARNESS, own), CREATE | EXCL);
-    let default = RouteMessageBuilder::<Ipv4Addr>::new().gateway(addresses::HARNESS).output_interface(FAR_INDEX);
+    let default = RouteMessageBuilder::<Ipv4Addr>::new_static().gateway(addresses::HARNESS).output_interface(FAR_INDEX);
     push(&mut batch, Change::NewRoute(default.build()), CREATE | EXCL);
     let last = batch.len() - 1;
     netlink.execute(batch, last)
@@ -363,7 +363,7 @@ fn address(index: u32, address: Ipv4Addr) -> Change {
 }
 
 fn route(index: u32, to: Ipv4Addr, from: Ipv4Addr) -> Change {
-    let route = RouteMessageBuilder::<Ipv4Addr>::new()
+    let route = RouteMessageBuilder::<Ipv4Addr>::new_static()
         .destination_prefix(to, 32)
         .output_interface(index)
         .scope(RouteScope::Link)

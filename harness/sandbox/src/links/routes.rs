@@ -156,7 +156,7 @@ impl Routes {
     }
 
     fn route(&self, from: Endpoint, to: Endpoint) -> RouteMessage {
-        RouteMessageBuilder::<Ipv4Addr>::new()
+        RouteMessageBuilder::<Ipv4Addr>::new_static()
             .destination_prefix(self.addresses.of(to), 32)
             .output_interface(self.device)
             .scope(RouteScope::Link)

@@ -59,7 +59,7 @@ impl Network {
         let former = std::mem::replace(&mut self.state().addresses, addresses.clone());
         let mut batch = Batch::default();
         for end in nodes.iter().copied().map(Endpoint::Node) {
-            let route = RouteMessageBuilder::<Ipv4Addr>::new().destination_prefix(former.of(end), 32);
+            let route = RouteMessageBuilder::<Ipv4Addr>::new_static().destination_prefix(former.of(end), 32);
             push(&mut batch, Change::NewRoute(route.kind(RouteType::BlackHole).build()), CREATE | REPLACE);
         }
         execute(batch)?;
