@@ -37,7 +37,7 @@ configs:
 const BUILD_IMAGE: &str = r"
 programs='/bin/sh /usr/bin/redis-server /usr/bin/redis-cli'
 mkdir root
-cp --parents -L $programs $(ldd $programs | grep -o '/[^ ]* ' | sort -u) root
+cp --parents -L /etc/ld.so.cache $programs $(ldd $programs | grep -o '/[^ ]* ' | sort -u) root
 umoci init --layout layout
 umoci new --image layout:store
 umoci insert --rootless --image layout:store root /

@@ -55,6 +55,8 @@ fn workspace() -> Option<TestDirectory> {
         let libraries = succeed(directory, &format!("ldd {path}"));
         libraries.split_whitespace().filter(|word| word.starts_with('/')).for_each(|library| copy(library, library));
     }
+    // The loader needs its cache to find a library outside the default directories.
+    copy("/etc/ld.so.cache", "/etc/ld.so.cache");
 
     // If Hearsay followed this link on the host, the mount of the disk would be missing in the image.
     std::os::unix::fs::symlink("/opt/state", root.join("var")).expect("the link can be created");
