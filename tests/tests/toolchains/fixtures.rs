@@ -161,7 +161,9 @@ fn ava_reports_its_tests() {
     }
     let suite = "import test from 'ava';
         test.beforeEach((t) => { if (t.title.endsWith('fixture')) throw new Error('no database') });
+        test.afterEach((t) => { if (t.title.endsWith('cleanup')) throw new Error('no database') });
         test.serial('good', (t) => t.pass());
+        test('cleanup', (t) => t.pass());
         test('bad', (t) => t.fail('charged twice'));
         test('fixture', (t) => t.pass());
         test('exit', () => process.exit(0));";
@@ -171,7 +173,9 @@ fn ava_reports_its_tests() {
         &[
             LINK_MODULES,
             ("ava -m good", "1 passed"),
-            ("ava -m bad -m fixture", "bad failed"),
+            ("ava -m bad -m fixture -m cleanup", "bad failed"),
+            ("ava -m good -m fixture | cat", "error: "),
+            ("ava -m cleanup | cat", "error: "),
             ("ava -m good -m exit | cat", "error: `ava` reported an error or exited early"),
         ],
     );

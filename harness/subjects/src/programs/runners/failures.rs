@@ -11,7 +11,8 @@ const BUN_MARKER: &str = "\nhearsay: the body of the test threw\n";
 
 pub(super) fn read_ava(summary: &Summary<'_>, events: &mut Events) {
     let Some((results, details)) = summary.preceding.rsplit_once("\n  ─\n") else { return };
-    let hook = compile(r"(^| › )(before|after)(Each)?(\.always)? hook");
+    // AVA 8 calls a hook a function or a postcondition.
+    let hook = compile(r"(^| › )(before(Each)? (hook|function)|after(Each)?(\.always)? (hook|postcondition))");
     // Only the details show where a title ends and its message starts.
     for entry in details.split("\n\n\n\n") {
         let Some((title, message)) = entry.trim_start().split_once('\n') else { continue };

@@ -35,7 +35,7 @@ pub(super) const AVA: Format = Format {
         passed: it.sum(r"(\d+) tests? passed"),
         failed: it.sum(r"(\d+) tests? failed"),
         skipped: it.sum(r"(\d+) (tests? skipped|tests? todo|known failure)"),
-        errors: it.sum(r"(\d+) (hooks? failed|uncaught|unhandled|tests? remained)")
+        errors: it.sum(r"(\d+) (hooks? failed|lifecycle functions? failed|uncaught|unhandled|tests? remained)")
             + sum(r"^  . Exiting due to process\.exit\(\)", it.preceding),
     },
 };
