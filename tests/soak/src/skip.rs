@@ -106,11 +106,9 @@ pub fn go() -> Result<(), String> {
     tool("go", "golang-go")
 }
 
-/// Checks for Maven, and for Debian's repository with the plugin that runs tests.
+/// Checks for Maven.
 pub fn maven() -> Result<(), String> {
-    tool("mvn", "maven")?;
-    let plugin = "/usr/share/maven-repo/org/apache/maven/plugins/maven-surefire-plugin";
-    succeeds("test", &["-d", plugin], "the package libsurefire-java")
+    tool("mvn", "maven")
 }
 
 fn python_package(name: &str) -> Result<(), String> {

@@ -1,6 +1,8 @@
 //! The test runners of Go, Java, JavaScript and Bash, and two load generators.
 
-use hearsay_tests::runners::expect_results;
+use std::process::Command;
+
+use hearsay_tests::runners::{expect_results, workspace};
 use hearsay_tests::{require, skip};
 
 #[test]
@@ -41,12 +43,19 @@ fn go_reports_its_tests_and_caches_nothing() {
 fn maven_reports_its_tests() {
     require!(python, maven);
     let project = "<project><modelVersion>4.0.0</modelVersion><groupId>a</groupId><artifactId>shop</artifactId>\
-        <version>1</version><properties><maven.compiler.source>8</maven.compiler.source>\
-        <maven.compiler.target>8</maven.compiler.target></properties><dependencies><dependency><groupId>junit</groupId>\
-        <artifactId>junit</artifactId><version>4.x</version></dependency></dependencies></project>";
+        <version>1</version><dependencies><dependency><groupId>junit</groupId><artifactId>junit</artifactId>\
+        <version>4.13.2</version></dependency></dependencies></project>";
     let suite = r#"import org.junit.*;
         public class ShopTest { @Test public void good() {} @Test public void bad() { Assert.fail("charged twice"); } }"#;
-    let maven = |options| format!("mvn -B -o -Dmaven.repo.local=/usr/share/maven-repo -f shop/pom.xml test {options}");
+
+    // The sandbox has no network, so a build outside it downloads the plugins.
+    let repository = format!("-Dmaven.repo.local={}/maven", env!("CARGO_TARGET_TMPDIR"));
+    let place = workspace(&[("pom.xml", project), ("src/test/java/ShopTest.java", suite)]);
+    let arguments = ["-B", &repository, "test", "-Dtest=ShopTest#good"];
+    let download = Command::new("mvn").args(arguments).current_dir(place.path()).output().unwrap();
+    assert!(download.status.success(), "{}", String::from_utf8_lossy(&download.stdout));
+
+    let maven = |options| format!("mvn -B -o {repository} -f shop/pom.xml test {options}");
     expect_results(
         &[("shop/pom.xml", project), ("shop/src/test/java/ShopTest.java", suite), ("ci.sh", &maven("| tee log"))],
         None,
