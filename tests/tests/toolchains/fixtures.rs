@@ -164,6 +164,7 @@ fn ava_reports_its_tests() {
         test.afterEach((t) => { if (t.title.endsWith('cleanup')) throw new Error('no database') });
         test.serial('good', (t) => t.pass());
         test('cleanup', (t) => t.pass());
+        test('before function calls', () => { throw new Error('charged twice') });
         test('bad', (t) => t.fail('charged twice'));
         test('fixture', (t) => t.pass());
         test('exit', () => process.exit(0));";
@@ -176,6 +177,7 @@ fn ava_reports_its_tests() {
             ("ava -m bad -m fixture -m cleanup", "bad failed"),
             ("ava -m good -m fixture | cat", "error: "),
             ("ava -m cleanup | cat", "error: "),
+            ("ava -m 'before function calls'", "before function calls failed"),
             ("ava -m good -m exit | cat", "error: `ava` reported an error or exited early"),
         ],
     );

@@ -13,6 +13,7 @@ pub(super) fn read_ava(summary: &Summary<'_>, events: &mut Events) {
     let Some((results, details)) = summary.preceding.rsplit_once("\n  ─\n") else { return };
     // AVA 8 calls a hook a function or a postcondition.
     let hook = compile(r"(^| › )(before(Each)? (hook|function)|after(Each)?(\.always)? (hook|postcondition))");
+    let has_failed_hook = summary.sum(r"(\d+) (hook|lifecycle function)s? failed") > 0;
     // Only the details show where a title ends and its message starts.
     for entry in details.split("\n\n\n\n") {
         let Some((title, message)) = entry.trim_start().split_once('\n') else { continue };
@@ -21,7 +22,7 @@ pub(super) fn read_ava(summary: &Summary<'_>, events: &mut Events) {
         }
         let is_exception = ["Error thrown in test", "Rejected promise returned"].iter().any(|it| message.contains(it));
         // A hook can have its own title, but the summary still counts it as a hook.
-        let is_hook = hook.is_match(title) || summary.sum(r"(\d+) tests? failed") == 0;
+        let is_hook = has_failed_hook && (hook.is_match(title) || summary.sum(r"(\d+) tests? failed") == 0);
         let is_broken = is_hook && is_exception && !message.contains("AssertionError");
         let message = Vec::from_iter(message.split_whitespace()).join(" ");
         events.add(if is_broken { Kind::Broken } else { Kind::Failed }, title, &message);
