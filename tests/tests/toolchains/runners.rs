@@ -43,8 +43,9 @@ fn go_reports_its_tests_and_caches_nothing() {
 fn maven_reports_its_tests() {
     require!(python, maven);
     let project = "<project><modelVersion>4.0.0</modelVersion><groupId>a</groupId><artifactId>shop</artifactId>\
-        <version>1</version><dependencies><dependency><groupId>junit</groupId><artifactId>junit</artifactId>\
-        <version>4.13.2</version></dependency></dependencies></project>";
+        <version>1</version><properties><maven.compiler.source>17</maven.compiler.source>\
+        <maven.compiler.target>17</maven.compiler.target></properties><dependencies><dependency><groupId>junit</groupId>\
+        <artifactId>junit</artifactId><version>4.13.2</version></dependency></dependencies></project>";
     let suite = r#"import org.junit.*;
         public class ShopTest { @Test public void good() {} @Test public void bad() { Assert.fail("charged twice"); } }"#;
 
