@@ -9,9 +9,8 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{Criterion, criterion_group, criterion_main};
-use hearsay_checkers::registers::Registers;
 use hearsay_checkers::search::{CasRegister, Ended, Limits, linearize};
-use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, find, read_jsonl, registers_from_jsonl};
+use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, Registers, find, read_jsonl, registers_from_jsonl};
 
 mod histories;
 

@@ -78,8 +78,6 @@
 //! | `formats` | Import and export |
 //! | `stream` | Checks of histories that are too large to keep as records |
 //! | `render` | SVG diagrams |
-//!
-//! `paths.rs` maps these directories to the public module names.
 
 mod checker;
 mod cluster;
@@ -88,11 +86,8 @@ mod durability;
 mod formats;
 pub mod gossip;
 mod history;
-#[cfg(not(without_legacy))]
-mod legacy;
 mod opportunities;
-mod paths;
-pub mod registers;
+mod registers;
 mod render;
 pub mod search;
 mod selection;
@@ -107,32 +102,40 @@ use hearsay_soak as soak;
 pub use checker::Checker;
 pub use checker::case::{Case, DotLog, FaultWindow, FinalEntry, FinalNode, FinalState, Gossip, Phase, SecondExchange};
 pub use checker::per_key::has_nothing_to_judge;
+pub use checker::properties::{Needs, OrderOfWrites, Properties, RefutedBy, Timing};
 pub use checker::semantics::{ClockFault, Semantics};
 pub use checker::vocabulary::Misfit;
-pub use durability::{has_complete_final_polls, lost_writes};
-pub use formats::jepsen_store;
+pub use cluster::availability::check as check_availability;
+pub use cluster::final_state::READ_DIFFERS;
+pub use datatypes::locks::fenced_lock::doubt_fencing_tokens;
+pub use durability::{LOSS_KINDS, has_complete_final_polls, lost_writes};
+pub use formats::{dsl, export, import, jepsen_store};
 pub use history::builder::{HistoryBuilder, HistoryError};
 pub use history::event::{Event, EventType, Function, History, Items, OpIndex, Operation, Outcome, ProcessId};
 pub use history::jsonl::{ReadError, read_jsonl};
+pub use history::recording as record;
 pub use history::recording::interpretation::NilReads;
+pub use history::registers::Registers;
 pub use history::registers::jsonl::registers_from_jsonl;
+pub use history::siblings::{SIBLINGS_MARKER, encode_siblings};
 pub use history::versions::ReportedVersions;
-#[cfg(not(without_legacy))]
-pub use legacy::*;
 pub use opportunities::{Opportunities, Opportunity, opportunities};
-pub use paths::*;
 pub use registers::atomicity::staleness::figures::{ReadCounts, Staleness, Visibility};
 pub use registers::atomicity::staleness::{STALENESS, check_staleness, measure_staleness};
+pub use render::anomaly::anomaly_svg;
 pub use render::timeline::{timeline_svg, verdicts_svg, violation_svg};
+pub use search::model;
 pub use selection::aliases::model_aliases;
 pub use selection::applicable::{applicable, closest_model, models_for, models_of};
 pub use selection::check::judge;
 pub use selection::lattice::{Lattice, Standing, implies, strongest, strongest_by};
+pub use selection::linearization;
 pub use selection::linearization::linearizations;
 pub use selection::readings::shared_verdict;
 pub use selection::register_models::{REGISTER_MODELS, RegisterModel};
 pub use selection::registry::{UnknownChecker, checkers, find};
 pub use selection::sessions::{depends_on_sessions, judge_with_semantics};
+pub use selection::vocabularies::{declares_its_functions, have_same_functions};
 pub use util::suggest::nearest;
 pub use verdict::budget::{Budget, Stop, StopFn};
 pub use verdict::edge::Edge;
@@ -140,15 +143,3 @@ pub use verdict::options::{AvailabilityBounds, CheckOptions, DataOptions, Gossip
 pub use verdict::reason::Reason;
 pub use verdict::witness::Linearization;
 pub use verdict::{Judgement, KindCount, Verdict};
-
-/// Items for Hearsay's own crates and tests. They may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::checker::properties::{Needs, OrderOfWrites, Properties, RefutedBy, Timing};
-    pub use crate::cluster::availability::check as check_availability;
-    pub use crate::cluster::final_state::READ_DIFFERS;
-    pub use crate::datatypes::locks::fenced_lock::doubt_fencing_tokens;
-    pub use crate::durability::LOSS_KINDS;
-    pub use crate::history::siblings::{SIBLINGS_MARKER, encode_siblings};
-    pub use crate::selection::vocabularies::{declares_its_functions, have_same_functions};
-}

@@ -12,12 +12,10 @@
 //! that need them exit with an explanation.
 
 pub mod cli;
-#[cfg(not(without_legacy))]
-mod legacy;
+pub mod testing;
 
 pub use hearsay_analysis::{shrink, trace};
 pub use hearsay_engine::{self as engine, COMMIT, exit, store};
-#[cfg(not(sandbox))]
 pub use hearsay_faults as faults;
 pub use hearsay_faults::reading;
 pub use hearsay_inputs::{history_file, model_program};
@@ -33,8 +31,6 @@ pub use hearsay_sandbox::{self as sandbox, disk, progress, recorder};
 pub use hearsay_sim as sim;
 #[cfg(sandbox)]
 pub use hearsay_subjects as subjects;
-#[cfg(not(without_legacy))]
-pub use legacy::*;
 
 /// The result of a run, as data ([`RunReport`](report::RunReport), the content of `verdict.json`)
 /// and rendered for people.

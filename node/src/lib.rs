@@ -26,7 +26,8 @@
 //!
 //!     let timeout = Duration::from_secs(5);
 //!     let connection = endpoint.connect(NodeId(1), "127.0.0.1:7101".parse()?, timeout).await?;
-//!     let (key, value) = (Key(b"greeting".to_vec()), Value(b"hello".to_vec()));
+//!     let key = Key(b"greeting".to_vec());
+//!     let value = Value(b"hello".to_vec());
 //!     let put = ClientRequest::Put { key, value, level: Level::Quorum };
 //!     let response = connection.request(&put, timeout).await?;
 //!     assert!(matches!(response, ClientResponse::Written { .. }));
@@ -63,8 +64,6 @@ pub mod client;
 pub mod clock_correction;
 pub mod counters;
 mod driver;
-#[cfg(not(without_legacy))]
-mod legacy;
 pub mod logs;
 pub mod names;
 pub mod node;

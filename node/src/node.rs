@@ -5,20 +5,17 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hearsay_core::internal::{PeerProtocol, Planted};
 use hearsay_core::links::limits::{idle_timeout_ms, keep_alive_ms};
-use hearsay_core::{ConfigError, Replica};
+use hearsay_core::{ConfigError, PeerProtocol, Planted, Replica};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
 
 use crate::certificates::{CertificateError, Identity};
 use crate::clock_correction::{CorrectionError, CorrectionFile};
-use crate::config::internal::NodeConfig;
+use crate::config::NodeConfig;
 use crate::counters::Counters;
 use crate::driver::clock::Clock;
 use crate::driver::{Driver, DriverError, INBOX_MAX};
-#[cfg(not(without_legacy))]
-pub use crate::legacy::{run, run_planted};
 use crate::logs::LogRateLimiter;
 use crate::names::{self, Subject};
 use crate::storage::commit::Committer;
@@ -92,7 +89,16 @@ pub enum NodeError {
     System(std::io::Error),
 }
 
-/// Runs a node until `stop` completes. It must be called within a current-thread Tokio runtime.
+/// Runs a node until `stop` completes and the requests in flight are answered. This must be called
+/// within a current-thread Tokio runtime.
+///
+/// # Errors
+/// Returns an error if the node cannot start or does not shut down gracefully.
+pub async fn run(config: NodeConfig, stop: impl Future<Output = ()>) -> Result<(), NodeError> {
+    run_with(Planted::NONE, &config, stop).await
+}
+
+/// Runs a node like [`run`], with a planted bug if the build supports them.
 pub(crate) async fn run_with(
     planted: Planted,
     config: &NodeConfig,

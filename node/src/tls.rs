@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use hearsay_core::internal::PeerProtocol;
+use hearsay_core::PeerProtocol;
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -19,8 +19,6 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 
 use crate::certificates::Identity;
-#[cfg(not(without_legacy))]
-pub use crate::legacy::ALPN_PEER;
 use crate::names::{self, Subject};
 
 /// The ALPN identifier of the protocol between a client and a node.
@@ -43,7 +41,6 @@ pub enum TlsError {
 }
 
 /// Returns the cryptography of every connection.
-#[doc(hidden)]
 #[expect(deprecated, reason = "ring lacks post-quantum key exchange, but AWS-LC would add a large C build")]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())

@@ -1,4 +1,4 @@
-//! The order of the entries of a [`SortedMap`](crate::internal::SortedMap).
+//! The order of the entries of a [`SortedMap`](crate::SortedMap).
 //!
 //! Nothing in this module is generic, so all types of maps share one copy of it.
 

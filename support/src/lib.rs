@@ -7,7 +7,6 @@
 mod key_order;
 pub mod parallel;
 mod plural;
-mod released;
 mod sort;
 mod sorted_map;
 mod sorted_set;
@@ -17,16 +16,11 @@ mod vectors;
 mod wrap;
 
 pub use plural::counted;
+pub use sort::OrderBy;
+pub use sorted_map::SortedMap;
+pub use sorted_set::SortedSet;
+pub use vectors::{is_any_less, raise_each};
+pub use wrap::wrap_words;
 
-/// Items for Hearsay's own crates. They may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::sort::OrderBy;
-    pub use crate::sorted_map::SortedMap;
-    pub use crate::sorted_set::SortedSet;
-    pub use crate::vectors::{is_any_less, raise_each};
-    pub use crate::wrap::wrap_words;
-
-    /// The number of nanoseconds in a millisecond.
-    pub const NS_PER_MS: u64 = 1_000_000;
-}
+/// The number of nanoseconds in a millisecond.
+pub const NS_PER_MS: u64 = 1_000_000;

@@ -10,10 +10,9 @@ use std::sync::{Mutex, PoisonError};
 
 use hearsay_tests::{TestDirectory, small_campaign};
 
-use hearsay::planted::internal::{ShrunkBug, case, hunt, seeds, shrink_planted};
-use hearsay::planted::{FIRST_SEED, is_as_expected};
+use hearsay::planted::{FIRST_SEED, ShrunkBug, case, hunt, is_as_expected, seeds, shrink_planted};
 use hearsay::shrink::Budget;
-use hearsay_core::internal::Bug;
+use hearsay_core::Bug;
 use libtest_mimic::{Arguments, Trial};
 
 // Use the same allocator as the binary, because simulated clusters allocate heavily.
@@ -57,7 +56,7 @@ fn main() -> ExitCode {
         let is_sampled = bug == Bug::TimeoutReportedAsFailed;
         trial(&format!("shrinks::{}", bug.name()), is_sampled, move || assert_shrinks_to_small_plan(bug))
     }));
-    trials.extend(Bug::WITH_CAMPAIGN.iter().map(|&bug| {
+    trials.extend(Bug::ALL.iter().map(|&bug| {
         trial(&format!("finds::{}", bug.name()), SAMPLE.contains(&bug), move || assert_found_only_with_bug(bug))
     }));
 

@@ -36,7 +36,6 @@ impl CommandWorkload {
 /// Parameters of the command workload.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct CommandSpec {
     /// The drivers, which run in parallel during the faults.
     pub run: Vec<Vec<String>>,
@@ -56,15 +55,12 @@ pub struct CommandSpec {
     /// The exit codes with which a program reports a violation.
     pub violation_codes: Vec<u8>,
     /// The source of the results of each driver. Without an entry, the command selects it.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub run_results: Vec<ResultSource>,
     /// The source of the results of each check.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub check_results: Vec<ResultSource>,
     /// Whether a run can pass without packets from the drivers to the nodes.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allows_no_traffic: bool,
     /// The entries of the reading of the programs' history.
@@ -126,7 +122,6 @@ impl ResultSource {
 /// The way in which the drivers are stopped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum DriverStop {
     /// The drivers get SIGTERM.
     #[default]

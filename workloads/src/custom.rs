@@ -20,7 +20,6 @@ pub const MODEL_PROGRAM: &str = "model-program";
 /// Parameters of the custom workload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct CustomSpec {
     /// The timing and the keys. The mix consists only of reads.
     pub load: RegisterSpec,
@@ -38,7 +37,6 @@ pub struct CustomSpec {
 /// One kind of operation of a custom workload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct CustomOperation {
     /// The name, which the client and the model program receive.
     pub name: String,
@@ -54,7 +52,6 @@ pub struct CustomOperation {
 /// A generator of JSON values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Generator {
     /// Always the same value.
     Constant(#[serde(with = "json_text")] Value),
@@ -221,7 +218,6 @@ impl CustomSpec {
 
 /// A generated operation with its complete argument.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Call {
     /// The name of the operation.
     pub name: String,
@@ -233,7 +229,6 @@ pub struct Call {
 
 impl Call {
     /// Returns the action that makes this call.
-    #[doc(hidden)]
     pub fn action(name: &str, key: &str, value: Value) -> crate::Action {
         crate::Action::Call(Box::new(Call { name: name.to_owned(), key: key.to_owned(), value }))
     }

@@ -96,7 +96,6 @@ macro_rules! writes_per_key {
 pub(crate) use writes_per_key;
 
 /// The `mix` key of a workload. The parser reads the default from here.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! mix_key {
     ($weights:expr, $default:literal) => {
@@ -110,7 +109,6 @@ pub const fn map(keys: &'static [KeySpec]) -> Shape {
 }
 
 /// The common keys and the given keys. A given key replaces the common key of the same name.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! workload_keys {
     ($($key:expr),+ $(,)?) => {

@@ -17,10 +17,8 @@ mod contention;
 mod custom;
 mod data;
 mod expectation;
-#[doc(hidden)]
+#[expect(missing_docs, reason = "each key contains its description")]
 pub mod keys;
-#[cfg(not(without_legacy))]
-mod legacy;
 mod level;
 mod membership;
 mod publish;
@@ -34,40 +32,22 @@ mod subjects;
 mod workload;
 
 pub use action::{ACTIONS_ALLOWED, Action, KEY_LENGTH_MAX};
-pub use campaigns::campaign;
-pub use command::{ASSERTIONS, COMMAND, CommandSpec, DriverStop};
-pub use custom::{Call, CustomOperation, Generator, MODEL_PROGRAM};
+pub use campaigns::{all_campaigns, campaign};
+pub use collections::{CounterSpec, SetSpec};
+pub use command::{ASSERTIONS, COMMAND, CommandSpec, CommandWorkload, DriverStop, JUNIT_PARAMETER, ResultSource};
+pub use custom::{Call, CustomOperation, CustomSpec, Generator, MODEL_PROGRAM};
 pub use data::{
-    DEFINITIONS, DataOperation, DataType, Definition, MaelstromSpec, MaelstromWorkload, single_append_steps,
+    DEFINITIONS, DataOperation, DataSpec, DataType, Definition, MaelstromSpec, MaelstromWorkload, single_append_steps,
 };
-pub use expectation::{Expectation, LIMITS, RESTARTS};
+pub use expectation::{Expectation, LIMITS, RECOVERY, RESTARTS};
 pub use hearsay_checkers::STALENESS;
-#[cfg(not(without_legacy))]
-pub use legacy::*;
-pub use level::{LEVELS_ALLOWED, WRITE_LEVELS_ALLOWED};
-pub use membership::MEMBERSHIP;
-pub use publish::NEWS;
-pub use register::{Hot, KeyChoice, Mix};
+pub use level::{LEVELS_ALLOWED, Level, WRITE_LEVELS_ALLOWED, ZoneLevel};
+pub use membership::{MEMBERSHIP, MembershipSpec};
+pub use publish::{NEWS, PublishSpec};
+pub use register::{Hot, KeyChoice, Mix, RegisterSpec};
+pub use scan::{DELETE_RANGE, ScanSpec};
 pub use scripts::scripts;
-pub use settings::Settings;
+pub use settings::{Setting, Settings};
 pub use stream::stream;
 pub use subjects::{subject, subjects};
-pub use workload::{DataKind, GeneratedOperation, OPERATIONS_MAX};
-
-/// The items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::campaigns::all_campaigns;
-    pub use crate::collections::{CounterSpec, SetSpec};
-    pub use crate::command::{CommandWorkload, JUNIT_PARAMETER, ResultSource};
-    pub use crate::custom::CustomSpec;
-    pub use crate::data::DataSpec;
-    pub use crate::expectation::RECOVERY;
-    pub use crate::level::{Level, ZoneLevel};
-    pub use crate::membership::MembershipSpec;
-    pub use crate::publish::PublishSpec;
-    pub use crate::register::RegisterSpec;
-    pub use crate::scan::{DELETE_RANGE, ScanSpec};
-    pub use crate::settings::Setting;
-    pub use crate::workload::{WorkloadSpec, end_checkers};
-}
+pub use workload::{DataKind, GeneratedOperation, OPERATIONS_MAX, WorkloadSpec, end_checkers};

@@ -13,7 +13,6 @@ pub const MEMBERSHIP: &str = "membership";
 /// Parameters of the membership workload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct MembershipSpec {
     /// The timing of the clients. The mix consists only of reads.
     pub load: RegisterSpec,

@@ -105,7 +105,6 @@ pub struct Hot {
 
 impl RegisterSpec {
     /// Returns the load of one client that reads one key once per second, without any option.
-    #[doc(hidden)]
     pub fn minimal() -> RegisterSpec {
         RegisterSpec {
             keys: 1,

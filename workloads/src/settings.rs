@@ -13,7 +13,6 @@ use crate::keys::{MAX_STALE_READS, MAX_STALENESS};
 /// The values of settings, by their names in campaigns. Durations are in milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-#[non_exhaustive]
 pub struct Settings(BTreeMap<String, Value>);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,13 +70,11 @@ impl Setting {
 
 impl Settings {
     /// Returns the value of a setting.
-    #[doc(hidden)]
     pub fn get(&self, setting: Setting) -> Option<u64> {
         self.stored_number(setting.name())
     }
 
     /// Sets the value of a setting.
-    #[doc(hidden)]
     pub fn set(&mut self, setting: Setting, number: u64) {
         self.set_number(setting.name(), number);
     }

@@ -1,8 +1,7 @@
 //! The enum of all workloads. The workloads that only subjects run share the variant
 //! [`WorkloadSpec::Data`], and [`DEFINITIONS`] lists them.
 
-use hearsay_checkers::internal::Needs;
-use hearsay_checkers::{DataOptions, GossipBounds};
+use hearsay_checkers::{DataOptions, GossipBounds, Needs};
 use serde::{Deserialize, Serialize};
 
 use crate::collections::{CounterSpec, SetSpec};

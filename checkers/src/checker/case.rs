@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 use serde::{Deserialize, Serialize};
 
 use crate::history::event::{History, Operation, ProcessId};

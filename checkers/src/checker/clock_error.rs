@@ -4,7 +4,7 @@
 //! definitely holds. The *loose* bound assumes at most the true order, so a violation under it is
 //! definite.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::case::Case;
 use crate::history::event::{History, ProcessId};

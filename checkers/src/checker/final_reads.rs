@@ -6,7 +6,7 @@
 //!
 //! A run needs none of this, because it has a phase for its final reads.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::read_results::{is_final_read, is_read};
 use crate::history::recording::datum::Text;

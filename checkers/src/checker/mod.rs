@@ -41,7 +41,6 @@ pub struct Checker {
     /// The model's requirement on the real-time order between clients.
     pub(crate) order: TimeOrder,
     /// The properties that a run needs to know.
-    #[doc(hidden)]
     pub properties: Properties,
     /// Checks a case against the model.
     pub check: fn(&Case, &CheckOptions) -> Verdict,

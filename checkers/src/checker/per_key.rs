@@ -6,7 +6,7 @@
 //! key has no acknowledged operation that the model constrains. It is counted but does not affect
 //! the verdict. Operations are ordered by their position in the recording, not by their timestamps.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::case::Case;
 use crate::history::recording::Recording;

@@ -4,7 +4,7 @@
 //! written values are collections themselves (`:write [1 2]`, `:read [1 2]`), it is a register. All
 //! reads are examined, except those that return nil or an empty collection.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;

@@ -9,7 +9,6 @@ use crate::history::versions::ReportedVersions;
 /// The sessions of a run, and the knowledge about its order of writes. By default, each process is a
 /// session and nothing is known about the order. Times are nanoseconds since the start of the run.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Semantics {
     /// The session of each operation. An operation without an entry is in the session of its process.
     pub sessions: BTreeMap<OpIndex, ProcessId>,
@@ -37,13 +36,11 @@ pub struct Semantics {
     pub final_values: BTreeMap<String, u64>,
     /// The number of client slots, if registers keep siblings and the clients manage the contexts. A change must then
     /// replace the result of the read before it, and it may replace every other value that its client has seen.
-    #[doc(hidden)]
     pub context_slots: Option<u64>,
 }
 
 /// A period in which clocks were wrong by a bounded amount.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ClockFault {
     /// The earliest time at which a clock can have been wrong.
     pub from: u64,

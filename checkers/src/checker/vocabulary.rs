@@ -11,7 +11,7 @@
 
 use std::fmt;
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::shape::{Shape, is_composite};
 use crate::history::event::{EventType, Outcome};
@@ -244,7 +244,6 @@ pub(crate) fn without_operations<'r>(
 /// The model that comes closest to a history that no model fits, and the first operation that it
 /// does not understand.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Misfit {
     /// The name of the model.
     pub model: &'static str,

@@ -2,7 +2,7 @@
 
 use std::cell::OnceCell;
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::per_key::function_names;
 use super::read_results::{self, is_read, is_write, results};

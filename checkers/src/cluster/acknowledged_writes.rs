@@ -11,7 +11,7 @@
 //! Under last-write-wins, concurrent acknowledged writes overwrite each other. They are counted but
 //! are not violations.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::facts::Facts;
 use super::final_state::{FinalKey, LostChange, final_keys, final_reads_start, find_lost_changes};

@@ -6,7 +6,7 @@
 //! [`crate::AvailabilityBounds`]. A phase with too few operations is skipped, and the verdict is
 //! unknown if every phase is skipped.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::checker::case::{Case, Phase};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, Timing};

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::facts::{Facts, node_number};
 use super::final_state::{

@@ -8,7 +8,6 @@ use crate::history::event::Operation;
 
 /// The knowledge about the replicas of a run. Nodes are numbers, and times are in nanoseconds.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Facts<'a> {
     /// The order of writes.
     pub semantics: &'a Semantics,
@@ -25,10 +24,8 @@ pub struct Facts<'a> {
     /// Whether deleting the winner of a conflict brings the loser back, as in CouchDB.
     pub deletes_reveal_conflicts: bool,
     /// Whether the faults were random, so that a pass needs evidence that they made a repair necessary.
-    #[doc(hidden)]
     pub requires_repair: bool,
     /// The nodes that a fault has made unusable until the end. Their replicas are not compared.
-    #[doc(hidden)]
     pub lost: BTreeSet<u16>,
 }
 
@@ -68,7 +65,6 @@ impl<'a> Facts<'a> {
 
 /// The ways in which one fault kept data from replicas.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Outage {
     /// The time in which the fault was active.
     pub period: Range<u64>,
@@ -85,10 +81,8 @@ pub struct Outage {
     /// names for a request sends it directly to the replicas.
     pub blocked: BTreeSet<(u16, u16)>,
     /// Whether the fault was a partition between nodes.
-    #[doc(hidden)]
     pub separates: bool,
     /// The nodes that may have caught up only because the fault started a process.
-    #[doc(hidden)]
     pub catching_up: BTreeSet<u16>,
 }
 

@@ -5,7 +5,7 @@
 //! [replaced](super::write_order) every stored value. These rules apply to the scans of Hearsay's
 //! nodes and to the polls of a subject.
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::write_order::{Proof, Source, WriteOrder};
 use crate::checker::case::{Case, FinalEntry};

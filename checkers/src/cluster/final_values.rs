@@ -4,7 +4,7 @@
 //! A mark declares that the system has settled, so no final read may return a value that an
 //! acknowledged change replaced. Values may repeat. `convergence` also compares the reads.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::acknowledged_writes;
 use crate::checker::case::Case;

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::facts::{Facts, Outage, node_number};
 use crate::history::event::{Function, History, Operation, Outcome};

@@ -7,7 +7,7 @@
 //! The client of a subject may keep a larger context, so its change may also replace any value that it has
 //! read or written before.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::facts::Facts;
 use crate::checker::case::{FinalEntry, FinalState};

@@ -2,7 +2,7 @@
 //!
 //! Real time, versions and polls can each prove that. Other changes are concurrent, and either may win.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::facts::Facts;
 use crate::checker::case::FinalEntry;

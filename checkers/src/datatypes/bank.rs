@@ -11,7 +11,7 @@
 
 use std::borrow::Cow;
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use crate::checker::case::Case;
 use crate::checker::read_results::{is_read, is_write, results};

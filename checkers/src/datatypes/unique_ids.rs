@@ -3,7 +3,7 @@
 //! No two successful `generate` operations may return the same ID. The verdict is unknown if fewer
 //! than two succeeded.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;

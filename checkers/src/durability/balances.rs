@@ -4,7 +4,7 @@
 //! Each balance must lie within the bounds that the indeterminate transfers allow. Finding the subset
 //! is NP-hard, so that search has a budget. If the budget runs out, only the bounds apply.
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::{Loss, final_read_label, is_acknowledged_before};
 use crate::checker::read_results::is_read;

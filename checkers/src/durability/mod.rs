@@ -9,7 +9,7 @@ mod balances;
 mod streams;
 mod transactions;
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use crate::checker::case::Case;
 use crate::checker::per_key::operation_label;

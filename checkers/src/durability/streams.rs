@@ -3,7 +3,7 @@
 //! The `log` and `watch` models are satisfied once a client has seen a change. A system that loses
 //! the change afterwards shows that only to the final readers, which start from the beginning.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::{Loss, final_read_label, is_acknowledged_before};
 use crate::checker::per_key::operation_label;

@@ -4,7 +4,7 @@
 //! and must not hold a value that a committed transaction saw or wrote and then replaced. Blind
 //! writes of different transactions may take effect in any order.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::{Loss, final_read_label, is_acknowledged_before};
 use crate::checker::per_key::{abbreviated_list, operation_label};

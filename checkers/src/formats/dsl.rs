@@ -28,7 +28,7 @@
 //!
 //! The lines of one process must be in order. Lines of different processes may be mixed freely.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::import::options::ImportOptions;
 use super::import::read_recording;

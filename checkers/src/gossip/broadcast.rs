@@ -10,7 +10,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::changes::{Change, Changes};
 use super::conclusion::{Conclusion, Findings, seconds};

@@ -74,7 +74,6 @@ impl Changes {
 
     /// Works like [`Changes::of`]. A value of a period may have been lost with its only replica, even if a client has
     /// read it, unless the polls have seen it on a member.
-    #[doc(hidden)]
     pub fn with_losses(case: &Case, period: Range<u64>, state: &State) -> Changes {
         let mut history = History { operations: operations(case), ..History::default() };
         let overlaps = |it: &&mut Operation| it.invoked < period.end && it.acknowledged() >= Some(period.start);

@@ -3,7 +3,7 @@
 //! The replicas of a busy key differ most of the time. Such a difference has an age only while one replica keeps the
 //! same value. Every write has its own value, so a replica cannot have changed and returned to it between two polls.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::membership::misjudged;
 use super::replicas::{describe, differ, replicas};

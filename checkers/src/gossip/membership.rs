@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::conclusion::{Conclusion, Findings, seconds};
 use super::state::{NodeState, Setup, State};
@@ -94,7 +94,6 @@ pub fn view_errors(state: &State, failed: &BTreeSet<Pair>) -> [usize; 2] {
 }
 
 /// Returns whether some running node has removed a failed peer from its view, or `None` if no such node has one.
-#[doc(hidden)]
 pub fn has_noticed_failure(state: &State) -> Option<bool> {
     let failed = failed_pairs(state);
     let failed_peers = |node| failed.range((node, Node(0))..=(node, Node(u16::MAX))).map(|(_, peer)| *peer);
@@ -292,7 +291,6 @@ impl Measurement {
 }
 
 /// Returns the start of the first failure that a node did not notice in time, in nanoseconds.
-#[doc(hidden)]
 pub fn undetected_since(verdict: &Verdict) -> Option<u64> {
     verdict.evidence.get(UNDETECTED_SINCE).map(|since_ms| *since_ms as u64 * NS_PER_MS)
 }

@@ -7,7 +7,7 @@
 //! - A model holds only if every polled node gave a valid answer in the last round.
 //! - Disagreement is a violation only in a round that began at or after the deadline.
 
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_support::NS_PER_MS;
 
 pub mod broadcast;
 mod changes;
@@ -20,7 +20,6 @@ mod timeline;
 mod update;
 
 pub use self::changes::Changes;
-#[doc(hidden)]
 pub use self::differences::{Difference, Differences, count_copies};
 pub use self::state::{LostTime, Setup, State};
 pub use self::update::{Faults, Item, Node, Update};

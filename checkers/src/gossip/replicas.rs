@@ -3,7 +3,7 @@
 //! All replicas of a key must end with the same values and keep them. The rules for the agreed value,
 //! for the final reads and for the evidence of repair are those of Hearsay's own node.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::CONVERGENCE;
 use super::changes::Changes;
@@ -297,7 +297,6 @@ pub fn check_with(state: &State, changes: &Changes, facts: &Facts<'_>) -> Verdic
 }
 
 /// Returns each key that violates `convergence`, with a verdict that concerns only that key.
-#[doc(hidden)]
 pub fn violations_by_key(state: &State, changes: &Changes, facts: &Facts<'_>) -> Vec<(String, Verdict)> {
     let keys = by_key(&changes.history);
     let mut conclusions: SortedMap<&str, Conclusion> = SortedMap::new();

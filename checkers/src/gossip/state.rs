@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::ops::Range;
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::timeline::Timelines;
 use super::update::{Faults, Item, Node, Update};
@@ -17,7 +17,6 @@ pub trait LostTime: Debug {
 
 /// The facts about a run that the polls do not show. Times are in nanoseconds.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Setup {
     /// All nodes, including those that are not polled.
     pub all: BTreeSet<Node>,
@@ -32,7 +31,6 @@ pub struct Setup {
     /// The time that a node has to notice a failure.
     pub detect_within: Option<u64>,
     /// The length of a failure after which a run does not pass unless some node has noticed a failure.
-    #[doc(hidden)]
     pub notice_within: Option<u64>,
     /// The planned start of the first upgrade, or 0. Earlier failures test only the old version.
     pub upgrade_at: u64,
@@ -164,7 +162,6 @@ impl State {
     }
 
     /// Returns whether a condition holds for every polled member.
-    #[doc(hidden)]
     pub fn all_members(&self, condition: impl Fn(Node) -> bool) -> bool {
         self.members().all(|(node, _)| condition(node))
     }
@@ -190,7 +187,6 @@ impl State {
     }
 
     /// Works like [`State::difference`] for an answer that covers only some keys. The other keys cost no time.
-    #[doc(hidden)]
     pub fn difference_in(&self, node: Node, keys: &[&str], items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
         difference(&mut self.polled.get(&node).into_iter().flat_map(|state| state.contents_of(keys)), items)
     }

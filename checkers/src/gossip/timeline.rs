@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::state::State;
 use super::update::{Item, Node};

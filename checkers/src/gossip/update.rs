@@ -18,7 +18,6 @@ impl fmt::Display for Node {
 /// One element of a node's local state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(untagged)]
-#[non_exhaustive]
 pub enum Item {
     /// A delivered message, or the number of a node in a view.
     Number(u64),
@@ -40,7 +39,6 @@ impl Item {
 
 /// The effects of the active faults on the nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Faults {
     /// The members that have no process.
     pub down: BTreeSet<Node>,
@@ -51,10 +49,8 @@ pub struct Faults {
     /// The nodes that have not joined the cluster yet, or have left it permanently.
     pub outside: BTreeSet<Node>,
     /// The nodes in `outside` that have failed for good, and that no member can hear.
-    #[doc(hidden)]
     pub lost: BTreeSet<Node>,
     /// The nodes in `outside` that some members still hear. A view may list them or not.
-    #[doc(hidden)]
     pub half_connected: BTreeSet<Node>,
     /// The directed pairs of nodes whose packets are dropped.
     pub blocked: BTreeSet<(Node, Node)>,
@@ -81,7 +77,6 @@ impl Faults {
 
 /// New knowledge about a cluster. Times are in nanoseconds since the start of the run.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum Update {
     /// The `faults` apply from `time` on.

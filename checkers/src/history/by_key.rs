@@ -3,7 +3,7 @@
 //! Positions are `u32` indices into [`History::operations`]. Failed deletes and unsuccessful reads
 //! are dropped. Failed writes are stored separately.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::event::{Function, History, Operation, Outcome};
 use crate::util::hash::{Table, hash_bytes};

@@ -14,7 +14,6 @@ use super::recording::datum::Datum;
 
 /// The version that each successful operation read or wrote, where the system reported it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ReportedVersions(BTreeMap<OpIndex, u64>);
 
 #[derive(Deserialize)]

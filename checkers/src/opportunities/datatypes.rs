@@ -4,7 +4,7 @@
 //! which only concurrent operations test. For `watch`, replaying old events does not show that a
 //! system delivers new ones.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::Opportunity;
 use super::spans::{Span, Spans, concurrent, concurrent_or_following, concurrent_or_preceding, following, succeeded};

@@ -8,7 +8,7 @@ mod datatypes;
 mod spans;
 mod transactions;
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use crate::checker::case::Case;
 use crate::selection::registry::find;
@@ -16,7 +16,6 @@ use crate::transactions::level::Level;
 
 /// The opportunities that a history gave a system to violate one model.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Opportunities {
     /// One entry for each anomaly that the model forbids. The essential entries come first, and there
     /// is at least one.
@@ -25,7 +24,6 @@ pub struct Opportunities {
 
 /// The opportunities for one anomaly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Opportunity {
     /// The stable name of the anomaly, such as `lost-update`.
     pub anomaly: &'static str,

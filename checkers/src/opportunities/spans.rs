@@ -1,7 +1,7 @@
 //! Counts the operations that overlap or follow another operation on the same target, in
 //! O(n log n). A *target* is whatever two operations must share, such as a key or a pair of keys.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use crate::history::recording::pairing::RecordedOperation;
 

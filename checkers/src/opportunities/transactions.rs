@@ -7,7 +7,7 @@
 //! Session order and real-time order are never essential. One client can test them, but a level that
 //! guarantees them also guarantees isolation, which one client cannot test.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::Opportunity;
 use super::spans::{Span, Spans, concurrent, concurrent_or_following, following};

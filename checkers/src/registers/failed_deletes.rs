@@ -1,6 +1,6 @@
 //! Finds reads of a delete that was reported as failed. Only the version of a `null` read reveals them.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use crate::history::event::{Function, History, Outcome};
 use crate::history::versions::ReportedVersions;

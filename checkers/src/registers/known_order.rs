@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::reads_from::{Graph, INITIAL, UNKNOWN};
 use super::visibility::cycles::{EdgeGraph, EdgeKind, Overwrite};

@@ -15,5 +15,3 @@ pub(crate) mod sessions;
 pub(crate) mod versions;
 pub(crate) mod visibility;
 pub(crate) mod zones;
-
-pub use crate::paths::registers_items::*;

@@ -3,8 +3,8 @@
 //! The time axis preserves order but is not to scale. Every start and end gets its own step, so
 //! even a short overlap is visible, and steps widen to fit the labels.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
 use hearsay_support::svg::{FAINT, INK, LETTER, MARGIN, Panel, SOFT, WRONG, px, shortened};
+use hearsay_support::{OrderBy, SortedMap};
 use maud::html;
 
 use super::faults::Bands;

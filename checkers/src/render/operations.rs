@@ -1,6 +1,6 @@
 //! A uniform view of any case's operations for timelines: each has an interval and a label.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::checker::case::Case;
 use crate::history::event::{Function, OpIndex, Operation, Outcome, ProcessId};

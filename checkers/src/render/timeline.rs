@@ -4,8 +4,8 @@
 //! level also shows its cycle. A valid history shows a witness order if a model finds one. Every
 //! diagram has a size limit and reports what it omits.
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
 use hearsay_support::svg::{Panel, heading, picture};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::anomaly::violation_panel;
 use super::lanes::{Highlights, lanes};

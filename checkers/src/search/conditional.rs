@@ -5,7 +5,7 @@
 //! on the keys that have conditions.
 
 use fixedbitset::FixedBitSet;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::check::{ObjectResult, PriorCounts, check_object, check_objects};
 use super::counterexample::{Core, Why};

@@ -19,7 +19,7 @@
 
 use std::hash::Hash;
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::state_space::{ModelSpace, StateSpace, States, Usage};
 use super::trail::{self, EMPTY_TRAIL, Trails};

@@ -3,7 +3,7 @@
 //!
 //! A list is encoded as a string with one character per element, so one model checks both.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::frontier::Called;
 use super::specs::append::AppendCall;

@@ -7,7 +7,7 @@
 //!
 //! An indeterminate call may take effect at any point after the earlier calls of its client, or never.
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::check::{ObjectResult, PriorCounts, check_objects, count_observations};
 use super::counterexample::{Core, Why};

@@ -13,7 +13,7 @@
 //! A *call* is an operation with its time interval, and a *session* is the sequence of calls of one
 //! client.
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::counterexample::Core;
 use super::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};

@@ -164,7 +164,6 @@ fn is_conditional(stronger: &str, weaker: &str, options: &CheckOptions) -> bool 
 
 impl Lattice {
     /// Replaces verdicts with others that rest on more evidence, such as the sessions of a run.
-    #[doc(hidden)]
     pub fn revise(&mut self, revisions: &[Verdict]) {
         let find = |model: &str| revisions.iter().find(|revision| revision.checker == model);
         for standing in &mut self.standings {

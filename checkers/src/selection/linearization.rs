@@ -14,8 +14,7 @@
 //!
 //! Transactions have a single order for all keys (`transactions::serial_order`).
 
-use hearsay_support::internal::{OrderBy, SortedSet};
-use hearsay_support::parallel;
+use hearsay_support::{OrderBy, SortedSet, parallel};
 
 use super::preparation::{PreparedCase, as_registers};
 use super::registry::find;

@@ -45,7 +45,6 @@ pub(crate) fn is_isolation_level(model: &str) -> bool {
 
 /// The settings of the test that recorded a history. The default describes an unknown test.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TestSettings {
     /// The name of the workload.
     pub workload: Option<String>,
@@ -55,7 +54,6 @@ pub struct TestSettings {
 
 /// The models to check if the user names none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DefaultModels {
     /// The models that must hold. The list is empty if no model fits.
     pub required: Vec<String>,

@@ -1,7 +1,7 @@
 //! The rule for ambiguous files: a verdict stands only if every plausible reading shares it.
 //! Otherwise it is `unknown`, and names the option that selects each reading.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::sessions::depends_on_sessions;
 use crate::checker::case::Case;

@@ -2,7 +2,7 @@
 //!
 //! The forms of a history start a new session there, because the linearizability checks need that.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use crate::checker::case::Case;
 use crate::checker::per_key::has_nothing_to_judge;

@@ -4,7 +4,7 @@
 //! client's session continues. The indeterminate operation follows the earlier operations of its
 //! session, and no later operation has to reflect it.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::check::{judge, note_alias};
 use super::lattice::implies;

@@ -5,7 +5,7 @@
 //! last and, because times may be equal, the first and last read in the file. A violation among
 //! these operations is also a violation of the complete history.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::single_pass::PassSummary;
 use crate::checker::case::Case;

@@ -5,7 +5,7 @@
 
 use std::io::{BufRead, Read};
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use crate::formats::import::options::Settings;
 use crate::history::event::{EventType, Function, History, Outcome};

@@ -39,7 +39,6 @@ const READ_BUFFER_BYTES: usize = 1 << 18;
 
 /// How a history was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Route {
     /// Every record is in memory.
     Records,
@@ -51,7 +50,6 @@ pub enum Route {
 
 /// The check for which a history is read.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Request<'a> {
     /// The names of the models. If there are none, the default models are checked.
     pub models: &'a [String],
@@ -67,7 +65,6 @@ pub struct Request<'a> {
 
 /// A history that was read.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Routed {
     /// How the history was read.
     pub route: Route,
@@ -87,7 +84,6 @@ pub struct Routed {
 
 /// The verdicts on a history that was checked while it was read.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Checked {
     /// The verdicts, in the order of the requested models or of the default models.
     pub verdicts: Vec<Verdict>,
@@ -99,7 +95,6 @@ pub struct Checked {
 
 /// The reason why no route can read a history.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum RouteError {
     /// The records cannot be loaded.
     #[error(transparent)]

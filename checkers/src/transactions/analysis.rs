@@ -4,7 +4,7 @@
 //! [`crate::transactions::isolation::check`]). Implications between levels then resolve unknown
 //! verdicts where possible.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::finding::{Finding, LevelVerdict};
 use super::isolation::check::LevelChecker;

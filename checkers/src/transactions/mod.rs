@@ -39,7 +39,12 @@ pub(crate) mod isolation;
 pub(crate) mod level;
 pub(crate) mod serial_order;
 
-pub use crate::paths::transactions_items::*;
+pub use crate::history::transactions::{
+    MicroOp, Transaction, TransactionHistory, TransactionHistoryBuilder, TransactionId, Value, notation,
+};
+pub use crate::verdict::allowed_anomalies::{Allowed, UnknownAnomaly, anomaly_names};
+pub use crate::verdict::anomaly::{Anomaly, Scope};
+pub use crate::verdict::options::TransactionOptions;
 pub use analysis::{Analysis, analyse};
 pub use finding::{Finding, FindingEdge, LevelVerdict};
 pub use from_recording::TransactionsError;

@@ -13,7 +13,7 @@
 //! The topological sort *removes* one node at a time. A member is *free* once no remaining member
 //! of its family must precede it. A node can be removed when it is free in all of its families.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 /// An `enter` value with which a member precedes no other.
 pub(crate) const NEVER_ENTERS: u64 = u64::MAX;

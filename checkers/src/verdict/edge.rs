@@ -3,7 +3,7 @@
 //! Other crates construct a [`Verdict`] from its fields, so a new field would break them. Like the
 //! reason of an unknown verdict, the edges are therefore stored in [`Verdict::evidence`].
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::{Judgement, Verdict};
 use crate::history::event::OpIndex;
@@ -12,7 +12,6 @@ const PREFIX: &str = "edge:";
 
 /// An order between two operations of a counterexample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Edge<'a> {
     /// The operation that must come first.
     pub from: OpIndex,

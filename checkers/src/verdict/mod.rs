@@ -83,7 +83,6 @@ pub struct Verdict {
 
 impl Verdict {
     /// Creates an unknown verdict without evidence or a reason.
-    #[doc(hidden)]
     pub fn new(checker: &str) -> Verdict {
         Verdict {
             checker: checker.to_owned(),
@@ -99,7 +98,6 @@ impl Verdict {
     }
 
     /// Records a count as evidence.
-    #[doc(hidden)]
     pub fn count(&mut self, name: impl Into<String>, number: u64) {
         self.measure(name, number as f64);
     }
@@ -110,7 +108,6 @@ impl Verdict {
     }
 
     /// Counts violations of a kind. The explained kind must be counted first.
-    #[doc(hidden)]
     pub fn found(&mut self, kind: &str, count: u64) {
         match self.kinds.iter_mut().find(|entry| entry.kind == kind) {
             Some(entry) => entry.count += count,
@@ -157,7 +154,6 @@ impl Verdict {
     }
 
     /// Completes the verdict with a definite result and an explanation.
-    #[doc(hidden)]
     pub fn because(mut self, judgement: Judgement, sentence: impl Into<String>) -> Verdict {
         self.judgement = judgement;
         forget_reason(&mut self.evidence);
@@ -166,7 +162,6 @@ impl Verdict {
     }
 
     /// Completes the verdict as unknown, with a reason and an explanation.
-    #[doc(hidden)]
     pub fn unknown(mut self, reason: Reason, sentence: impl Into<String>) -> Verdict {
         self.judgement = Judgement::Unknown;
         forget_reason(&mut self.evidence);

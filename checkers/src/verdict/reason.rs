@@ -9,7 +9,6 @@
 
 /// The reason why a verdict is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Reason {
     /// The history contains nothing that could violate the model.
     NothingToJudge,

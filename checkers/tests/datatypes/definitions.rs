@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::record::{Datum, Process, Record, RecordedOperation, Recording};
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Outcome, Verdict, judge};
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use proptest::prelude::*;
 
 use crate::soak;

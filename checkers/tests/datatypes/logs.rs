@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::record::{Datum, Process, Record, Recording};
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Verdict, applicable, judge};
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use proptest::prelude::*;
 
 fn verdict_of(model: &str, recording: Recording) -> Verdict {

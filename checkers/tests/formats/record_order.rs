@@ -5,7 +5,7 @@ use hearsay_checkers::import::{Format, ImportOptions, read_recording};
 use hearsay_checkers::record::{Datum, Known, Process, Record, Recording};
 use hearsay_checkers::stream::{ForeignFile, judge_records};
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Verdict, dsl, judge, read_jsonl, timeline_svg};
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use proptest::prelude::*;
 
 fn recording(text: &str) -> Recording {

@@ -3,8 +3,7 @@
 //! An operation that is open at the end of a prefix is indeterminate there, so a later event can only narrow the
 //! executions that explain the prefix. The models in [`EXCEPTIONS`] judge the end of a history instead.
 
-use hearsay_checkers::internal::doubt_fencing_tokens;
-use hearsay_checkers::{Case, CheckOptions, Judgement, dsl, judge, models_of};
+use hearsay_checkers::{Case, CheckOptions, Judgement, doubt_fencing_tokens, dsl, judge, models_of};
 
 /// The models whose violations a longer history can withdraw, each with the reason.
 pub(super) const EXCEPTIONS: [(&str, &str); 7] = [

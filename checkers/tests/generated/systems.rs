@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::edits::pick;
 use super::simulation::{Call, Store, Turn};

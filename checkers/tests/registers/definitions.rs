@@ -12,7 +12,7 @@ use crate::support::clients::{self, Clients, SINGLE, text};
 use hearsay_checkers::{
     Case, CheckOptions, EventType, FinalEntry, FinalState, Function, History, Judgement, Operation, Outcome, judge,
 };
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 

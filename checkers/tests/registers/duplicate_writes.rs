@@ -9,8 +9,9 @@ use std::collections::BTreeSet;
 
 use crate::support::clients::{self, Clients, SINGLE, text};
 use hearsay_checkers::import::{ImportOptions, read_recording};
-use hearsay_checkers::registers::Registers;
-use hearsay_checkers::{Case, CheckOptions, Event, EventType, Function, History, Judgement, NilReads, Outcome, judge};
+use hearsay_checkers::{
+    Case, CheckOptions, Event, EventType, Function, History, Judgement, NilReads, Outcome, Registers, judge,
+};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 

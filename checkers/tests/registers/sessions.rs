@@ -3,10 +3,9 @@
 //! the checkers.
 
 use crate::support::clients::{self, Clients, SINGLE, text};
-use hearsay_checkers::registers::Registers;
 use hearsay_checkers::{
-    Case, CheckOptions, Event, EventType, Function, History, Judgement, Operation, Outcome, REGISTER_MODELS, find,
-    judge, registers_from_jsonl,
+    Case, CheckOptions, Event, EventType, Function, History, Judgement, Operation, Outcome, REGISTER_MODELS, Registers,
+    find, judge, registers_from_jsonl,
 };
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};

@@ -4,12 +4,12 @@
 
 #[allow(dead_code, reason = "each test uses a part of it")]
 use crate::support::clients::text;
-use hearsay_checkers::registers::Registers;
 use hearsay_checkers::search::{Called, Ended, LastVersions, Limits, RegisterCall, linearize};
 use hearsay_checkers::{
-    Budget, Case, CheckOptions, Event, EventType, Function, History, Judgement, Outcome, ProcessId, StopFn, judge,
+    Budget, Case, CheckOptions, Event, EventType, Function, History, Judgement, Outcome, ProcessId, Registers, StopFn,
+    judge,
 };
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 

@@ -1,8 +1,7 @@
 //! Tests the anomaly diagrams, which have a box per transaction and an arrow per dependency.
 
-use hearsay_checkers::CheckOptions;
-use hearsay_checkers::transactions::anomaly_svg;
 use hearsay_checkers::transactions::{Anomaly, Scope, analyse, notation};
+use hearsay_checkers::{CheckOptions, anomaly_svg};
 
 #[test]
 fn a_cycle_has_a_box_for_each_transaction_and_an_arrow_for_each_reason() {

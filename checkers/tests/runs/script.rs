@@ -2,7 +2,7 @@
 
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::{Case, CheckOptions, Phase, Verdict, judge};
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use serde_json::{Value, json};
 
 pub(super) const MILLISECOND: u64 = 1_000_000;

@@ -10,7 +10,7 @@ use hearsay_checkers::search::{
     linearize,
 };
 use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, judge};
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 

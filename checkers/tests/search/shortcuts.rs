@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::search::{AppendCall, AppendModel, Called, Effect, Ended, Limits, SequentialModel, linearize};
 use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, StopFn, Verdict, judge};
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 

@@ -2,8 +2,7 @@
 //!
 //! These are not unit tests, because a unit test that uses the registry compiles every model again.
 
-use hearsay_checkers::internal::{declares_its_functions, have_same_functions};
-use hearsay_checkers::{checkers, find};
+use hearsay_checkers::{checkers, declares_its_functions, find, have_same_functions};
 
 #[test]
 fn models_of_one_workload_have_the_same_functions() {

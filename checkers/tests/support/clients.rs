@@ -1,7 +1,7 @@
 //! Sequential clients for random histories, and a readable format for those histories.
 
 use hearsay_checkers::{Event, EventType, Function, History, Operation, ProcessId};
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 /// An offset for a step's client number, which ends the client's session after that step.
 pub(crate) const SINGLE: u64 = 8;

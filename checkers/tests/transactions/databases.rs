@@ -2,8 +2,8 @@
 //! its own level, and anomalies that are planted in a correct history must be found and named.
 
 use crate::support::database::{Isolation, Op, Shape, Txn, draw, history, simulate};
-use hearsay_checkers::transactions::{Analysis, Anomaly, Level, Scope, analyse, anomaly_svg};
-use hearsay_checkers::{CheckOptions, Judgement, Outcome};
+use hearsay_checkers::transactions::{Analysis, Anomaly, Level, Scope, analyse};
+use hearsay_checkers::{CheckOptions, Judgement, Outcome, anomaly_svg};
 
 const SHAPE: Shape = Shape {
     isolation: Isolation::Serializable,

@@ -6,8 +6,6 @@
 //!
 //! Both work on plans, not on seeds, so they apply to any stored run.
 
-#[cfg(not(without_legacy))]
-mod legacy;
 pub mod shrink;
 pub mod trace;
 

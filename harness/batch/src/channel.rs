@@ -9,7 +9,7 @@ use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 
 use hearsay_plan::Inputs;
-use hearsay_report::internal::CampaignTally;
+use hearsay_report::CampaignTally;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

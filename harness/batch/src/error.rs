@@ -10,7 +10,6 @@ use hearsay_plan::campaign::{CampaignError, PROCESSES_MAX};
 
 /// A batch could not be prepared, run or reported.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum BatchError {
     /// A campaign is invalid.
     #[error(transparent)]
@@ -122,7 +121,6 @@ pub enum BatchError {
 
 /// A JSON file that states its format and version cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum FormatError {
     /// The file cannot be read.
     #[error("cannot read the file: {0}")]

@@ -20,8 +20,6 @@ mod children;
 mod error;
 mod execution;
 pub mod explore;
-#[cfg(not(without_legacy))]
-mod legacy;
 mod pace;
 mod parent;
 mod recorder;
@@ -33,23 +31,13 @@ mod signals;
 
 use children::Children;
 pub use error::{BatchError, FormatError};
+pub use execution::{Entry, Finished, Frontend, run_in_sequence, run_pooled};
+pub use explore::summary::Summary as SearchSummary;
+pub use explore::workers::Progress as SearchProgress;
 pub use parent::{freeze_inputs, record_failure, set_tally_file};
 pub use recorder::Recorder;
+pub use reports::merge::merge;
+pub use seeds::jobs::{Executor, Job, JobResult, Processes, SimulatedJobs, record_store_failure};
+pub use selection::{Chosen, Variation, check_process_count, choose_all, is_collection, is_directory, of_plan};
 pub use shard::{SHARDS_MAX, Seeds, Shard, ShardError};
 pub use signals::{block_signals, watch_signals, watch_signals_in_stages};
-
-#[cfg(not(without_legacy))]
-pub use legacy::{campaigns, runner};
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::execution::{Entry, Finished, Frontend, run_in_sequence, run_pooled};
-    pub use crate::explore::summary::Summary as SearchSummary;
-    pub use crate::explore::workers::Progress as SearchProgress;
-    pub use crate::reports::merge::merge;
-    pub use crate::seeds::jobs::{Executor, Job, JobResult, Processes, SimulatedJobs, record_store_failure};
-    pub use crate::selection::{
-        Chosen, Variation, check_process_count, choose_all, is_collection, is_directory, of_plan,
-    };
-}

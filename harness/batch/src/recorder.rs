@@ -1,10 +1,10 @@
 //! Builds the tally of one campaign: the count of its runs by outcome, and their unexpected
 //! results. The tally is sent to the parent process, which generates the reports.
 
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::StoreError;
-use hearsay_report::internal::CampaignTally;
+use hearsay_report::CampaignTally;
 
 use crate::channel::Message;
 use crate::pace::{Changes, Pace};
@@ -37,7 +37,6 @@ impl Recorder {
 
     /// Records a finished run. Call this before printing the run, so that a killed batch has saved
     /// every run that it printed.
-    #[doc(hidden)]
     pub fn record(&mut self, report: &RunReport) {
         // Prefer a replay by seed, because the reader may not have access to this machine's store.
         let replay = self.replay_command(report.seed).unwrap_or_else(|| report.replay.clone());

@@ -5,14 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use hearsay_engine::internal::non_members::all_nodes;
-use hearsay_plan::campaign::PROCESSES_MAX;
-use hearsay_plan::campaign::internal::Campaign;
-use hearsay_plan::campaign::internal::{each_promised_workload, load_with};
+use hearsay_engine::non_members::all_nodes;
+use hearsay_plan::Plan;
 use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError, combinations};
-use hearsay_plan::internal::Plan;
-use hearsay_workloads::internal::RECOVERY;
-use hearsay_workloads::{Expectation, RESTARTS};
+use hearsay_plan::campaign::{Campaign, PROCESSES_MAX, each_promised_workload, load_with};
+use hearsay_workloads::{Expectation, RECOVERY, RESTARTS};
 
 use crate::BatchError;
 
@@ -21,7 +18,6 @@ const CAMPAIGNS_MAX: usize = 1_000;
 
 /// A campaign that can be run, or one configuration of a matrix.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Chosen {
     /// The argument or file path that named the campaign. Empty if a plan file is run.
     pub typed: String,
@@ -37,7 +33,6 @@ pub struct Chosen {
 
 /// The options that change the campaigns of a command.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Variation<'a> {
     overrides: &'a [Override],
     axes: &'a [Axis],

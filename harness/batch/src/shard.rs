@@ -11,7 +11,6 @@ pub const SHARDS_MAX: u64 = 1_000;
 
 /// Shard `number` out of `of`, counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Shard {
     /// The number of shards.
     pub of: u64,
@@ -33,7 +32,6 @@ impl fmt::Display for Shard {
 /// The text does not name a shard.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("expected K/N, such as 2/3, where K is from 1 to N and N is at most {SHARDS_MAX}")]
-#[non_exhaustive]
 pub struct ShardError;
 
 impl FromStr for Shard {

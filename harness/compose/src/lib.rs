@@ -23,7 +23,6 @@ use std::path::{Path, PathBuf};
 
 /// The result of a conversion.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Import {
     /// The files to write.
     pub files: Vec<File>,
@@ -33,7 +32,6 @@ pub struct Import {
 
 /// A generated file.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct File {
     /// The name, without a directory.
     pub name: String,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use hearsay_core::NodeId;
 
 use super::Endpoint;
-use crate::internal::Fault;
+use crate::Fault;
 
 impl Fault {
     /// Returns the nodes whose processes, disks or clocks the fault affects.
@@ -56,20 +56,17 @@ impl Fault {
     }
 
     /// Returns the member that the fault replaces.
-    #[doc(hidden)]
     pub fn replaced_node(&self) -> Option<NodeId> {
         self.ring_change().filter(|change| change.joining_node().is_some())?.leaving_node()
     }
 
     /// Returns whether the fault does nothing but keep its nodes down or paused, so that it can end for some of them.
-    #[doc(hidden)]
     pub fn holds_nodes(&self) -> bool {
         matches!(self.kind(), "crash" | "power-cut" | "leave" | "pause") && self.empties().is_empty()
     }
 
     /// Returns whether the fault may begin on nodes that an earlier fault holds: it continues that fault for some of
     /// its nodes, or it changes the disk of a node that is down, or it replaces such a node.
-    #[doc(hidden)]
     pub fn takes_over(&self, earlier: &Fault) -> bool {
         let held = earlier.processes();
         let own = self.processes();

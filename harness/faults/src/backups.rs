@@ -1,7 +1,7 @@
 //! The backups that an environment keeps for `restore` faults.
 
 use hearsay_core::NodeId;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::{HarnessError, HarnessResult};
 

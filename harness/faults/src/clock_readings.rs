@@ -125,10 +125,6 @@ fn format_milliseconds(nanoseconds: i64) -> String {
     format!("{:.1} ms", nanoseconds as f64 / 1e6)
 }
 
-/// The former name of `confirm_skew`.
-#[cfg(not(without_legacy))]
-pub use self::confirm_skew as show_the_skew;
-
 #[cfg(test)]
 mod tests {
     use super::*;

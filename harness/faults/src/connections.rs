@@ -32,7 +32,6 @@ pub(crate) const OF_PAIRS: Option<Pairs<'static>> =
 
 /// The effect of a fault on TCP connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Disruption {
     /// Whether connections are reset, instead of falling silent.
     pub resets: bool,
@@ -41,7 +40,6 @@ pub struct Disruption {
     /// Whether the first reply is always affected, because a trigger chose the moment.
     pub affects_first: bool,
     /// Whether the established connections lose all further packets.
-    #[doc(hidden)]
     pub drops: bool,
 }
 

@@ -12,7 +12,6 @@ pub(crate) const ANY_PATH: &str = "**";
 /// An event on a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Event {
     /// The node has requested a disk operation, and the disk has not executed it yet.
     Before(FileOperation),
@@ -27,7 +26,6 @@ pub enum Event {
 /// The kinds of disk operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Operation {
     /// Creates a file, a directory or a link.
     Create,
@@ -50,7 +48,6 @@ pub enum Operation {
 /// An operation on a file or a directory.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct FileOperation {
     /// The path within the data directory, which is itself `.`. In a trigger, this is a pattern.
     pub path: String,

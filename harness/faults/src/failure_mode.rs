@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// The behavior of a disk during a `failing-disk` fault. It is the same for all faults of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum FailureMode {
     /// Every sync fails. The nodes are rebooted when the fault ends.
     Permanent,

@@ -9,7 +9,7 @@ use crate::Endpoint;
 
 const LENGTH_MAX: usize = 32;
 
-/// The name of a custom fault. It is stored inline, because a [`Variant`](crate::internal::Variant) is `Copy`.
+/// The name of a custom fault. It is stored inline, because a [`Variant`](crate::Variant) is `Copy`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct FaultName([u8; LENGTH_MAX]);

@@ -4,7 +4,6 @@ use hearsay_core::NodeId;
 
 /// The nodes among which one entry of a campaign's faults chooses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Target {
     /// All nodes.
     Any,

@@ -7,12 +7,12 @@
 use std::cell::RefCell;
 use std::panic::UnwindSafe;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::kind::{ALREADY_DOWN, FaultContext};
 use super::kinds::State;
 use super::{ActiveFaults, Evidence, HarnessError, HarnessResult, Primitives, Step};
-use crate::internal::{Fault, PacketFilter};
+use crate::{Fault, PacketFilter};
 
 /// The active faults of an environment. The default has none.
 #[derive(Debug, Default)]
@@ -36,7 +36,6 @@ impl Injector {
     }
 
     /// Returns the combined effects. A filtered partition counts as blocking its links only if it is selected.
-    #[doc(hidden)]
     pub fn active_with(&self, is_selected: fn(&PacketFilter) -> bool) -> ActiveFaults {
         let faults = self.in_force.borrow();
         let mut active = ActiveFaults::combined(faults.values().map(|(fault, _)| fault));
@@ -110,7 +109,6 @@ impl Injector {
     ///
     /// # Errors
     /// Returns an error if the harness fails.
-    #[doc(hidden)]
     pub async fn abandon(&self, primitives: &dyn Primitives, id: &str) -> HarnessResult<Option<Evidence>> {
         // A heal keeps the pairs of the other faults blocked, and this context counts the fault among them.
         let context = self.context(primitives);

@@ -90,13 +90,10 @@ pub trait Kind: Clone + Debug + Eq {
     /// procedure, and only background faults may overlap with it.
     const IS_PROCEDURE: bool = false;
     /// Whether the targets certainly have no process from the injection to the heal.
-    #[doc(hidden)]
     const IS_DOWN_THROUGHOUT: bool = false;
     /// Whether a fault that [empties](Kind::empties) a disk certainly removes all of its data.
-    #[doc(hidden)]
     const ERASES_DISK: bool = false;
     /// Whether the fault acts on TCP connections.
-    #[doc(hidden)]
     const DISRUPTS_CONNECTIONS: bool = false;
     /// The wording for validation errors, if the targets are directed pairs. Its `pairs` is empty.
     const OF_PAIRS: Option<Pairs<'static>> = None;

@@ -27,8 +27,6 @@ mod upgrade;
 mod wipe;
 
 pub use crate::failure_mode::FailureMode;
-#[cfg(not(without_legacy))]
-pub use crate::legacy::{fault::*, variant::*};
 pub(crate) use address_change::AddressChange;
 pub use bit_rot::BitRot;
 pub use clock::Clock;
@@ -93,14 +91,11 @@ macro_rules! with_kinds {
             LostReplies { pairs: Vec<Pair>, percent: u8 } => [LostReplies(size: Size, percent: u8) = (size, percent)],
             ConnectionReset { pairs: Vec<Pair>, percent: u8 }
                 => [ConnectionReset(size: Size, percent: u8) = (size, percent)],
-            #[doc(hidden)]
-            ConnectionDrop { pairs: Vec<Pair> } => [#[doc(hidden)] ConnectionDrop(size: Size) = size],
-            #[doc(hidden)]
+            ConnectionDrop { pairs: Vec<Pair> } => [ConnectionDrop(size: Size) = size],
             AddressChange { nodes: Vec<NodeId>, swap: bool, dns_delay_ms: u64 }
-                => [#[doc(hidden)] AddressChange(size: Size, swap: bool, delay: Span) = (size, swap, delay)],
-            #[doc(hidden)]
+                => [AddressChange(size: Size, swap: bool, delay: Span) = (size, swap, delay)],
             Dns { nodes: Vec<NodeId>, failure: LookupFailure, restart: bool }
-                => [#[doc(hidden)] Dns(size: Size, failure: LookupFailure, restart: bool) = (size, failure, restart)],
+                => [Dns(size: Size, failure: LookupFailure, restart: bool) = (size, failure, restart)],
             ;
             FilteredPartition { blocked: Vec<Pair>, shape: PartitionShape, filter: PacketFilter },
             NarrowLinks { impaired: Vec<Pair>, scope: LinkScope, conditions: LinkConditions, mtu: u16 },

@@ -27,8 +27,6 @@ mod fault_target;
 mod injector;
 pub mod kind;
 pub mod kinds;
-#[cfg(not(without_legacy))]
-mod legacy;
 pub mod link;
 mod lookups;
 pub mod nodes;
@@ -40,33 +38,23 @@ mod ring_change;
 mod targets;
 mod trigger;
 
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::kinds::registry::{FAULT_KINDS, FAULT_SPECS, Fault, FaultKind, KINDS, Variant, read_kind};
-    pub use crate::lookups::LookupFailure;
-    pub use crate::packets::{PacketChoice, PacketFilter, Protocol};
-}
-
 pub use active::{ActiveFaults, Pair};
 pub use backups::Backups;
 pub use clock_readings::{Reading, Readings, still_off};
 pub use clock_skew::{CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew};
 pub use connections::Disruption;
 pub use event::{Event, EventMatcher, FileOperation, Operation};
-pub use evidence::micros;
-pub use evidence::{Evidence, Step};
+pub use evidence::{Evidence, Step, micros};
 pub use fault_name::FaultName;
 pub use fault_target::Target;
 pub use hearsay_yaml::{self as reading, key, key_docs};
 pub use injector::Injector;
 pub use kind::Pairs;
-pub use kinds::KindDoc;
-#[cfg(not(without_legacy))]
-pub use legacy::*;
+pub use kinds::registry::{FAULT_KINDS, FAULT_SPECS, Fault, FaultKind, KINDS, KindDoc, Variant, read_kind};
+pub use lookups::LookupFailure;
 pub use nodes::{Disk, Endpoint, SIZES_ALLOWED, Size};
-pub use partition_shape::PartitionShape;
-pub use partition_shape::draw_blocked;
+pub use packets::{PacketChoice, PacketFilter, Protocol};
+pub use partition_shape::{PartitionShape, draw_blocked};
 pub use primitives::{DiskMode, HarnessError, HarnessResult, KillTime, PausedProcess, Primitives, Syncs};
 pub use requirements::Requirements;
 pub use ring_change::{RingChange, Rings, phases_after};

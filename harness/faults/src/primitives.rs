@@ -161,7 +161,6 @@ pub trait Primitives {
     // Node queries.
 
     /// Returns the time that a node may need to receive its data.
-    #[doc(hidden)]
     fn transfer_timeout(&self) -> Duration {
         Duration::ZERO
     }
@@ -297,27 +296,23 @@ pub trait Primitives {
     }
 
     /// Makes the links that this fault has degraded also drop the packets of more than `bytes`.
-    #[doc(hidden)]
     async fn limit_packet_size(&self, _evidence: &mut Evidence, _bytes: u16) -> HarnessResult<()> {
         Err(HarnessError("this environment cannot drop packets by their size".to_owned()))
     }
 
     /// Blocks some packets of `pairs` on behalf of a fault, and counts them in [`Primitives::dropped`]. Without
     /// pairs, it removes the fault's filter.
-    #[doc(hidden)]
     async fn set_filter(&self, _evidence: &mut Evidence, _pairs: &[Pair], _filter: &PacketFilter) -> HarnessResult<()> {
         Err(HarnessError("this environment cannot filter packets".to_owned()))
     }
 
     /// Works like [`Primitives::send_probes`], with packets that `filter` blocks.
-    #[doc(hidden)]
     async fn probe_filter(&self, pairs: &[Pair], _filter: &PacketFilter) -> HarnessResult<()> {
         self.send_probes(pairs).await
     }
 
     /// Keeps the machines of nodes that are about to be killed from closing or refusing any connection. At its
     /// next start, such a machine has forgotten its connections.
-    #[doc(hidden)]
     async fn silence(&self, _evidence: &mut Evidence, _nodes: &[NodeId]) -> HarnessResult<()> {
         Ok(())
     }
@@ -326,18 +321,15 @@ pub trait Primitives {
 
     /// Gives stopped nodes unused addresses, or with `swap` gives each the address of the next. Their names keep
     /// the former addresses. Returns whether every node is reachable at another address than before.
-    #[doc(hidden)]
     async fn change_addresses(&self, _evidence: &mut Evidence, _nodes: &[NodeId], _swap: bool) -> HarnessResult<bool> {
         Err(HarnessError("this environment cannot change addresses".to_owned()))
     }
 
     /// Makes the names of the nodes resolve to their current addresses.
-    #[doc(hidden)]
     fn update_names(&self, _nodes: &[NodeId]) {}
 
     /// Makes the nodes' name lookups fail, or with `None` succeed again. Returns whether a test lookup from each
     /// node had that result. The end of a failure records `lookups_failed`.
-    #[doc(hidden)]
     async fn set_lookups(
         &self,
         _evidence: &mut Evidence,
@@ -385,7 +377,6 @@ pub trait Primitives {
     fn has_unsynced(&self, nodes: &[NodeId]) -> bool;
 
     /// Returns whether the current disk mode is delaying a sync of one of these nodes.
-    #[doc(hidden)]
     fn has_waiting_syncs(&self, _nodes: &[NodeId]) -> bool {
         false
     }

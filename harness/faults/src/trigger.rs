@@ -42,7 +42,6 @@ pub(crate) const WHEN: KeySpec = key!("when", Shape::Map(TRIGGER_KEYS), unset "n
 /// The condition for which a planned fault waits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Trigger {
     /// The pattern of the event.
     pub event: Event,
@@ -68,7 +67,6 @@ impl Trigger {
 /// A crash that precedes a triggered fault in order to cause its event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Provocation {
     /// No crash precedes the fault.
     None,
@@ -82,7 +80,6 @@ pub enum Provocation {
 
 /// The `when` of an entry in a campaign's faults.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct When {
     /// The pattern of the event.
     pub event: Event,
@@ -96,7 +93,6 @@ pub struct When {
 
 impl When {
     /// Reads the value of `when`.
-    #[doc(hidden)]
     pub fn read(node: &Node, reader: &mut Reader) -> Option<When> {
         let fields = reader.section(node, "when", TRIGGER_KEYS)?;
         let event = read_event(&fields, reader);

@@ -6,8 +6,6 @@
 //! - [`model_program`] checks a history against a model that is written in any language.
 
 pub mod history_file;
-#[cfg(not(without_legacy))]
-mod legacy;
 mod memory;
 pub mod model_program;
 #[cfg_attr(not(target_os = "linux"), path = "platform/portable.rs")]

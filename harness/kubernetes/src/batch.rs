@@ -6,8 +6,7 @@ use std::time::Duration;
 use std::{env, fs};
 
 use hearsay_batch::explore::{Options, Search};
-use hearsay_batch::internal::Chosen;
-use hearsay_batch::{BatchError, Shard};
+use hearsay_batch::{BatchError, Chosen, Shard};
 
 use crate::Error;
 use crate::files::Files;
@@ -18,7 +17,6 @@ const PLACEHOLDERS_MAX: usize = 1000;
 
 /// A validated `hearsay run` or `hearsay explore`.
 #[derive(Clone, Default)]
-#[non_exhaustive]
 pub struct Batch {
     /// `run` or `explore`, followed by the options that every shard gets. They include the seed.
     pub arguments: Vec<String>,
@@ -48,7 +46,6 @@ pub struct Batch {
 
 /// The local inputs that the pods get, and those that they may miss.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Inventory {
     /// The files in the Secret.
     pub sent: Vec<String>,

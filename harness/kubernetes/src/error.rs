@@ -2,7 +2,6 @@
 
 /// A batch could not be submitted or completed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// The command line or one of the user's files is invalid.
     #[error("{0}")]

@@ -10,8 +10,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
 use hearsay_plan::Inputs;
-use hearsay_plan::campaign::internal::Campaign;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_plan::campaign::Campaign;
+use hearsay_workloads::WorkloadSpec;
 use serde_json::{Value, json};
 use walkdir::{DirEntry, WalkDir};
 

@@ -40,7 +40,6 @@ impl<'a> Job<'a> {
     ///
     /// # Errors
     /// Returns an error if the files cannot be read or are too large, or if the patch is invalid.
-    #[doc(hidden)]
     pub fn build(batch: Cow<'a, Batch>, settings: Settings) -> Result<Job<'a>, Error> {
         let name = format!("hearsay-{:012x}", RandomState::new().hash_one(()) >> 16);
         let (archive, inventory) = batch.pack()?;
@@ -80,7 +79,6 @@ impl<'a> Job<'a> {
     ///
     /// # Errors
     /// Returns an error if the Job cannot be created. Later errors are part of the results.
-    #[doc(hidden)]
     pub fn execute(&self, interrupted: &Arc<AtomicBool>, show: &dyn Fn(Event)) -> Result<Finished, Error> {
         let kubectl = Kubectl::connect(&self.settings)?.until(&self.aborted);
         let mut watch = Watch::new(&self.name, &self.batch, &self.settings, kubectl.until(interrupted), show)?;

@@ -21,8 +21,6 @@ mod files;
 mod health;
 mod job;
 mod kubectl;
-#[cfg(not(without_legacy))]
-mod legacy;
 mod manifests;
 #[cfg(target_os = "linux")]
 mod placeholders;
@@ -35,18 +33,9 @@ mod supervisor;
 mod watch;
 
 pub use actions::act_in_pod;
-pub use batch::Inventory;
+pub use batch::{Batch, Inventory};
 pub use error::Error;
 pub use job::Job;
 pub use manifests::Settings;
+pub use results::Finished;
 pub use watch::Event;
-
-#[cfg(not(without_legacy))]
-pub use legacy::{Batch, Finished};
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::batch::Batch;
-    pub use crate::results::Finished;
-}

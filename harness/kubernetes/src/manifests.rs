@@ -29,7 +29,6 @@ pub(crate) const FIXED_FIELDS: [&str; 6] = [
 
 /// Where and how the pods run.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Settings {
     /// An image with `hearsay` on its PATH.
     pub image: String,

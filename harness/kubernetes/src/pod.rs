@@ -5,11 +5,11 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use hearsay_batch::internal::merge;
+use hearsay_batch::merge;
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::{RunDirectory, load_json};
-use hearsay_report::internal::CampaignTally;
+use hearsay_report::CampaignTally;
 use serde::{Deserialize, Serialize};
 use walkdir::WalkDir;
 use walkdir::os::unix::MetadataExt;

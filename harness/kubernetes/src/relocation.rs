@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use hearsay_engine::internal::shell_word;
+use hearsay_engine::shell_word;
 use hearsay_engine::store::RunDirectory;
 use serde_json::json;
 use walkdir::WalkDir;

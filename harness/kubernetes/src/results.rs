@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use hearsay_batch::internal::merge;
+use hearsay_batch::merge;
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_engine::report::ProblemKind;
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::batch::problem_name;
-use hearsay_report::internal::{BatchTally, CampaignTally};
+use hearsay_report::{BatchTally, CampaignTally};
 use tempfile::TempDir;
 
 use crate::Error;
@@ -23,7 +23,6 @@ const FAILED_START_HELP: &str = "If they lack a file or a library, send it with 
 
 /// The merged results of a Job, however it ended.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Finished {
     /// The tally of each campaign, and the problems of the shards.
     pub batch: BatchTally,

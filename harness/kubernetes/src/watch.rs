@@ -28,7 +28,6 @@ pub(crate) const ACCESS_HELP: &str =
 
 /// Something that the caller should show.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Event {
     /// The number of runs so far, and a description of the shards.
     Progress(u64, String),

@@ -13,8 +13,6 @@ pub mod bench;
 #[cfg(all(feature = "sandbox", target_os = "linux"))]
 pub mod claims;
 mod cores;
-#[cfg(not(without_legacy))]
-mod legacy;
 pub mod overlay;
 #[cfg(feature = "planted-bugs")]
 pub mod planted;

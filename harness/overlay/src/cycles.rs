@@ -8,8 +8,8 @@ use std::sync::Arc;
 use hearsay_core::dissemination::{
     BroadcastKind, Dissemination, DisseminationConfig, ExchangeConfig, MembershipKind, Payload, RumorConfig,
 };
-use hearsay_core::internal::{DisseminationInput, Effects, Planted};
-use hearsay_core::{NodeId, Time};
+use hearsay_core::dissemination::{DisseminationInput, Effects};
+use hearsay_core::{NodeId, Planted, Time};
 
 /// The parameters of one trial, in which a rumor spreads among nodes that all know each other.
 #[derive(Clone, Debug)]

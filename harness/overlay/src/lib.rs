@@ -24,8 +24,6 @@
 
 mod cycles;
 mod graph;
-#[cfg(not(without_legacy))]
-mod legacy;
 pub mod pictures;
 pub mod scenarios;
 mod schedule;
@@ -36,12 +34,4 @@ pub mod zones;
 
 pub use cycles::{Outcome, Trial, trial};
 pub use graph::{Shape, components, components_of, shape};
-#[cfg(not(without_legacy))]
-pub use legacy::WorldConfig;
-pub use world::{Spread, World};
-
-/// Items that Hearsay's own crates share. They are not part of the public API.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::world::WorldConfig;
-}
+pub use world::{Spread, World, WorldConfig};

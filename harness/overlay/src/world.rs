@@ -16,9 +16,9 @@ use std::sync::Arc;
 use hearsay_core::dissemination::{
     Dissemination, DisseminationConfig, DisseminationCounters, MessageId, Payload, Peers,
 };
-use hearsay_core::internal::{DisseminationInput, DisseminationMessage, Effects, Planted};
-use hearsay_core::{Link, NodeId, Time};
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_core::dissemination::{DisseminationInput, DisseminationMessage, Effects};
+use hearsay_core::{Link, NodeId, Planted, Time};
+use hearsay_support::NS_PER_MS;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -174,7 +174,6 @@ fn node_index(node: NodeId) -> usize {
 
 impl World {
     /// Creates a world in which no node is running.
-    #[doc(hidden)]
     pub fn empty(config: WorldConfig) -> World {
         let members: Arc<[NodeId]> = (1..=config.nodes).map(NodeId).collect();
         let nodes = (0..config.nodes)

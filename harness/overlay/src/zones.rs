@@ -11,8 +11,7 @@ use hearsay_core::dissemination::{Dissemination, DisseminationConfig, ExchangeCo
 use rand::RngExt;
 
 use crate::scenarios::missed;
-use crate::world::WorldConfig;
-use crate::world::{Zones, zone_of};
+use crate::world::{WorldConfig, Zones, zone_of};
 use crate::{Shape, World, shape};
 
 const LATENCY_MS: [[u64; 3]; 3] = [[0, 30, 40], [30, 0, 50], [40, 50, 0]];
@@ -21,7 +20,6 @@ const BROADCASTS: u32 = 60;
 
 /// The cost of broadcasts in three zones, and the effect of losing a zone.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ZoneOutcome {
     /// The share of links that connect two zones.
     pub crossing_links: f64,

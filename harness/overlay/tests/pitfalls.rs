@@ -6,13 +6,11 @@
 
 use std::sync::Arc;
 
-use hearsay_core::NodeId;
 use hearsay_core::dissemination::{
     BroadcastKind, Direction, DisseminationConfig, ExchangeConfig, HyParViewConfig, MembershipKind, RumorConfig,
 };
-use hearsay_core::internal::Planted;
-use hearsay_overlay::internal::WorldConfig;
-use hearsay_overlay::{Shape, World, scenarios, shape};
+use hearsay_core::{NodeId, Planted};
+use hearsay_overlay::{Shape, World, WorldConfig, scenarios, shape};
 use rand::RngExt;
 
 fn ensure(good: bool, message: impl FnOnce() -> String) -> Result<(), String> {
@@ -274,7 +272,7 @@ holds! {
 
 #[cfg(feature = "planted-bugs")]
 mod planted {
-    use hearsay_core::internal::{Bug, Planted};
+    use hearsay_core::{Bug, Planted};
 
     macro_rules! found {
         ($($name:ident: $bug:ident by $check:ident,)+) => {

@@ -1,7 +1,6 @@
 //! Limits the memory that the arguments of a custom workload need, before any of them is generated.
 
-use hearsay_workloads::Generator;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{Generator, WorkloadSpec};
 use serde_json::Value;
 
 /// The maximum size of one argument.

@@ -4,14 +4,13 @@
 //! use many keys and test none of them well. The planned faults and phases do not change.
 
 use hearsay_faults::reading::{Value, show_ms};
-use hearsay_workloads::internal::{Setting, WorkloadSpec};
-use hearsay_workloads::{DataType, Mix};
+use hearsay_workloads::{DataType, Mix, Setting, WorkloadSpec};
 use serde::{Deserialize, Serialize};
 
 use crate::campaign::load::is_standard;
 use crate::campaign::overrides::Override;
-use crate::internal::{Plan, separates_nodes};
 use crate::make::{generate_operations, route_operations};
+use crate::{Plan, separates_nodes};
 
 /// The rates to choose from. The steps are wide, so that most runs of a seed get the same plan.
 const RATES_PER_S: [u32; 11] = [100, 70, 50, 35, 25, 20, 14, 10, 7, 5, 3];
@@ -171,8 +170,8 @@ impl Plan {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign::internal::load;
-    use crate::internal::make_plan;
+    use crate::campaign::load;
+    use crate::make_plan;
 
     fn fitted(campaign: &str, read_ms: u64) -> Option<Plan> {
         make_plan(&load(campaign).unwrap(), 1).fitted(Speed { startup_ms: 900, read_ms, ..Speed::default() })

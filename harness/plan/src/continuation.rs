@@ -8,14 +8,12 @@
 
 use std::borrow::Cow;
 
-use hearsay_support::internal::OrderBy;
-use hearsay_workloads::OPERATIONS_MAX;
-use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_support::OrderBy;
+use hearsay_workloads::{OPERATIONS_MAX, Setting, WorkloadSpec};
 
-use crate::PlannedOperation;
 use crate::bounds::{BROADCASTS_MAX, COLD_KEYS_MAX};
-use crate::internal::Plan;
 use crate::make::{generate_operations, route_operations};
+use crate::{Plan, PlannedOperation};
 
 const ROUND_MIN_MS: u64 = 10_000;
 /// The distance between the first values of two rounds. The values of all rounds fit in an `i32`.
@@ -117,8 +115,8 @@ impl Plan {
 
 #[cfg(test)]
 mod tests {
-    use crate::campaign::internal::parse;
-    use crate::internal::{Plan, make_plan};
+    use crate::campaign::parse;
+    use crate::{Plan, make_plan};
 
     fn plan(system: &str, workload: &str) -> Plan {
         let text = format!(

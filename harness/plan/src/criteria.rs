@@ -2,13 +2,11 @@
 //! a plan is a scenario or which system it runs.
 
 use hearsay_core::Conflict;
-use hearsay_workloads::DataType;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{DataType, WorkloadSpec};
 
-use crate::Subject;
-use crate::internal::Fault;
 use crate::subject::{Purpose, WriteOrder};
 use crate::types::Plan;
+use crate::{Fault, Subject};
 
 /// The abilities of the system under test.
 #[derive(Clone, Copy, Debug)]

@@ -31,7 +31,6 @@ pub(crate) const DISK_KEYS: &[KeySpec] = &[
 /// The settings of the nodes' disks. `None` selects the default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct DiskSettings {
     /// The capacity of each disk.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -63,7 +62,6 @@ impl DiskSettings {
 /// The rules for which changes survive a power cut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Semantics {
     /// The guarantees of ext4 with `data=ordered` and `auto_da_alloc`.
     #[default]
@@ -232,8 +230,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::campaign;
-    use crate::internal::{Plan, make_plan};
+    use crate::{Plan, campaign, make_plan};
 
     const FAULTS: &str = "faults: {between: 1s, kinds: [failing-disk: {nodes: one, for: 1s, mode: MODE}]}";
 
@@ -249,9 +246,7 @@ mod tests {
         );
         let file = directory.path().join("campaign.yaml");
         std::fs::write(&file, campaign).unwrap();
-        campaign::internal::load(&file.display().to_string())
-            .map(|campaign| make_plan(&campaign, 1))
-            .map_err(|e| e.to_string())
+        campaign::load(&file.display().to_string()).map(|campaign| make_plan(&campaign, 1)).map_err(|e| e.to_string())
     }
 
     #[test]

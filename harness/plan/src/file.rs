@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use crate::internal::Plan;
+use crate::Plan;
 use hearsay_faults::reading::{cut_lines, read_text};
 
 /// The format that this version reads and writes.
@@ -90,11 +90,11 @@ impl Plan {
     ///
     /// Returns an error if the plan has a different format version, or is malformed or invalid.
     pub fn from_yaml(path: &Path, text: &str) -> Result<Plan, PlanError> {
-        hearsay_yaml::internal::refuse_tags(text).map_err(|mistake| PlanError::Malformed {
+        hearsay_yaml::refuse_tags(text).map_err(|mistake| PlanError::Malformed {
             path: path.to_owned(),
             message: format!("line {}: {}\nhelp: put the entire value in quotes", mistake.place.line, mistake.what),
         })?;
-        let plan = hearsay_yaml::internal::deserialize::<Plan>(text, yaml_options()).map_err(|error| {
+        let plan = hearsay_yaml::deserialize::<Plan>(text, yaml_options()).map_err(|error| {
             // A plan in another format may fail to parse in any way, so report the format as the
             // cause.
             match detect_other_format(text) {
@@ -141,7 +141,7 @@ fn detect_other_format(text: &str) -> Option<u64> {
     struct Head {
         format: u64,
     }
-    let head: Head = hearsay_yaml::internal::deserialize(text, yaml_options()).ok()?;
+    let head: Head = hearsay_yaml::deserialize(text, yaml_options()).ok()?;
     (head.format != u64::from(FORMAT)).then_some(head.format)
 }
 

@@ -17,7 +17,6 @@ static FROZEN: Mutex<Option<Inputs>> = Mutex::new(None);
 /// The contents of campaign and subject files. They may contain passwords, so they must not be
 /// stored or printed.
 #[derive(Clone, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Inputs {
     by_path: BTreeMap<String, String>,
 }

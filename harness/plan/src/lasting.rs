@@ -5,21 +5,19 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use hearsay_checkers::find;
-use hearsay_checkers::internal::Needs;
+use hearsay_checkers::{Needs, find};
 use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Endpoint, Target};
-use hearsay_support::internal::SortedMap;
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{Expectation, stream};
+use hearsay_support::SortedMap;
+use hearsay_workloads::{Expectation, WorkloadSpec, stream};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 
-use crate::campaign::internal::{Campaign, FaultKind, Variant};
+use crate::campaign::{Campaign, FaultKind, Variant};
 use crate::diagnostic::Diagnostic;
-use crate::internal::{Fault, Plan, PlannedFault, members_at_end, separates_nodes};
 use crate::make::unchecked_plan;
 use crate::targets::{Cluster, count};
+use crate::{Fault, Plan, PlannedFault, members_at_end, separates_nodes};
 
 /// The number of samples from which a fault is chosen, or by which the sizes of a variant are estimated.
 const SAMPLES: u64 = 16;
@@ -234,8 +232,8 @@ impl Campaign {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign::internal::parse;
-    use crate::internal::make_plan;
+    use crate::campaign::parse;
+    use crate::make_plan;
 
     const OWN: &str = "cluster: {nodes: 5, replication: 3}\nworkload: {register: {}}";
 

@@ -23,8 +23,6 @@ pub mod disk;
 mod file;
 mod inputs;
 mod lasting;
-#[cfg(not(without_legacy))]
-mod legacy;
 mod loaded_targets;
 mod log_patterns;
 mod make;
@@ -55,51 +53,43 @@ use hearsay_soak as soak;
 pub use crate::campaign::{FAULTS_MAX, Phases};
 pub use bounds::SMALL_CLUSTER_MAX;
 pub use file::{FORMAT, PlanError};
-#[cfg(not(without_legacy))]
-pub use legacy::{plan::*, promise_trials};
 // The fault types are re-exported because they are part of a plan.
+pub use calibration::{Calibration, Speed};
+pub use continuation::Continuation;
+pub use criteria::{Abilities, PassCriteria};
 pub use hearsay_faults::kinds::*;
 pub use hearsay_faults::link::{
     Distribution, Fate, LINK_BANDWIDTH_BYTES_PER_S, LINK_DELAY_MAX_MS, LINK_QUEUE_MS, LINK_SHARE_MAX_PER_MILLION,
     LinkConditions, LinkScope,
 };
 pub use hearsay_faults::{
-    CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew, Disk, Endpoint, PartitionShape,
+    CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew, Disk, Endpoint, PartitionShape, *,
 };
 pub use inputs::Inputs;
+pub use lasting::{LastingError, lost_nodes};
 pub use log_patterns::{FORBIDDEN_LOGS, LogMatcher, LogPatterns};
+pub use make::{add_standard_preload, make_plan};
+pub use manual_fault::ManualFault;
+pub use measures::Measure;
+pub use preload::{PRELOAD, Preload};
+pub use ring::{Coordinators, members_at_end, topology_at, topology_at_end};
+pub use schedule::separates_nodes;
 pub use subject::Subject;
+pub use subject::standard::Omission;
+pub use subject_faults::NODE_PORT;
+pub use swarm::make_swarm_plan;
+pub use trials::{PromiseTrial, scenario_trials};
 pub use triggers::Wait;
-pub use types::PlannedOperation;
+pub use types::{Plan, PlannedFault, PlannedOperation};
 pub use zones::{Zone, Zones};
 
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::calibration::{Calibration, Speed};
-    pub use crate::continuation::Continuation;
-    pub use crate::criteria::{Abilities, PassCriteria};
-    pub use crate::lasting::{LastingError, lost_nodes};
-    pub use crate::make::{add_standard_preload, make_plan};
-    pub use crate::manual_fault::ManualFault;
-    pub use crate::measures::Measure;
-    pub use crate::preload::{PRELOAD, Preload};
-    pub use crate::ring::{Coordinators, members_at_end, topology_at, topology_at_end};
-    pub use crate::schedule::separates_nodes;
-    /// The steps of scenarios.
-    pub mod steps {
-        pub use crate::scenario::text::{NotExpressible, SUBJECT_FILE, ScenarioFiles};
-        pub use crate::scenario::validate::conflict;
-        pub use crate::script::verbs::{action, is_read};
-        pub use crate::script::{
-            Command, Condition, EXTRA_CLIENT, Inspection, IntendedOutcome, MAIN_CLIENT, NodeChoice, Operation,
-            PRELOAD_CLIENT, PRELOADED, STEPS, STEPS_MAX, Step, Task, ends_at_once,
-        };
-    }
-    pub use crate::subject::standard::Omission;
-    pub use crate::subject_faults::NODE_PORT;
-    pub use crate::swarm::make_swarm_plan;
-    pub use crate::trials::{PromiseTrial, scenario_trials};
-    pub use crate::types::{Plan, PlannedFault};
-    pub use hearsay_faults::internal::*;
+/// The steps of scenarios.
+pub mod steps {
+    pub use crate::scenario::text::{NotExpressible, SUBJECT_FILE, ScenarioFiles};
+    pub use crate::scenario::validate::conflict;
+    pub use crate::script::verbs::{action, is_read};
+    pub use crate::script::{
+        Command, Condition, EXTRA_CLIENT, Inspection, IntendedOutcome, MAIN_CLIENT, NodeChoice, Operation,
+        PRELOAD_CLIENT, PRELOADED, STEPS, STEPS_MAX, Step, Task, ends_at_once,
+    };
 }

@@ -5,12 +5,11 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{Key, NodeId};
+use hearsay_core::{ClusterConfig, Key, NodeId};
 use hearsay_workloads::{Action, stream};
 use rand::seq::IndexedRandom;
 
-use crate::internal::{Plan, PlannedFault};
+use crate::{Plan, PlannedFault};
 
 /// The time around a fault during which no other fault moves to its nodes, in milliseconds.
 const MARGIN_MS: u64 = 1_500;

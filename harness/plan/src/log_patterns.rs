@@ -16,7 +16,6 @@ const PATTERNS_ALLOWED: &str = "a list of regular expressions, such as [panic, F
 /// The values of the keys `forbidden_logs` and `allowed_logs`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct LogPatterns {
     /// A line that matches one of these patterns is a violation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -126,8 +125,8 @@ mod tests {
     use hearsay_core::NodeId;
 
     use super::*;
-    use crate::campaign::internal::parse;
-    use crate::internal::{Plan, make_plan, make_swarm_plan};
+    use crate::campaign::parse;
+    use crate::{Plan, make_plan, make_swarm_plan};
 
     const CAMPAIGN: &str = "campaign: c\ncluster: {nodes: 3}\nworkload: {register: {keys: 1, clients: 1, rate: 5}}\n\
                             phases: {warmup: 1s}\n";

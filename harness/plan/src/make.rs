@@ -3,17 +3,15 @@
 //! A *spare* is a node that is not a member initially and can join later.
 
 use hearsay_core::NodeId;
-use hearsay_workloads::Expectation;
-use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_workloads::{Expectation, Setting, WorkloadSpec};
 
 use super::PlannedOperation;
 use super::file::FORMAT;
 use super::ring::Coordinators;
 use super::routing::{route_through_outsiders, route_to_home_zones, route_to_replicas, set_large_cluster_defaults};
 use super::schedule::{Generated, generate_faults, generate_scripted, isolate_restored_nodes};
-use crate::campaign::internal::Campaign;
-use crate::campaign::{expects_convergence, keeps_preload};
-use crate::internal::Plan;
+use crate::Plan;
+use crate::campaign::{Campaign, expects_convergence, keeps_preload};
 use crate::preload::{PRELOAD, Preload};
 
 /// Generates every operation and fault of a run of `campaign` with `seed`. Equal inputs give equal

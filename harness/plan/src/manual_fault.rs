@@ -6,19 +6,16 @@
 use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::{FAULT_KINDS, read_kind};
-use hearsay_faults::internal::{Fault, KINDS, PacketChoice};
 use hearsay_faults::kind::{FAULT_MIN_MS, Kind};
 use hearsay_faults::kinds::{Links, Partition};
 use hearsay_faults::link::LinkScope;
 use hearsay_faults::reading::{Key, Mistake, Node, Place, Reader, Value, join, show_ms};
-use hearsay_faults::{KindDoc, PartitionShape, Target};
+use hearsay_faults::{FAULT_KINDS, Fault, KINDS, KindDoc, PacketChoice, PartitionShape, Target, read_kind};
 use hearsay_workloads::stream;
 
-use crate::internal::{Plan, PlannedFault};
-use crate::subject_faults;
 use crate::targets::{Cluster, count, draw_among, keep_links_of, keep_links_to};
 use crate::validate::describe_conflict;
+use crate::{Plan, PlannedFault, subject_faults};
 
 /// Arguments have no position in a file.
 const PLACE: Place = Place { line: 1, column: 1 };

@@ -97,7 +97,7 @@ impl Measure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign::internal::parse;
+    use crate::campaign::parse;
 
     fn limits(text: &str) -> Result<Vec<u64>, String> {
         let campaign =

@@ -2,8 +2,7 @@
 
 use hearsay_core::NodeId;
 
-use crate::internal::Plan;
-use crate::{LogPatterns, Subject};
+use crate::{LogPatterns, Plan, Subject};
 
 impl LogPatterns {
     /// Returns whether a campaign with these patterns forbids any line on any node of `subject`.

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_workloads::Expectation;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{Expectation, WorkloadSpec};
 use serde::{Deserialize, Serialize};
 
 /// The name of the campaign key and of the model that checks the preloaded keys.

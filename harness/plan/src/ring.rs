@@ -21,16 +21,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
 use hearsay_core::ring::topology::{MemberMap, Phase, RingMember, Topology};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use hearsay_workloads::stream;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::{Endpoint, PartitionShape};
-use crate::Zones;
 use crate::campaign::NODES_MAX;
-use crate::internal::{Fault, Plan, PlannedFault};
 use crate::targets::{Cluster, count};
+use crate::{Fault, Plan, PlannedFault, Zones};
 use hearsay_faults::{RingChange, draw_blocked};
 
 /// The time after its start during which a spare node gets no client requests, in milliseconds.
@@ -468,8 +467,8 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign::internal::load;
-    use crate::internal::make_plan;
+    use crate::campaign::load;
+    use crate::make_plan;
 
     fn n(number: u16) -> NodeId {
         NodeId(number)

@@ -1,10 +1,10 @@
 //! Spreads the faults of a subject over its roles. Random targets often miss a role that has one node.
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::Fault;
+use hearsay_faults::Fault;
 
-use crate::internal::{Plan, PlannedFault};
 use crate::loaded_targets::are_near;
+use crate::{Plan, PlannedFault};
 
 /// Moves faults so that each role has a node that crashes, pauses or restarts on its own. A role gives up
 /// a fault only if it keeps another.
@@ -45,8 +45,8 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::campaign::internal::load;
-    use crate::internal::make_plan;
+    use crate::campaign::load;
+    use crate::make_plan;
 
     #[test]
     fn the_standard_campaign_stops_a_node_of_every_role() {

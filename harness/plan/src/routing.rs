@@ -7,15 +7,14 @@
 use std::collections::BTreeMap;
 
 use hearsay_core::{Key, NodeId};
-use hearsay_workloads::internal::Setting;
-use hearsay_workloads::{Action, stream};
+use hearsay_workloads::{Action, Setting, stream};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use crate::bounds::SMALL_CLUSTER_MAX;
 use crate::campaign::keys_of_workload;
-use crate::internal::{Plan, separates_nodes};
 use crate::ring::topology_at;
+use crate::{Plan, separates_nodes};
 
 /// The default of `sessions` in a large cluster.
 const SESSIONS: u64 = 8;

@@ -2,9 +2,8 @@
 //! `upgrade` faults of a campaign or a plan, and that it has the TCP connections that a fault disrupts.
 
 use hearsay_core::NodeId;
-use hearsay_faults::Target;
-use hearsay_faults::internal::{Fault, FaultKind, Protocol};
 use hearsay_faults::reading::{Mistake, Node, Reader, Value};
+use hearsay_faults::{Fault, FaultKind, Protocol, Target};
 use hearsay_workloads::stream;
 
 use crate::Subject;
@@ -113,8 +112,8 @@ pub(crate) fn name_used_as_kind(item: &Node, subject: Option<&Subject>) -> Optio
 mod tests {
     use std::collections::BTreeSet;
 
-    use crate::campaign::internal::{Campaign, load};
-    use crate::internal::{Plan, make_plan, make_swarm_plan};
+    use crate::campaign::{Campaign, load};
+    use crate::{Plan, make_plan, make_swarm_plan};
 
     const SUBJECT: &str = "subject: db\nstart: [old]\nclient: etcd\npromises: {register: linearizable}\n\
                            rejoin: {start: [old, --join]}\nupgrade: {start: [new]}\n\

@@ -13,15 +13,12 @@ use std::collections::BTreeSet;
 
 use hearsay_core::{NodeId, ReadRepair, Reconciliation};
 use hearsay_faults::{ActiveFaults, Pair, RingChange};
-use hearsay_workloads::internal::{Level, RECOVERY};
-use hearsay_workloads::{DataKind, Expectation, Mix, stream};
+use hearsay_workloads::{DataKind, Expectation, Level, Mix, RECOVERY, stream};
 use rand::RngExt;
 
 use super::Endpoint;
-use crate::campaign::Span;
-use crate::campaign::expected_in_zones;
-use crate::campaign::internal::{Campaign, FaultSchedule};
-use crate::internal::{Fault, Plan, make_plan};
+use crate::campaign::{Campaign, FaultSchedule, Span, expected_in_zones};
+use crate::{Fault, Plan, make_plan};
 
 /// The factors by which an operation weight can be scaled, in quarters.
 const WEIGHT_QUARTERS: [u32; 4] = [1, 2, 4, 12];
@@ -244,7 +241,7 @@ fn name_without_nodes(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign::internal::parse;
+    use crate::campaign::parse;
 
     fn campaign(swarm: &str) -> Campaign {
         let shipped = hearsay_workloads::campaign("quickstart").unwrap();
@@ -339,7 +336,7 @@ mod tests {
 
     #[test]
     fn expectations_follow_from_each_sampled_configuration() {
-        let campaign = crate::campaign::internal::load("every-shape").unwrap();
+        let campaign = crate::campaign::load("every-shape").unwrap();
         let (mut levels, mut expected) = (BTreeSet::new(), BTreeSet::new());
         for seed in 1..=200 {
             let plan = make_swarm_plan(&campaign, seed);

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::{Fault, FaultKind, Variant};
 use hearsay_faults::link::LinkScope;
 use hearsay_faults::reading::{Mistake, Node, Reader, Value, join};
-use hearsay_faults::{Endpoint, Pair, PartitionShape, Target};
+use hearsay_faults::{Endpoint, Fault, FaultKind, Pair, PartitionShape, Target, Variant};
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 

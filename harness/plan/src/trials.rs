@@ -9,9 +9,8 @@ use hearsay_core::Conflict;
 use hearsay_faults::PartitionShape;
 use hearsay_workloads::Expectation;
 
-use crate::campaign::internal::{Campaign, parse};
-use crate::promises::internal::{Configuration, Scenario};
-use crate::promises::{ClientZones, Standing};
+use crate::campaign::{Campaign, parse};
+use crate::promises::{ClientZones, Configuration, Scenario, Standing};
 
 /// The names and settings of the workloads that check the models of last-write-wins.
 const LWW_WORKLOADS: &[(&str, &str)] = &[
@@ -29,7 +28,6 @@ const DCC_WORKLOADS: &[(&str, &str)] = &[
 
 /// A campaign that tests some of a configuration's guarantees.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct PromiseTrial {
     /// The campaign. It expects the guaranteed models to hold, and checks the other models without
     /// an expectation.

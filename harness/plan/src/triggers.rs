@@ -2,20 +2,17 @@
 //!
 //! The fault schedule stops while a trigger or a wait is pending, so all steps keep their order.
 
-use hearsay_faults::internal::KINDS;
 use hearsay_faults::reading::DURATION_MAX_MS;
-use hearsay_faults::{Event, Step, Trigger};
+use hearsay_faults::{Event, KINDS, Step, Trigger};
 use serde::{Deserialize, Serialize};
 
-use crate::Subject;
-use crate::internal::{Plan, PlannedFault};
+use crate::{Plan, PlannedFault, Subject};
 
 /// A point at which the fault schedule waits until the cluster makes progress.
 ///
 /// If no fault is active, the cluster must first recover. It must then acknowledge a few writes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Wait {
     /// The ID of a fault.
     pub fault: String,
@@ -100,8 +97,8 @@ impl Plan {
 mod tests {
     use std::path::Path;
 
-    use crate::campaign::internal::{Campaign, parse};
-    use crate::internal::{Plan, make_plan};
+    use crate::campaign::{Campaign, parse};
+    use crate::{Plan, make_plan};
 
     fn campaign(system: &str, kinds: &str) -> Result<Campaign, String> {
         let text = format!(

@@ -9,25 +9,21 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use hearsay_core::NodeId;
-use hearsay_core::internal::ClusterConfig;
 use hearsay_core::ring::Ring;
 use hearsay_core::ring::topology::{MemberMap, RingMember, Topology};
-use hearsay_workloads::ACTIONS_ALLOWED;
-use hearsay_workloads::internal::Level;
+use hearsay_core::{ClusterConfig, NodeId};
+use hearsay_workloads::{ACTIONS_ALLOWED, Level};
 use serde::{Deserialize, Serialize};
 
 use crate::campaign::Phases;
 use crate::disk::DiskSize;
 use crate::subject::Levels;
-use hearsay_faults::internal::Fault;
 use hearsay_faults::nodes::parse_number;
-use hearsay_faults::{RingChange, Trigger};
+use hearsay_faults::{Fault, RingChange, Trigger};
 
 /// A complete description of a run, including every operation and fault.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Plan {
     /// The version of the plan format.
     pub format: u32,
@@ -58,7 +54,7 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "is_zero")]
     pub spares: u16,
     /// The workload with all of its parameters resolved. It also determines the checkers.
-    pub workload: hearsay_workloads::internal::WorkloadSpec,
+    pub workload: hearsay_workloads::WorkloadSpec,
     /// The data with which the run starts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preload: Option<crate::preload::Preload>,
@@ -66,7 +62,7 @@ pub struct Plan {
     pub phases: Phases,
     /// The expected verdict of each checker: `holds`, `violated` or `any`.
     pub expect: BTreeMap<String, hearsay_workloads::Expectation>,
-    /// The minimum and maximum of each [`Measure`](crate::internal::Measure), and of each counter summed over all
+    /// The minimum and maximum of each [`Measure`](crate::Measure), and of each counter summed over all
     /// processes of all nodes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, (u64, u64)>,
@@ -102,10 +98,10 @@ pub struct Plan {
     pub record_events: bool,
     /// Makes a run measure the subject first, and then execute the [fitted](Plan::fitted) plan.
     #[serde(skip)]
-    pub calibration: Option<crate::internal::Calibration>,
+    pub calibration: Option<crate::Calibration>,
     /// The speed of the subject to which the workload was fitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub speed: Option<crate::internal::Speed>,
+    pub speed: Option<crate::Speed>,
     /// The steps of a scenario. If there are any, they order the faults, and `operations` run in the background.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<crate::script::Step>,
@@ -116,7 +112,6 @@ pub struct Plan {
 /// A fault with its start time and duration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct PlannedFault {
     /// The ID: `f1`, `f2` and so on, in order of start time.
     pub id: String,
@@ -265,7 +260,7 @@ impl Plan {
 
     /// Returns the faults, operations and workloads that a subject's standard campaign omits. A plan
     /// counts as standard if it has the name of its subject.
-    pub fn omissions(&self) -> Vec<crate::internal::Omission> {
+    pub fn omissions(&self) -> Vec<crate::Omission> {
         let faults: Vec<&str> = self.faults.iter().map(|planned| planned.fault.kind()).collect();
         let subject = self.subject.as_ref().filter(|subject| subject.name == self.campaign && !self.is_scenario());
         subject.map_or_else(Vec::new, |subject| subject.omissions(&self.workload, self.cluster.members.len(), &faults))

@@ -1,22 +1,18 @@
 //! Validates a plan before it is executed, because users can edit plans.
 
-use hearsay_core::NodeId;
-use hearsay_core::internal::Planted;
-use hearsay_support::internal::{SortedMap, SortedSet};
-use hearsay_workloads::internal::Level;
-use hearsay_workloads::internal::RECOVERY;
-use hearsay_workloads::{OPERATIONS_MAX, RESTARTS};
+use hearsay_core::{NodeId, Planted};
+use hearsay_support::{SortedMap, SortedSet};
+use hearsay_workloads::{Level, OPERATIONS_MAX, RECOVERY, RESTARTS};
 
 use super::Endpoint;
 use super::schedule::exclude_each_other;
 use crate::bounds::PHASE_MAX_MS;
-use crate::campaign::{FAULTS_MAX, NODES_MAX, is_campaign_name};
-use crate::campaign::{is_setting, keys_of_workload};
+use crate::campaign::{FAULTS_MAX, NODES_MAX, is_campaign_name, is_setting, keys_of_workload};
 use crate::diagnostic::Diagnostic;
-use crate::internal::{Plan, PlannedFault};
 use crate::preload::PRELOAD;
 use crate::script::STEPS;
 use crate::subject::Direction;
+use crate::{Plan, PlannedFault};
 use hearsay_faults::Pairs;
 
 /// The maximum number of problems to report. Further problems are only counted.

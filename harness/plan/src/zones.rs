@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_core::internal::{Cluster, ClusterConfig};
-use hearsay_core::{ConfigError, NodeId, ZoneReplication};
+use hearsay_core::{Cluster, ClusterConfig, ConfigError, NodeId, ZoneReplication};
 use hearsay_faults::nodes::node_names;
 use hearsay_faults::{Endpoint, Pair, RingChange};
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 use serde::{Deserialize, Serialize};
 
 use crate::diagnostic::Diagnostic;
@@ -21,7 +20,6 @@ const RESERVED_NAMES: [&str; 5] = ["any", "all", "leader", "clients", "zone"];
 /// The zones of a cluster. The default has no zones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Zones {
     /// The zones, in the campaign's order.
     pub list: Vec<Zone>,
@@ -37,7 +35,6 @@ pub struct Zones {
 /// One zone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Zone {
     /// The name.
     pub name: String,
@@ -104,7 +101,6 @@ impl Zones {
     ///
     /// # Errors
     /// Returns an error if the configuration is invalid or does not fit the zones.
-    #[doc(hidden)]
     pub fn build_cluster(&self, config: &ClusterConfig) -> Result<Cluster, ConfigError> {
         Cluster::new(config.clone())?.with_zones(self.replication()?)
     }

@@ -5,7 +5,6 @@
 //! throttle.rs  decides whether the machine can take another job
 //! machine.rs   measures the machine and the processes of the jobs
 //! ```
-#![doc(hidden)]
 
 mod jobs;
 mod machine;

@@ -6,7 +6,6 @@ use crate::escape;
 
 /// A log line or an event of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct LogEntry {
     /// Nanoseconds since the workload began, or `None` if the time was not stored.
     pub time: Option<i64>,
@@ -15,7 +14,6 @@ pub struct LogEntry {
     /// The name of the log, the ID of the fault, or the node that received the operation.
     pub source: String,
     /// The role of the node that the source belongs to.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
     /// The number of a log line in its file, starting at 1.
@@ -31,7 +29,6 @@ pub struct LogEntry {
 /// The kinds of entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum EntryKind {
     /// A line of a log.
     Log,
@@ -45,7 +42,6 @@ pub enum EntryKind {
 
 /// The entries that a page shows next to a violation.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct LogExcerpt {
     /// The violated model, or `None` for an unexpected exit among the run's problems.
     pub model: Option<String>,

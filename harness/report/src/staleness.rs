@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use hearsay_checkers::{ReadCounts, Staleness, Visibility};
-use hearsay_engine::internal::StalenessMeasurement;
-use hearsay_support::internal::OrderBy;
+use hearsay_engine::StalenessMeasurement;
+use hearsay_support::OrderBy;
 
 pub(crate) const HEADING: &str = "Staleness";
 pub(crate) const NO_DATA: &str = "no data";

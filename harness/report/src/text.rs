@@ -8,11 +8,12 @@ mod table;
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::StepReport;
-use hearsay_engine::internal::escape_controls;
-use hearsay_engine::internal::{AppliedRule, describe_opportunities, shell_word};
-use hearsay_engine::internal::{Coverage, KeyViolation, NodeRoles, Results, RunReport, StalenessMeasurement};
 use hearsay_engine::report::marks::{marks_count, marks_line};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind, Simulation, VersionSpan};
+use hearsay_engine::{
+    AppliedRule, Coverage, KeyViolation, NodeRoles, Results, RunReport, StalenessMeasurement, describe_opportunities,
+    escape_controls, shell_word,
+};
 use hearsay_workloads::Expectation;
 
 use self::table::Table;
@@ -93,7 +94,6 @@ pub fn render_verdicts(title: &str, notes: &[String], verdicts: &[Verdict], foun
 impl Layout {
     /// Renders a run's report without its heading, which the command line prints before the run.
     /// With `verbose`, the report lists the coverage probes that were not hit.
-    #[doc(hidden)]
     pub fn details(self, report: &RunReport, verbose: bool) -> String {
         let mut text = ReportWriter::new(self);
         text.steps(&report.steps);

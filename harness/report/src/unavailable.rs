@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_engine::internal::UnavailableFaults;
+use hearsay_engine::UnavailableFaults;
 
 pub(crate) const HEADING: &str = "Unavailable faults";
 

@@ -5,7 +5,7 @@ use std::os::unix::fs::lchown;
 use std::path::Path;
 
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use nix::unistd::Uid;
 
 use crate::RunsError;

@@ -8,7 +8,6 @@ use hearsay_plan::PlanError;
 
 /// A stored run could not be created, read, deleted or served.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RunsError {
     /// The directory of a run cannot be created.
     #[error("{0}\nhelp: choose a writable directory with --store")]

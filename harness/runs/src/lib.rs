@@ -9,25 +9,14 @@ mod create;
 mod error;
 mod fault_log;
 mod json_lines;
-#[cfg(not(without_legacy))]
-mod legacy;
 mod listing;
 mod logs;
 mod reports;
 mod server;
 
-pub use create::timestamp;
+pub use create::{make_directory, timestamp};
 pub use error::RunsError;
-#[cfg(not(without_legacy))]
-pub use legacy::*;
 pub use listing::{Listing, Stored, prune, stored};
 pub use logs::{LogFilter, MergedLog, Violation};
-pub use reports::{page_of, write_history_page};
+pub use reports::{page_of, stored_report, write_history_page, write_reports};
 pub use server::serve;
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::create::make_directory;
-    pub use crate::reports::{stored_report, write_reports};
-}

@@ -5,11 +5,11 @@ use std::time::Duration;
 use std::{fs, io};
 
 use comfy_table::{CellAlignment, Table, presets};
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::{RunDirectory, load_json};
 use hearsay_report::counted;
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use serde::Serialize;
 
 use crate::RunsError;

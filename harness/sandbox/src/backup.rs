@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use tempfile::TempDir;
 
 use crate::disk::{Disk, Snapshot};

@@ -14,21 +14,17 @@ use anyhow::{Context, anyhow};
 use hearsay_core::NodeId;
 use hearsay_node::certificates::Authority;
 use hearsay_node::client::ClientEndpoint;
-use hearsay_node::config::internal::{Address, JoinConfig, NodeConfig};
-use hearsay_node::config::{CertificatePaths, Member, ZoneConfig};
+use hearsay_node::config::{Address, CertificatePaths, JoinConfig, Member, NodeConfig, ZoneConfig};
 use rustix::process::{Pid, getpriority_process, setpriority_pgrp};
 use tokio::sync::mpsc;
 
 use crate::disk::{Disk, DiskKind, DiskOptions};
-#[cfg(not(without_legacy))]
-pub use crate::legacy::cluster::make_disks;
 use hearsay_engine::ClusterProbe;
 use hearsay_engine::client::{ClientProcess, ClientSettings};
-use hearsay_engine::internal::non_members::all_nodes;
+use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::store::RunDirectory;
 use hearsay_faults::{Endpoint, RingChange};
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::{NODE_PORT, Plan};
+use hearsay_plan::{NODE_PORT, Plan, PlannedOperation};
 
 use super::connections::Connections;
 use super::firewall::{Firewall, FirewallKind};
@@ -85,7 +81,6 @@ impl Cluster {
     /// # Errors
     /// Returns an error if any step fails. Processes that were already started end with the
     /// sandbox.
-    #[doc(hidden)]
     pub fn spawn(
         plan: &Plan,
         directory: &RunDirectory,
@@ -145,7 +140,7 @@ impl Cluster {
                     key: configurations.join(format!("{name}.key")),
                 },
                 members: known.map(|&node| (Member(node), configured(node))).collect(),
-                settings: hearsay_core::internal::ClusterConfig { members: initial_members, ..plan.cluster.clone() },
+                settings: hearsay_core::ClusterConfig { members: initial_members, ..plan.cluster.clone() },
                 clock_correction: clock_files.get(&node).cloned(),
                 log: "info".to_owned(),
                 zones: zones
@@ -212,7 +207,6 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns the condition that was still unmet at the timeout.
-    #[doc(hidden)]
     pub async fn wait_for_health(&self, plan: &Plan) -> Result<Duration, String> {
         let firewall = FirewallKind::default().open(1).map_err(|error| error.to_string())?;
         let machine = self.machine(firewall);

@@ -5,9 +5,8 @@
 //! re-executes this program, so `main` must begin with [`resume`](super::resume).
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
 use std::time::Duration;
+use std::{fs, io};
 
 use hearsay_core::NodeId;
 use nix::sys::resource::{Resource, getrlimit};
@@ -19,13 +18,9 @@ use super::links::Emulator;
 use super::network::Network;
 use crate::disk::{Disk, DiskKind, unavailable};
 use crate::{host, process_clock, procfs};
-use hearsay_engine::internal::non_members::all_nodes;
-use hearsay_faults::Endpoint;
-use hearsay_faults::internal::Fault;
-use hearsay_plan::internal::Plan;
-
-#[cfg(not(without_legacy))]
-pub use crate::legacy::plans::{examine_for, examine_plan};
+use hearsay_engine::non_members::all_nodes;
+use hearsay_faults::{Endpoint, Fault};
+use hearsay_plan::Plan;
 
 /// A generous estimate of the files that the harness opens per node: namespaces, log, connections
 /// and pipes.
@@ -125,7 +120,6 @@ struct Probe {
 
 /// Checks every feature that a plan uses. A feature is required if all of the plan's faults need
 /// it, or if one fault has no effect without it.
-#[doc(hidden)]
 pub fn examine_requirements(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<Check> {
     let faults = || plan.faults.iter().map(|planned| &planned.fault);
     let needs_disks = faults().any(Fault::needs_disks)

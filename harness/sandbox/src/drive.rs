@@ -10,7 +10,7 @@ use futures::stream::FuturesUnordered;
 use hearsay_engine::UnstartedOperations;
 use hearsay_engine::client::{Next, Sessions};
 use hearsay_plan::PlannedOperation;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use tokio::sync::watch;
 
 use super::stop::Stop;

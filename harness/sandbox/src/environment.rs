@@ -1,4 +1,4 @@
-//! Implements the engine's [`Environment`](internal::Environment) for a [`Testbed`]. It drives the clients, and writes the files of the
+//! Implements the engine's [`Environment`](hearsay_engine::Environment) for a [`Testbed`]. It drives the clients, and writes the files of the
 //! run directory.
 //!
 //! This module and the clients take their time from Tokio. The tests pause that clock to run a simulated subject.
@@ -12,25 +12,25 @@ use hearsay_checkers::{Case, FinalState};
 use hearsay_core::NodeId;
 use tokio::sync::watch;
 
-use crate::load;
 use crate::overload::{Monitor, nanoseconds};
 use crate::process::restarts::Stage;
 use crate::progress::Progress;
 use crate::recorder::{Recorder, RecorderError, RecorderWriter};
-use crate::run_files;
 use crate::step_clients::StepClients;
 use crate::stop::{Stop, stop_for, until_ended_early};
 use crate::testbed::Testbed;
+use crate::{load, run_files};
 use hearsay_engine::client::Failover;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::{Cluster, CommandEnd, Copies, Pace, StepRequest, StepResponse};
-use hearsay_engine::internal::{Observation, Reply, Topic};
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::store::{JsonLines, Observed, RunDirectory, StoreError, load_case, write_json};
-use hearsay_engine::{FaultLine, UnstartedOperations, internal};
+use hearsay_engine::{
+    Cluster, CommandEnd, Copies, FaultLine, Observation, Pace, Reply, StepRequest, StepResponse, Topic,
+    UnstartedOperations,
+};
 use hearsay_faults::{HarnessError, HarnessResult, Primitives};
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::Command;
+use hearsay_plan::Plan;
+use hearsay_plan::steps::Command;
 
 /// The minimum interval between polls of the cluster.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -190,7 +190,7 @@ impl<T: Testbed> Cluster for LiveEnvironment<'_, T> {
 }
 
 #[async_trait(?Send)]
-impl<T: Testbed> internal::Workload for LiveEnvironment<'_, T> {
+impl<T: Testbed> hearsay_engine::Workload for LiveEnvironment<'_, T> {
     async fn prepare_clients(&self) {
         self.testbed.prepare_clients().await;
     }
@@ -206,7 +206,7 @@ impl<T: Testbed> internal::Workload for LiveEnvironment<'_, T> {
         Ok(Some(self.fitted.get_or_init(|| fitted)))
     }
 
-    fn preload_client(&self) -> Option<Box<dyn hearsay_engine::internal::PreloadClient + '_>> {
+    fn preload_client(&self) -> Option<Box<dyn hearsay_engine::PreloadClient + '_>> {
         self.testbed.preload_client(self.current_plan())
     }
 
@@ -271,7 +271,7 @@ impl<T: Testbed> internal::Workload for LiveEnvironment<'_, T> {
 }
 
 #[async_trait(?Send)]
-impl<T: Testbed> internal::Inspection for LiveEnvironment<'_, T> {
+impl<T: Testbed> hearsay_engine::Inspection for LiveEnvironment<'_, T> {
     async fn run_command(&self, command: &Command, node: NodeId) -> CommandEnd {
         self.testbed.run_command(command, node).await
     }
@@ -303,7 +303,7 @@ impl<T: Testbed> internal::Inspection for LiveEnvironment<'_, T> {
     }
 }
 
-impl<T: Testbed> internal::Recorder for LiveEnvironment<'_, T> {
+impl<T: Testbed> hearsay_engine::Recorder for LiveEnvironment<'_, T> {
     fn sample_interval(&self) -> Duration {
         SAMPLE_INTERVAL.max(4 * self.look_interval())
     }
@@ -333,7 +333,7 @@ impl<T: Testbed> internal::Recorder for LiveEnvironment<'_, T> {
     }
 }
 
-impl<T: Testbed> internal::Progress for LiveEnvironment<'_, T> {
+impl<T: Testbed> hearsay_engine::Progress for LiveEnvironment<'_, T> {
     fn phase(&self, name: &str, lasts: Option<Duration>) {
         self.progress.phase(name, lasts);
     }

@@ -12,13 +12,13 @@ use std::time::Instant;
 use std::{io, mem};
 
 use hearsay_core::NodeId;
-use hearsay_engine::internal::non_members::all_nodes;
-use hearsay_engine::internal::visible_text;
+use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::sightings::Sightings;
+use hearsay_engine::visible_text;
 use hearsay_faults::{Event, EventMatcher, Trigger};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_plan::subject::Password;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use nix::errno::Errno;
 use tokio::sync::Notify;
 

@@ -9,16 +9,15 @@ use anyhow::Context;
 use futures::future::LocalBoxFuture;
 use tokio::sync::{mpsc, watch};
 
-use super::Sandbox;
 use super::cluster::{Cluster, STOP_TIMEOUT};
 use super::firewall::{Firewall, FirewallKind, pairs_max};
 use super::links::{BadLinks, EMULATED_KINDS};
 use super::log_watch::LogWatch;
 use super::machine::Machine;
 use super::process::{NodeDied, report};
-use super::run_files;
 use super::stop::{Stop, Watch, stop_for};
 use super::system::System;
+use super::{Sandbox, run_files};
 use crate::disk::DiskKind;
 use crate::environment::LiveEnvironment;
 use crate::kept_data;
@@ -26,12 +25,11 @@ use crate::overload::Monitor;
 use crate::processes::ProcessTestbed;
 use crate::progress::Progress;
 use hearsay_engine::RunOutcome;
-use hearsay_engine::internal::non_members::all_nodes;
+use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::RunDirectory;
-use hearsay_faults::Primitives;
-use hearsay_faults::internal::Fault;
-use hearsay_plan::internal::Plan;
+use hearsay_faults::{Fault, Primitives};
+use hearsay_plan::Plan;
 
 /// The time that Hearsay's own node gets to shut down, in addition to the request timeout.
 const LEAVE_MARGIN: Duration = Duration::from_secs(5);
@@ -117,7 +115,7 @@ async fn start_run_and_stop<S: System>(
         let effect = format!("the disks are plain directories ({reason}), so the nodes were only killed");
         unavailable.insert("power-cut", effect);
     }
-    hearsay_engine::internal::UnavailableFaults::save(plan, directory, unavailable)?;
+    hearsay_engine::UnavailableFaults::save(plan, directory, unavailable)?;
     machine.events.await_lines(plan.awaited_log_lines());
     if plan.record_events || !plan.triggers.is_empty() || plan.awaited_log_lines().next().is_some() {
         machine.events.attach(system.nodes()).context("cannot follow the logs of the nodes")?;

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use hearsay_faults::internal::{PacketFilter, Protocol};
+use hearsay_faults::{PacketFilter, Protocol};
 use serde::{Deserialize, Serialize};
 
 mod iptables;
@@ -36,7 +36,6 @@ pub trait Firewall: Send {
 
     /// Replaces the filters for forwarded packets. [`Firewall::drops`] includes the packets that they block.
     /// Returns `false` if this firewall has no filters.
-    #[doc(hidden)]
     fn set_filters(&mut self, _filters: &[(Vec<AddressPair>, PacketFilter)]) -> Result<bool, FirewallError> {
         Ok(false)
     }

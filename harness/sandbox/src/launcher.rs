@@ -35,7 +35,6 @@ const CANNOT_RUN: i32 = 127;
 
 /// The work of one invocation of the launcher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Action {
     /// Executes a node's main program. If that is impossible, the node counts as not launched.
     Main,

@@ -9,7 +9,7 @@
 //! - [`logs`] carries the output of processes to their log files.
 //! - [`image`] fetches container images and mounts them for nodes. [`launcher`] starts programs in them.
 //! - [`execute`] runs a plan by implementing the engine's
-//!   [`Environment`](hearsay_engine::internal::Environment). [`System`] abstracts the system under test, and
+//!   [`Environment`](hearsay_engine::Environment). [`System`] abstracts the system under test, and
 //!   [`cluster`] sets up Hearsay's own nodes.
 //! - [`shell`] keeps a cluster running for a user's command instead of executing a plan.
 //! - [`recorder`] writes the history, [`observer`] queries nodes, [`progress`] displays the run,
@@ -40,8 +40,6 @@ pub mod image;
 mod inside;
 mod kept_data;
 pub mod launcher;
-#[cfg(not(without_legacy))]
-mod legacy;
 pub mod links;
 mod load;
 mod log_watch;
@@ -73,25 +71,17 @@ mod testbed;
 
 pub use connections::Connections;
 pub use enter::{Role, SandboxError, enter, resume, supervise};
-pub use final_reads::LiveHistory;
+pub use environment::LiveEnvironment;
+pub use execution::{execute, execute_on};
+pub use final_reads::{LiveHistory, read_final_state};
 pub use firewall::{Firewall, FirewallError, FirewallKind};
 pub use inside::Sandbox;
-#[cfg(not(without_legacy))]
-pub use legacy::*;
 pub use machine::Machine;
+pub use network::traffic::{HarnessRequest, SeenPackets};
 pub use network::{Network, NetworkError};
 pub use operator::Operator;
+pub use process::restarts::Stage;
 pub use process::{CommandFactory, DiskPlace, NodeDied, NodePlaces, Nodes, Place, ProcessError};
+pub use shell::server::serve;
 pub use system::{Client, System};
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::environment::LiveEnvironment;
-    pub use crate::execution::{execute, execute_on};
-    pub use crate::final_reads::read_final_state;
-    pub use crate::network::traffic::{HarnessRequest, SeenPackets};
-    pub use crate::process::restarts::Stage;
-    pub use crate::shell::server::serve;
-    pub use crate::testbed::Testbed;
-}
+pub use testbed::Testbed;

@@ -9,11 +9,10 @@ use super::stop::Stop;
 use super::system::Client;
 use super::testbed::Testbed;
 use crate::recorder::{Recorder, RecorderError};
-use hearsay_engine::UnstartedOperations;
 use hearsay_engine::client::Failover;
-use hearsay_engine::internal::Pace;
-use hearsay_engine::internal::load::{Load, operations_by_client};
-use hearsay_plan::internal::Plan;
+use hearsay_engine::load::{Load, operations_by_client};
+use hearsay_engine::{Pace, UnstartedOperations};
+use hearsay_plan::Plan;
 
 /// Runs all clients until they finish or are stopped, and counts the operations that never started.
 ///

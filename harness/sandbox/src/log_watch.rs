@@ -9,9 +9,8 @@ use std::time::Instant;
 
 use anyhow::Context;
 use hearsay_checkers::Verdict;
-use hearsay_engine::internal::LogChecker;
-use hearsay_plan::FORBIDDEN_LOGS;
-use hearsay_plan::internal::Plan;
+use hearsay_engine::LogChecker;
+use hearsay_plan::{FORBIDDEN_LOGS, Plan};
 
 use crate::logs::{self, Log};
 

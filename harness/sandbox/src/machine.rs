@@ -21,11 +21,10 @@ mod stopping;
 mod subject_faults;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::{fs, io};
 
 use async_trait::async_trait;
 use futures::future::LocalBoxFuture;
@@ -47,12 +46,11 @@ use crate::backup::Backup;
 use crate::disk::Disk;
 use crate::event_watch::EventWatch;
 use crate::recorder::Recorder;
-use hearsay_faults::internal::{LookupFailure, PacketFilter};
 use hearsay_faults::kinds::FailureMode;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
-    Backups, ClockSkew, DiskMode, Disruption, Event, Evidence, HarnessError, HarnessResult, KillTime, Pair,
-    PausedProcess, Primitives, Reading, Step, Syncs, Trigger, micros,
+    Backups, ClockSkew, DiskMode, Disruption, Event, Evidence, HarnessError, HarnessResult, KillTime, LookupFailure,
+    PacketFilter, Pair, PausedProcess, Primitives, Reading, Step, Syncs, Trigger, micros,
 };
 
 /// The default timeout for a graceful shutdown.

@@ -13,8 +13,7 @@ use crate::FirewallError;
 use crate::firewall::AddressPair;
 use crate::process::{CommandFactory, DiskPlace, Here, NodePlaces};
 use hearsay_faults::{Endpoint, Injector};
-use hearsay_plan::PartitionShape;
-use hearsay_plan::internal::{Fault, PlannedFault};
+use hearsay_plan::{Fault, PartitionShape, PlannedFault};
 
 /// A firewall that only stores its rules. If `forgets` is set, it drops one rule to imitate a
 /// faulty kernel.

@@ -34,11 +34,10 @@ use hearsay_core::NodeId;
 use nix::libc::NETLINK_ROUTE;
 use nix::sched::{CloneFlags, setns, unshare};
 use rtnetlink::packet_core::Emitable;
-use rtnetlink::packet_route::AddressFamily;
-use rtnetlink::packet_route::RouteNetlinkMessage as Change;
 use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute};
 use rtnetlink::packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState};
 use rtnetlink::packet_route::route::{RouteScope, RouteType};
+use rtnetlink::packet_route::{AddressFamily, RouteNetlinkMessage as Change};
 use rtnetlink::{AddressMessageBuilder, LinkMessageBuilder, LinkUnspec, LinkVeth, RouteMessageBuilder};
 
 use super::addresses::{self, AddressBook};
@@ -115,7 +114,6 @@ impl Network {
     }
 
     /// Like [`Network::with_host_names`]. If faults may affect the names, only the name server knows them.
-    #[doc(hidden)]
     pub fn build(
         sandbox: &Sandbox,
         nodes: &[NodeId],

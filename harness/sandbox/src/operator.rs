@@ -44,7 +44,6 @@ pub trait Operator: Send + Sync {
     fn repeat_upgrade(&self, _node: NodeId) {}
 
     /// Updates the placeholders and files after some nodes have changed their addresses.
-    #[doc(hidden)]
     fn follow_addresses(&self) -> anyhow::Result<()> {
         Ok(())
     }

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use hearsay_engine::internal::Delays;
+use hearsay_engine::Delays;
 use hearsay_engine::overload::Overload;
 
 use self::threads::Snapshot;
@@ -56,7 +56,6 @@ impl Monitor {
 
     /// Starts to measure only the stalls, in a task that ends with the current runtime. Unlike a thread, the
     /// task follows a paused clock.
-    #[doc(hidden)]
     pub fn start_in_task() -> Monitor {
         let began = tokio::time::Instant::now();
         let measurements = Arc::<Mutex<Measurements>>::default();

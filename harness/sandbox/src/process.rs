@@ -22,19 +22,18 @@ mod types;
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use std::{fs, io};
 
 use hearsay_core::NodeId;
 use hearsay_engine::facts::{CrashLog, Exit};
-use hearsay_engine::internal::{is_bug, is_crash, is_fatal_signal};
 use hearsay_engine::store::log_times::ProcessEvent;
-use hearsay_support::internal::SortedMap;
+use hearsay_engine::{is_bug, is_crash, is_fatal_signal};
+use hearsay_support::SortedMap;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;

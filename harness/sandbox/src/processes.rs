@@ -7,14 +7,12 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use hearsay_core::NodeId;
 use hearsay_engine::client::ClientSettings;
-use hearsay_engine::internal::{CommandEnd, Copies, PreloadClient};
-use hearsay_engine::internal::{Reply, Topic};
 use hearsay_engine::store::RunDirectory;
 use hearsay_engine::store::log_times::LogClock;
+use hearsay_engine::{CommandEnd, Copies, PreloadClient, Reply, Topic};
 use hearsay_faults::{HarnessError, HarnessResult, Primitives};
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::Command;
+use hearsay_plan::steps::Command;
+use hearsay_plan::{Plan, PlannedOperation};
 
 use crate::logs::log_time;
 use crate::machine::Machine;

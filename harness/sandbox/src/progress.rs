@@ -105,7 +105,6 @@ impl Progress {
     }
 
     /// Returns the name of the current phase.
-    #[doc(hidden)]
     pub fn status(&self) -> String {
         self.lock().phase.clone()
     }

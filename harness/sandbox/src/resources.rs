@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use ::procfs::process::{Process, all_processes};
 use hearsay_core::NodeId;
-use hearsay_engine::internal::ResourceSample;
+use hearsay_engine::ResourceSample;
 use hearsay_engine::store::{JsonLines, RunDirectory};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::node_disk::contents;
 use crate::overload::nanoseconds;

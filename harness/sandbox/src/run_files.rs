@@ -6,11 +6,10 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::Fact;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::{JsonLines, RunDirectory, StoreError};
-use hearsay_engine::{FaultLine, RunOutcome};
-use hearsay_plan::internal::Plan;
+use hearsay_engine::{Fact, FaultLine, RunOutcome};
+use hearsay_plan::Plan;
 use hearsay_plan::subject::Password;
 use hearsay_workloads::CommandSpec;
 use nix::time::ClockId;
@@ -100,7 +99,7 @@ pub(crate) fn save_facts(plan: &Plan, directory: &RunDirectory, mut facts: Facts
 pub(crate) fn merge_histories(spec: &CommandSpec, directory: &RunDirectory, began: Instant) -> Result<(), StoreError> {
     let start_on = |clock: ClockId| Duration::from(clock.now().ok()?).checked_sub(began.elapsed()).map(nanoseconds);
     let clocks = Vec::from_iter([ClockId::CLOCK_REALTIME, ClockId::CLOCK_MONOTONIC].into_iter().filter_map(start_on));
-    hearsay_engine::internal::store_history(spec, directory, &clocks, nanoseconds(began.elapsed()))
+    hearsay_engine::store_history(spec, directory, &clocks, nanoseconds(began.elapsed()))
 }
 
 /// Appends a fault record without any password that its evidence quotes.

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use hearsay_engine::RunOutcome;
-use hearsay_engine::internal::non_members::all_nodes;
-use hearsay_engine::internal::{Deadline, Environment, Pauses};
+use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::report::ProblemKind;
-use hearsay_plan::internal::Plan;
+use hearsay_engine::{Deadline, Environment, Pauses, RunOutcome};
+use hearsay_plan::Plan;
 
 use crate::overload::nanoseconds;
 use crate::process::Nodes;
@@ -18,7 +17,7 @@ const TIMEOUT_MIN: Duration = STABLE_AFTER_MAX.saturating_mul(3);
 
 /// Executes a plan, and then watches the nodes that were restarted.
 pub(crate) async fn run_and_watch(plan: &Plan, environment: &dyn Environment, nodes: &Nodes) -> RunOutcome {
-    let mut outcome = hearsay_engine::internal::run(plan, environment).await;
+    let mut outcome = hearsay_engine::run(plan, environment).await;
     // After a failure of the harness, faults may still be active.
     let has_failed = outcome.problems.iter().any(|problem| problem.kind == ProblemKind::Harness);
     if has_failed || outcome.phases.is_empty() || nodes.restarted().is_empty() {

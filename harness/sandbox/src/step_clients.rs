@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 
 use anyhow::Context;
 use hearsay_engine::client::Next;
-use hearsay_engine::internal::load::Load;
-use hearsay_engine::internal::{StepRequest, StepResponse};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::SortedMap;
+use hearsay_engine::load::Load;
+use hearsay_engine::{StepRequest, StepResponse};
+use hearsay_plan::Plan;
+use hearsay_support::SortedMap;
 
 use crate::recorder::{Line, Recorder};
 use crate::system::Client;

@@ -8,12 +8,10 @@ use std::time::{Duration, Instant};
 use hearsay_core::NodeId;
 use hearsay_engine::client::{ClientSettings, Next, Schedule};
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::{CommandEnd, Copies};
-use hearsay_engine::internal::{Reply, Topic};
+use hearsay_engine::{CommandEnd, Copies, Reply, Topic};
 use hearsay_faults::{HarnessError, HarnessResult};
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::Command;
+use hearsay_plan::steps::Command;
+use hearsay_plan::{Plan, PlannedOperation};
 
 use crate::firewall::Firewall;
 use crate::recorder::Line;
@@ -48,14 +46,12 @@ pub trait System {
     }
 
     /// Measures the system, and returns the plan that fits its speed, unless `plan` does.
-    #[doc(hidden)]
     fn calibrate(&self, _plan: &Plan, _startup: Duration) -> impl Future<Output = Option<Plan>> {
         std::future::ready(None)
     }
 
     /// Returns a new client for the preloaded keys of a third-party system.
-    #[doc(hidden)]
-    fn preload_client(&self, _plan: &Plan) -> Option<Box<dyn hearsay_engine::internal::PreloadClient + '_>> {
+    fn preload_client(&self, _plan: &Plan) -> Option<Box<dyn hearsay_engine::PreloadClient + '_>> {
         None
     }
 
@@ -82,7 +78,6 @@ pub trait System {
     }
 
     /// Works like [`System::settle`], and need not wait for the `lost` nodes.
-    #[doc(hidden)]
     fn settle_without(&self, _lost: &[NodeId]) -> impl Future<Output = ()> {
         self.settle()
     }
@@ -94,19 +89,16 @@ pub trait System {
     }
 
     /// Runs the command of a step, with the placeholders of `node`.
-    #[doc(hidden)]
     fn run_command(&self, _command: &Command, _node: NodeId) -> impl Future<Output = CommandEnd> {
         std::future::ready(CommandEnd::Error("this system has no commands".to_owned()))
     }
 
     /// Changes some parameters for one node.
-    #[doc(hidden)]
     fn configure(&self, _node: NodeId, _parameters: &BTreeMap<String, String>) -> HarnessResult<()> {
         Err(HarnessError("this system has no parameters".to_owned()))
     }
 
     /// Reads some keys at one node of a third-party system, without the other nodes if its client can do that.
-    #[doc(hidden)]
     fn read_copies(&self, _node: NodeId, _keys: &[&str]) -> impl Future<Output = Result<Copies, String>> {
         std::future::ready(Err("this system's client cannot read a node's local state".to_owned()))
     }

@@ -6,12 +6,10 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use hearsay_core::NodeId;
 use hearsay_engine::client::ClientSettings;
-use hearsay_engine::internal::{CommandEnd, Copies, PreloadClient};
-use hearsay_engine::internal::{Reply, Topic};
+use hearsay_engine::{CommandEnd, Copies, PreloadClient, Reply, Topic};
 use hearsay_faults::{HarnessResult, Primitives};
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::Command;
+use hearsay_plan::steps::Command;
+use hearsay_plan::{Plan, PlannedOperation};
 
 use crate::process::restarts::Stage;
 use crate::recorder::{Line, Recorder};

@@ -5,9 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_core::internal::{ClusterConfig, Planted};
-use hearsay_core::{ClientRequest, ClientResponse, NodeId};
-use hearsay_support::internal::SortedMap;
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId, Planted};
+use hearsay_support::SortedMap;
 
 use crate::connection::{ConnectionId, Party, Side};
 use crate::observe::run_hash::Watch;
@@ -32,7 +31,6 @@ impl SimulatedCluster {
     ///
     /// # Errors
     /// Returns an error if the configuration is invalid.
-    #[doc(hidden)]
     pub fn from_config(config: &ClusterConfig, seed: u64, planted: Planted) -> Result<SimulatedCluster, String> {
         let world = World::new(config, seed, Settings::default(), Watch::default());
         let mut world = world.map_err(|error| error.to_string())?.with(planted);
@@ -55,7 +53,6 @@ impl SimulatedCluster {
     }
 
     /// Drops all packets between two nodes, and restores a link that was broken before.
-    #[doc(hidden)]
     pub fn break_link(&mut self, one: NodeId, other: NodeId) {
         let [one, other] = [one, other].map(hearsay_faults::Endpoint::Node);
         self.world.wire.block([(one, other), (other, one)].into());

@@ -17,10 +17,9 @@
 
 use std::collections::VecDeque;
 
-use hearsay_core::internal::PeerMessage;
 pub(crate) use hearsay_core::links::Side;
 use hearsay_core::links::limits::{LANES, has_room, lane_index};
-use hearsay_core::{ClientRequest, ClientResponse, Lane, NodeId};
+use hearsay_core::{ClientRequest, ClientResponse, Lane, NodeId, PeerMessage};
 
 use hearsay_plan::Endpoint;
 

@@ -7,10 +7,9 @@
 //! control lane and writes use the data lane. Both go directly to the late node.
 
 use hearsay_core::dissemination::{BroadcastKind, DisseminationConfig, MembershipKind};
-use hearsay_core::internal::ClusterConfig;
 use hearsay_core::ring::{Ring, Token, TokenSet};
-use hearsay_core::{ClientRequest, ClientResponse, Key, Level, NodeId, Value};
-use hearsay_support::internal::OrderBy;
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Key, Level, NodeId, Value};
+use hearsay_support::OrderBy;
 
 use crate::observe::run_hash::Watch;
 use crate::settings::{MILLISECOND, SECOND, Settings};
@@ -69,7 +68,6 @@ pub struct Pair {
 
 impl Pair {
     /// Selects the pair for a cluster configuration.
-    #[doc(hidden)]
     pub fn from_config(config: &ClusterConfig) -> Pair {
         let ring = Ring::new(&config.members, config.vnodes, config.replication);
         let away = *ring.neighbours(FIRST).last().expect("a node shares its ranges");

@@ -37,8 +37,6 @@ mod cluster;
 mod connection;
 mod disk;
 pub mod lanes;
-#[cfg(not(without_legacy))]
-mod legacy;
 mod observe;
 mod random;
 mod run;
@@ -48,24 +46,13 @@ mod tests;
 mod world;
 
 pub use cluster::SimulatedCluster;
-#[cfg(not(without_legacy))]
-pub use legacy::*;
 pub use observe::event_log::{Events, LoggedEvent};
-#[doc(hidden)]
 pub use observe::inspector::Inspector;
 pub use observe::run_hash::Watch;
 pub use observe::trace::{DropReason, MessageRef, Note, Say, Trace, What};
-pub use run::simulate::Simulated;
-#[doc(hidden)]
-pub use run::simulate::simulate_inspected;
+pub use run::simulate::{Simulated, simulate, simulate_inspected, simulate_version1, simulate_with};
 pub use settings::{ClockSettings, DiskSettings, LinkSettings, Settings};
 pub use world::event_queue::benchmark_queue;
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::run::simulate::{simulate, simulate_version1, simulate_with};
-}
 
 // Simulations allocate constantly, so the tests use the same allocator as the `hearsay` binary.
 #[cfg(test)]

@@ -6,11 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Instant;
 
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_engine::internal::RunReport;
 use hearsay_plan::subject::Password;
-use hearsay_report::internal::verdict_line;
-use hearsay_report::{Layout, escape};
+use hearsay_report::{Layout, escape, verdict_line};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// Prints clap's help or error. Colors are omitted if the message may quote an unsafe argument.

@@ -5,15 +5,13 @@ use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
-use hearsay_engine::internal::NodeRoles;
-use hearsay_engine::internal::{Item, ReplyError, Topic};
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::internal::Plan;
+use hearsay_engine::{Item, NodeRoles, ReplyError, Topic};
+use hearsay_plan::Plan;
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::process::log_tail;
 use hearsay_sandbox::{NodeDied, Operator, Sandbox, System};
-use hearsay_workloads::DataType;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{DataType, WorkloadSpec};
 use serde_json::Value;
 use tokio::sync::mpsc::Receiver;
 

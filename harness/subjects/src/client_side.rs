@@ -8,12 +8,10 @@ use std::time::Duration;
 use futures::future::join_all;
 use hearsay_core::NodeId;
 use hearsay_engine::client::ClientSettings;
-use hearsay_engine::internal::load::keys_of;
-use hearsay_engine::internal::non_members::all_nodes;
-use hearsay_engine::internal::{Copies, PreloadClient};
-use hearsay_engine::internal::{Reply, Topic};
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
+use hearsay_engine::load::keys_of;
+use hearsay_engine::non_members::all_nodes;
+use hearsay_engine::{Copies, PreloadClient, Reply, Topic};
+use hearsay_plan::{Plan, PlannedOperation};
 use hearsay_sandbox::Network;
 use hearsay_sandbox::recorder::Line;
 

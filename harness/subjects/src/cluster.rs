@@ -2,49 +2,42 @@
 //! processes.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::fs;
-use std::io;
 use std::path::Path;
 use std::process::{Child, Command};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use std::{fs, io};
 
 use anyhow::Context;
 use futures::future::LocalBoxFuture;
 use hearsay_core::NodeId;
-use hearsay_engine::RunOutcome;
 use hearsay_engine::client::ClientSettings;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::non_members::all_nodes;
-use hearsay_engine::internal::{Reply, Topic};
+use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::store::RunDirectory;
+use hearsay_engine::{Reply, RunOutcome, Topic};
 use hearsay_faults::{HarnessError, HarnessResult};
-use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::StopSignal;
-use hearsay_plan::{PlannedOperation, Subject};
+use hearsay_plan::{Plan, PlannedOperation, Subject};
 use hearsay_sandbox::cluster::make_disks_with;
 use hearsay_sandbox::disk::{DiskKind, DiskOptions};
 use hearsay_sandbox::firewall::{Firewall, FirewallKind};
-use hearsay_sandbox::internal::execute_on;
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::recorder::Line;
 use hearsay_sandbox::{
-    CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Sandbox, System,
+    CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Sandbox, System, execute_on,
 };
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
 
-use hearsay_engine::internal::{CommandEnd, Copies};
-use hearsay_plan::internal::steps;
+use hearsay_engine::{CommandEnd, Copies};
+use hearsay_plan::steps;
 
-use crate::Endpoints;
 use crate::client::SubjectClient;
 use crate::client::deletes::Support;
 use crate::client_side::{ClientSide, READY_TIMEOUT};
-use crate::clients;
-use crate::maelstrom;
 use crate::member_lists::MemberLists;
 use crate::node_command::{Start, start_command};
 use crate::operator::{READY_INTERVAL, SubjectOperator};
@@ -52,6 +45,7 @@ use crate::places::Places;
 use crate::prober::Prober;
 use crate::programs::{self, AssertionFiles, Programs};
 use crate::versions::has_upgrade;
+use crate::{Endpoints, clients, maelstrom};
 
 /// Executes a subject's plan on real processes. Failures are reported as problems in the outcome.
 pub async fn execute(
@@ -139,7 +133,6 @@ impl Cluster {
     /// # Errors
     /// Returns an error if any step fails. Processes that were already started end with the
     /// sandbox.
-    #[doc(hidden)]
     pub fn spawn(
         plan: &Plan,
         directory: &RunDirectory,
@@ -345,7 +338,7 @@ impl System for Cluster {
         self.clients.calibrate(plan, startup).await
     }
 
-    fn preload_client(&self, plan: &Plan) -> Option<Box<dyn hearsay_engine::internal::PreloadClient + '_>> {
+    fn preload_client(&self, plan: &Plan) -> Option<Box<dyn hearsay_engine::PreloadClient + '_>> {
         self.clients.preload_client(plan, Some(&self.network))
     }
 

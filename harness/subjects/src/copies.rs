@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_engine::internal::{Copies, NO_VALUE};
-use hearsay_engine::internal::{Item, Reply, Topic};
-use hearsay_support::internal::SortedMap;
-use hearsay_workloads::internal::Level;
+use hearsay_engine::{Copies, Item, NO_VALUE, Reply, Topic};
+use hearsay_support::SortedMap;
+use hearsay_workloads::Level;
 use serde_json::Value;
 
 use crate::Answer;
@@ -20,7 +19,6 @@ impl Inspector {
         let items = match self.inspect(prober, node, (Topic::Replicas, keys), timeout(prober)).await {
             Reply::Items(items) => items,
             Reply::Silent(reason) | Reply::Invalid(reason) => return Err(reason),
-            other => return Err(format!("unexpected reply: {other:?}")),
         };
         let mut values: SortedMap<String, Vec<u64>> = keys.iter().map(|key| ((*key).to_owned(), Vec::new())).collect();
         for item in items {

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::ExitStatus;
 
 use hearsay_core::NodeId;
-use hearsay_engine::internal::escape_controls;
+use hearsay_engine::escape_controls;
 use hearsay_faults::Step;
 use hearsay_plan::subject::{CustomFault, IN_IMAGE, RunOn};
 

@@ -94,7 +94,7 @@ impl Endpoints {
     }
 
     pub(crate) fn page_rows(&self) -> Option<u64> {
-        self.settings.get(hearsay_workloads::internal::Setting::Page)
+        self.settings.get(hearsay_workloads::Setting::Page)
     }
 
     pub(crate) fn isolation(&self) -> Option<&str> {

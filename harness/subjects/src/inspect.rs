@@ -5,11 +5,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_engine::internal::ReplyError;
-use hearsay_engine::internal::{Item, Reply, Topic};
-use hearsay_support::internal::SortedMap;
-use hearsay_workloads::NEWS;
-use hearsay_workloads::internal::Level;
+use hearsay_engine::{Item, Reply, ReplyError, Topic};
+use hearsay_support::SortedMap;
+use hearsay_workloads::{Level, NEWS};
 use serde_json::Value;
 
 use crate::Answer;

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use hearsay_core::NodeId;
-use hearsay_plan::internal::{Plan, Speed};
-use hearsay_support::internal::OrderBy;
-use hearsay_workloads::DataType;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_plan::{Plan, Speed};
+use hearsay_support::OrderBy;
+use hearsay_workloads::{DataType, WorkloadSpec};
 use tokio::time::Instant;
 
 use crate::Answer;

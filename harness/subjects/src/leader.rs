@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use hearsay_core::NodeId;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// Asks every member, and returns the node with the most votes.

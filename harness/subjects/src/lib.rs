@@ -30,8 +30,6 @@ mod installed;
 mod latency;
 mod latest;
 mod leader;
-#[cfg(not(without_legacy))]
-mod legacy;
 mod maelstrom;
 mod member_lists;
 mod node_command;
@@ -51,22 +49,12 @@ mod shared_check;
 mod upgrades;
 mod versions;
 
-pub use check::Trouble;
-pub use cluster::Cluster;
+pub use check::{Trouble, check, check_workloads};
+pub use client::SubjectClient;
+pub use client_side::{ClientSide, READY_TIMEOUT};
+pub use clients::{CLIENTS, Session};
+pub use cluster::{Cluster, execute};
 pub use endpoints::Endpoints;
 pub use installed::{missing, version};
-#[cfg(not(without_legacy))]
-pub use legacy::*;
-pub use request::Answer;
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::check::{check, check_workloads};
-    pub use crate::client::SubjectClient;
-    pub use crate::client_side::{ClientSide, READY_TIMEOUT};
-    pub use crate::clients::{CLIENTS, Session};
-    pub use crate::cluster::execute;
-    pub use crate::prepare::prepare;
-    pub use crate::request::Request;
-}
+pub use prepare::prepare;
+pub use request::{Answer, Request};

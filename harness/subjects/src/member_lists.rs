@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 
 use crate::latest::Latest;
 

@@ -12,25 +12,24 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
-use hearsay_engine::internal::CANNOT_CONNECT;
+use hearsay_engine::CANNOT_CONNECT;
 use hearsay_faults::Step;
 use hearsay_plan::subject::{IN_IMAGE, LeaderQuery, Ready};
 use hearsay_sandbox::{Nodes, Operator};
-use hearsay_workloads::internal::Level;
+use hearsay_workloads::Level;
 use serde_json::Value;
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
 use crate::group::Group;
 use crate::http::Http;
-use crate::leader;
 use crate::node_command::helper_command;
 use crate::places::Places;
 use crate::prober::{ANSWER_WITHIN, Prober, START_WITHIN, within};
 use crate::request::Request;
 use crate::shared_check::SharedCheck;
 use crate::versions::KnownVersions;
-use crate::{Answer, Endpoints};
+use crate::{Answer, Endpoints, leader};
 
 /// The pause after a failed readiness check.
 pub(crate) const READY_INTERVAL: Duration = Duration::from_millis(100);

@@ -1,10 +1,9 @@
 //! Fetches the container images of a plan, and checks that the programs of its faults exist.
 
-use hearsay_plan::Subject;
-use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::{Command, IN_IMAGE, Role, RunOn};
+use hearsay_plan::{Plan, Subject};
 use hearsay_sandbox::image::{self, Image};
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use crate::installed::is_installed;
 use crate::node_command::main_arguments;

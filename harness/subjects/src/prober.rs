@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_engine::internal::{ReplyError, is_unsupported};
-use hearsay_plan::internal::Plan;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_engine::{ReplyError, is_unsupported};
+use hearsay_plan::Plan;
+use hearsay_workloads::WorkloadSpec;
 use serde_json::Value;
 
 use crate::client::Probes;

@@ -5,7 +5,7 @@
 //! The outcome is redacted before any report is written.
 
 use hearsay_engine::RunOutcome;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_plan::subject::Password;
 
 use crate::Trouble;

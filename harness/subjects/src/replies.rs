@@ -3,7 +3,7 @@
 
 use std::fmt::Display;
 
-use hearsay_engine::internal::ReplyError;
+use hearsay_engine::ReplyError;
 use serde_json::Value;
 
 use crate::Answer;

@@ -5,9 +5,8 @@ use std::sync::{Mutex, PoisonError};
 
 use hearsay_checkers::export;
 use hearsay_checkers::record::Datum;
-use hearsay_support::internal::OrderBy;
-use hearsay_workloads::internal::{CustomSpec, DELETE_RANGE, Level, WorkloadSpec};
-use hearsay_workloads::{Action, DataOperation};
+use hearsay_support::OrderBy;
+use hearsay_workloads::{Action, CustomSpec, DELETE_RANGE, DataOperation, Level, WorkloadSpec};
 use serde_json::Value;
 
 /// The result of `read-local` at a node that does not store the key.

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
-use hearsay_plan::internal::{Fault, Plan};
 use hearsay_plan::subject::StartCondition;
+use hearsay_plan::{Fault, Plan};
 use hearsay_sandbox::{Network, Nodes, ProcessError};
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use crate::custom_faults::{FAILURE_CHARACTERS_MAX, quote};
 use crate::group::Group;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 use serde_json::Value;
 
 /// Polls the nodes every `interval` until they agree, for at most `within`. `read_all` returns each

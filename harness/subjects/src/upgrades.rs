@@ -4,8 +4,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_engine::internal::escape_controls;
-use hearsay_support::internal::SortedSet;
+use hearsay_engine::escape_controls;
+use hearsay_support::SortedSet;
 
 use crate::group::Group;
 use crate::node_command::helper_command;

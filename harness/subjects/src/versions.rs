@@ -4,12 +4,11 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use hearsay_core::NodeId;
-use hearsay_plan::Subject;
-use hearsay_plan::internal::{Fault, Plan};
 use hearsay_plan::subject::Role;
+use hearsay_plan::{Fault, Plan, Subject};
 use hearsay_sandbox::Sandbox;
 use hearsay_sandbox::image::{self, ImageRoot};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::latest::Latest;
 

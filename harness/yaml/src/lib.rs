@@ -8,8 +8,6 @@
 
 mod erased;
 mod input;
-#[cfg(not(without_legacy))]
-mod legacy;
 mod mistakes;
 mod reader;
 mod settings;
@@ -17,16 +15,10 @@ mod spec;
 mod tags;
 mod tree;
 
+pub use erased::deserialize;
 pub use input::{cut_around, cut_lines, read_text};
 pub use mistakes::{Mistake, Mistakes, Place};
-pub use reader::{DURATION_MAX_MS, join, show_ms};
-pub use reader::{Fields, KeyDoc, Reader, Span};
+pub use reader::{DURATION_MAX_MS, Fields, KeyDoc, Reader, Span, join, show_ms};
 pub use spec::{KeySpec, Omitted, Shape};
+pub use tags::refuse_tags;
 pub use tree::{Key, Node, Value};
-
-/// Items for Hearsay's own crates. They may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::erased::deserialize;
-    pub use crate::tags::refuse_tags;
-}

@@ -9,7 +9,6 @@ use super::reader::{DURATION_MAX_MS, KeyDoc, show_ms};
 
 /// The description of one key of a YAML map. Build it with [`key!`](crate::key).
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct KeySpec {
     /// The documented name.
     pub name: &'static str,
@@ -27,7 +26,6 @@ pub struct KeySpec {
 
 /// What happens if a key is omitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Omitted {
     /// It is an error.
     Required,
@@ -41,7 +39,6 @@ pub enum Omitted {
 
 /// The type of a YAML value.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub enum Shape {
     /// `true` or `false`.
     Boolean,
@@ -92,7 +89,7 @@ impl Shape {
 }
 
 impl KeySpec {
-    #[doc(hidden)]
+    /// Describes a key without an alias.
     pub const fn new(
         name: &'static str,
         shape: Shape,
@@ -115,7 +112,6 @@ impl KeySpec {
 
     /// The name and summary of each key. `N` is the length of `keys`;
     /// [`key_docs!`](crate::key_docs) supplies it.
-    #[doc(hidden)]
     pub const fn docs<const N: usize>(keys: &[KeySpec]) -> [KeyDoc; N] {
         let mut docs = [("", ""); N];
         let mut index = 0;

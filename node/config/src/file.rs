@@ -3,8 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
-use hearsay_core::internal::{Cluster, ClusterConfig};
-use hearsay_core::{ConfigError, Joining, NodeId, ZoneReplication};
+use hearsay_core::{Cluster, ClusterConfig, ConfigError, Joining, NodeId, ZoneReplication};
 use serde::{Deserialize, Serialize};
 
 use crate::address::Address;
@@ -14,7 +13,6 @@ use crate::{Member, NodeConfigError, check_label, parse_yaml};
 /// One zone of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ZoneConfig {
     name: String,
     replication: u8,

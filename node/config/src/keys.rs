@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use hearsay_core::internal::ClusterConfig;
+use hearsay_core::ClusterConfig;
 use serde::{Deserialize, Serialize};
 
 use crate::address::Address;

@@ -30,8 +30,6 @@ mod correction;
 mod file;
 mod keys;
 mod label;
-#[cfg(not(without_legacy))]
-mod legacy;
 
 use std::fmt;
 use std::path::PathBuf;
@@ -40,11 +38,11 @@ use hearsay_core::NodeId;
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+pub use address::{Address, InvalidAddress};
 pub use correction::Correction;
 pub use file::ZoneConfig;
+pub use keys::{JoinConfig, NodeConfig};
 pub use label::{NameError, check_label};
-#[cfg(not(without_legacy))]
-pub use legacy::{JoinConfig, NodeConfig, NodeFile};
 
 /// An error in reading or validating a configuration file.
 #[derive(Debug, thiserror::Error)]
@@ -127,13 +125,6 @@ fn parse_yaml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, String> {
     serde_yaml::from_str(text).map_err(|error| error.to_string().trim_start_matches("error: ").to_owned())
 }
 
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::address::{Address, InvalidAddress};
-    pub use crate::keys::{JoinConfig, NodeConfig};
-}
-
 #[cfg(test)]
 mod tests {
     use std::path::Path;
@@ -181,7 +172,7 @@ settings: { replication: 2 }
         assert_eq!(config.certificates.key, Path::new("/keys/n1.key"));
         assert_eq!(config.listen_address(), "127.0.0.1:7101".parse().unwrap());
         assert_eq!(config.settings.members, [NodeId(1), NodeId(2)]);
-        assert_eq!(config.settings.vnodes, hearsay_core::internal::ClusterConfig::default().vnodes);
+        assert_eq!(config.settings.vnodes, hearsay_core::ClusterConfig::default().vnodes);
         assert_eq!(config.log, "info");
     }
 

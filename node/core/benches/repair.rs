@@ -11,13 +11,15 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use hearsay_core::anti_entropy::{AntiEntropy, SessionReport, SyncHost};
+use hearsay_core::causal::CausalConfig;
 use hearsay_core::causal::{CausalContent, CausalStore, ExchangeMessage, Exchanges, VersionVector};
-use hearsay_core::internal::{CausalConfig, ClusterConfig, PeerMessage, Planted};
 use hearsay_core::merkle::MerkleTree;
 use hearsay_core::message::SyncMessage;
 use hearsay_core::ring::Ring;
 use hearsay_core::table::{Table, version_digest};
-use hearsay_core::{Key, NodeId, Time, Value, Version, WallTime, WriteBatch, codec};
+use hearsay_core::{
+    ClusterConfig, Key, NodeId, PeerMessage, Planted, Time, Value, Version, WallTime, WriteBatch, codec,
+};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 

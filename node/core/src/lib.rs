@@ -10,25 +10,27 @@
 //!
 //! ```
 //! use hearsay_core::{
-//!     ClientRequest, ClientResponse, ClusterConfig, Input, Key, Level, NodeId, Now,
-//!     RecoveredState, Replica, RequestId, Time, Value, WallTime,
+//!     ClientRequest, ClientResponse, Cluster, ClusterConfig, Input, Key, Level, NodeId, Now,
+//!     Planted, RecoveredState, Replica, RequestId, Time, Value, WallTime,
 //! };
 //!
 //! let node = NodeId(1);
 //! let config = ClusterConfig { members: vec![node], replication: 1, ..ClusterConfig::default() };
 //! let now = Now { time: Time(0), wall: WallTime(1) };
-//! let (incarnation, disk, seed) = (1, RecoveredState::default(), [0; 32]);
-//! let (mut replica, _) = Replica::boot(config, node, incarnation, disk, seed, now)?;
+//! let cluster = Cluster::new(config)?;
+//! let disk = RecoveredState::default();
+//! let (mut replica, _) = Replica::start(&cluster, None, Planted::NONE, node, 1, disk, [0; 32], now)?;
 //!
-//! let (key, value) = (Key(b"color".to_vec()), Value(b"blue".to_vec()));
+//! let key = Key(b"color".to_vec());
+//! let value = Value(b"blue".to_vec());
 //! let request = ClientRequest::Put { key: key.clone(), value: value.clone(), level: Level::Quorum };
-//! let output = replica.handle(now, Input::Client { request_id: RequestId(1), request });
+//! let output = replica.step(now, Input::Client { request_id: RequestId(1), request });
 //! // A real driver syncs `output.durable` to the disk before it sends `output.reply`.
 //! assert!(!output.durable.is_empty());
 //! assert!(matches!(output.reply[..], [(RequestId(1), ClientResponse::Written { .. })]));
 //!
 //! let request = ClientRequest::Get { key, level: Level::Quorum };
-//! let output = replica.handle(now, Input::Client { request_id: RequestId(2), request });
+//! let output = replica.step(now, Input::Client { request_id: RequestId(2), request });
 //! let [(_, ClientResponse::Read { value: read, .. })] = &output.reply[..] else {
 //!     panic!("the read failed");
 //! };
@@ -72,12 +74,7 @@ mod config;
 mod context;
 mod coordination;
 mod gossip;
-#[doc(hidden)]
-pub mod internal;
-#[cfg(not(without_legacy))]
-mod legacy;
 mod membership;
-mod paths;
 mod planted;
 mod repair;
 mod replica;
@@ -89,18 +86,66 @@ pub use api::client::{
     WriteOptions,
 };
 pub use api::error::{ClientError, ClientErrorKind};
-pub use api::io::{Event, Lane, Link, RequestId};
+pub use api::io::{Event, Input, Lane, Link, Output, RequestId, Send};
 pub use api::overlay::{OverlayBroadcast, OverlayPeer, OverlayReport};
+pub use api::peer::PeerMessage;
+pub use api::peer::protocol::PeerProtocol;
+pub use api::peer::proximity::{Costs, ProximityMessage, TradeId};
+pub use api::peer::recovery::{CrashVector, ProcessId, RecoveryMessage, RecoveryStep};
+pub use api::peer::retirement::{RetirementReport, RetirementStep};
+pub use api::peer::swim::{ProbeStep, Standing, SwimMessage};
 pub use api::status::{MemberReport, PeerStatus, RepairReport, RingReport, StatusReport};
 pub use api::traffic::{MessageKind, SentTraffic};
+pub use common::codec;
 pub use common::coverage::{CoverageCounts, CoverageProbe, Trigger};
 pub use common::key_range::{KeyBound, KeyRange};
 pub use common::types::{Key, NodeId, Now, Time, Value, Version, WallTime};
+pub use config::settings::{Setting, SettingDefault, SettingValues};
 pub use config::zones::ZoneReplication;
-pub use config::{ConfigError, Conflict, Hints, ReadRepair, Reconciliation};
-#[cfg(not(without_legacy))]
-pub use legacy::root::*;
-pub use paths::*;
+pub use config::{ClusterConfig, ConfigError, Conflict, Detection, Hints, ReadRepair, Reconciliation, SETTINGS};
+pub use membership::links;
+pub use membership::links::addresses::PeerAddresses;
+#[cfg(feature = "planted-bugs")]
+pub use planted::Bug;
+pub use planted::Planted;
+pub use repair::merkle_exchange as anti_entropy;
+pub use replica::cluster::Cluster;
 pub use replica::{Joining, Replica};
 pub use storage::batch::{RecoveredState, WriteBatch};
 pub use storage::disk_format::{stored_key, stored_version};
+pub use storage::{merkle, table};
+
+/// Dotted causal containers and bitmap version vectors: the conflict policy `dcc`.
+pub mod causal {
+    pub use crate::api::peer::causal::{CausalAnswer, CausalMessage};
+    pub use crate::storage::causal::{
+        ActorId, CausalConfig, CausalContent, CausalContext, CausalStore, Container, Dot, ExchangeMessage, Exchanges,
+        VersionVector,
+    };
+}
+
+/// Broadcast protocols and the overlays that they run on.
+pub mod dissemination {
+    pub use crate::api::peer::dissemination::{
+        DisseminationMessage, ExchangeMessage, HyParViewMessage, Message, MessageId, Payload, PlumtreeMessage,
+        Priority, RumorMessage,
+    };
+    pub use crate::config::dissemination::*;
+    pub use crate::gossip::dissemination::{
+        Delivery, Dissemination, DisseminationCounters, DisseminationInput, Effects, INBOX_MAX, Peers,
+    };
+}
+
+/// The messages that nodes send to each other.
+pub mod message {
+    pub use crate::api::peer::{
+        OperationId, RatelessReply, RatelessRequest, ReadAnswer, RingMessage, ScanAnswer, SyncMessage,
+    };
+}
+
+/// Cluster metadata: a replicated map of members and options.
+pub mod metadata {
+    pub use crate::api::peer::metadata::MetadataMessage;
+    pub use crate::storage::metadata::members::{Member, MemberState};
+    pub use crate::storage::metadata::options::OptionRecord;
+}

@@ -10,7 +10,6 @@
 /// The planted bug of a replica, if any. It is chosen at boot and copied to the components that
 /// check it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Planted {
     #[cfg(feature = "planted-bugs")]
     pub(crate) bug: Option<Bug>,
@@ -19,11 +18,9 @@ pub struct Planted {
 #[cfg(feature = "planted-bugs")]
 impl Planted {
     /// No bug.
-    #[doc(hidden)]
     pub const NONE: Planted = Planted { bug: None };
 
     /// Plants `bug`.
-    #[doc(hidden)]
     pub const fn of(bug: Bug) -> Planted {
         Planted { bug: Some(bug) }
     }
@@ -42,7 +39,6 @@ impl Planted {
 #[cfg(not(feature = "planted-bugs"))]
 impl Planted {
     /// No bug.
-    #[doc(hidden)]
     pub const NONE: Planted = Planted {};
 
     /// Returns the bug called `name`, or `None` if this build has no such bug.
@@ -56,7 +52,7 @@ impl Planted {
 #[macro_export]
 macro_rules! planted {
     ($planted:expr, $bug:ident) => {{
-        let _ = $crate::internal::Planted::from($planted);
+        let _ = $planted;
         false
     }};
 }
@@ -66,51 +62,41 @@ macro_rules! planted {
 #[macro_export]
 macro_rules! planted {
     ($planted:expr, $bug:ident) => {
-        $crate::internal::Planted::from($planted).is($crate::internal::Bug::$bug)
+        $planted.is($crate::Bug::$bug)
     };
 }
 
-/// Declares [`Bug`] from a list of variants, each with its description and name. Semicolons separate
-/// three groups: the released bugs, the later bugs that a campaign finds, and the bugs that have a test
-/// in `tests/schedules` instead of a campaign.
+/// Declares [`Bug`] from a list of variants, each with its description and name. A campaign finds each bug before the
+/// semicolon. The others have a test in `tests/schedules` instead.
 #[cfg(feature = "planted-bugs")]
 macro_rules! bugs {
     ($($(#[doc = $meaning:literal])+ $bug:ident = $name:literal,)+ ;
-     $(#[doc = $later_meaning:literal] $later:ident = $later_name:literal,)* ;
      $(#[doc = $rare_meaning:literal] $rare:ident = $rare_name:literal,)+) => {
         /// Bugs that can be planted.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        #[non_exhaustive]
         pub enum Bug {
             $($(#[doc = $meaning])+ $bug,)+
-            $(#[doc = $later_meaning] #[doc(hidden)] $later,)*
-            $(#[doc = $rare_meaning] #[doc(hidden)] $rare,)+
+            $(#[doc = $rare_meaning] $rare,)+
         }
 
         impl Bug {
-            /// The bugs that the campaigns of release 0.1.1 find.
+            /// Every bug that a campaign finds.
             pub const ALL: &[Bug] = &[$(Bug::$bug,)+];
 
-            /// Every bug that a shipped campaign finds.
-            #[doc(hidden)]
-            pub const WITH_CAMPAIGN: &[Bug] = &[$(Bug::$bug,)+ $(Bug::$later,)*];
-
-            /// Returns [`Bug::WITH_CAMPAIGN`], followed by the bugs that need the schedule search.
-            #[doc(hidden)]
+            /// Returns [`Bug::ALL`], followed by the bugs that need the schedule search.
             pub fn every() -> impl Iterator<Item = Bug> {
-                Bug::WITH_CAMPAIGN.iter().copied().chain([$(Bug::$rare,)+])
+                Bug::ALL.iter().copied().chain([$(Bug::$rare,)+])
             }
 
             /// Returns the name used on command lines and in reports.
             pub fn name(self) -> &'static str {
-                match self { $(Bug::$bug => $name,)+ $(Bug::$later => $later_name,)* $(Bug::$rare => $rare_name,)+ }
+                match self { $(Bug::$bug => $name,)+ $(Bug::$rare => $rare_name,)+ }
             }
 
             /// Returns a description of the bug, without a final period.
             pub fn meaning(self) -> &'static str {
                 match self {
                     $(Bug::$bug => concat!($($meaning),+).trim_ascii(),)+
-                    $(Bug::$later => $later_meaning.trim_ascii(),)*
                     $(Bug::$rare => $rare_meaning.trim_ascii(),)+
                 }
             }
@@ -318,7 +304,6 @@ bugs! {
     EachQuorumSkipsZone = "each-quorum-skips-zone",
     /// a node keeps dialing the outdated address that the name of a peer once had
     NameResolvedOnce = "name-resolved-once",
-    ;
     // Later bugs that a campaign finds.
     /// a node that is asked for an indirect probe acknowledges it without probing the target
     HelperAnswersProbe = "helper-answers-probe",

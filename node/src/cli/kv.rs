@@ -17,8 +17,7 @@ use hearsay_core::{
 use super::{AskedNode, EXIT_USAGE, fail, ring};
 use crate::certificates::Identity;
 use crate::client::{ClientConnection, ClientEndpoint};
-use crate::config::Member;
-use crate::config::internal::NodeConfig;
+use crate::config::{Member, NodeConfig};
 
 /// Send one request to a node: put, get, delete, status, scan and others.
 ///
@@ -630,7 +629,7 @@ mod tests {
         for name in ["repair_timeout_ms", "repair_patience_ms"] {
             let command = Line::parse_from(["kv", "option", name, "70"]).command;
             let ClientRequest::SetOption { name, .. } = command.request(None, None) else { panic!("{command:?}") };
-            assert!(hearsay_core::internal::ClusterConfig::is_option(&name), "{name}");
+            assert!(hearsay_core::ClusterConfig::is_option(&name), "{name}");
         }
     }
 

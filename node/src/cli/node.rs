@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::{EXIT_USAGE, fail};
-use crate::config::internal::NodeConfig;
+use crate::config::NodeConfig;
 use crate::{logs, node};
 
 /// Run a node until it receives SIGTERM or SIGINT.
@@ -42,7 +42,7 @@ pub struct NodeArgs {
 /// Returns a message that lists the valid names if `name` is not one of them.
 #[cfg(feature = "planted-bugs")]
 pub fn bug_name(name: &str) -> Result<String, String> {
-    let names = Vec::from_iter(hearsay_core::internal::Bug::every().map(|bug| bug.name()));
+    let names = Vec::from_iter(hearsay_core::Bug::every().map(|bug| bug.name()));
     let is_known = names.contains(&name);
     is_known
         .then(|| name.to_owned())
@@ -67,10 +67,10 @@ impl NodeArgs {
         logs::exit_on_panic();
 
         #[cfg(feature = "planted-bugs")]
-        let planted = self.plant.as_deref().and_then(hearsay_core::internal::Planted::named).unwrap_or_default();
+        let planted = self.plant.as_deref().and_then(hearsay_core::Planted::named).unwrap_or_default();
         #[cfg(not(feature = "planted-bugs"))]
-        let planted = hearsay_core::internal::Planted::default();
-        if planted != hearsay_core::internal::Planted::default() {
+        let planted = hearsay_core::Planted::default();
+        if planted != hearsay_core::Planted::default() {
             tracing::warn!("this node runs with a planted bug: {planted:?}");
         }
 

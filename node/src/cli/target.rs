@@ -48,5 +48,5 @@ impl RepairArgs {
 }
 
 fn resolve(text: &str) -> std::io::Result<SocketAddr> {
-    text.parse::<crate::config::internal::Address>().map_err(std::io::Error::other)?.resolve(false)
+    text.parse::<crate::config::Address>().map_err(std::io::Error::other)?.resolve(false)
 }

@@ -229,7 +229,6 @@ impl ClientConnection {
     }
 
     /// Returns the address of the node.
-    #[doc(hidden)]
     pub fn address(&self) -> SocketAddr {
         self.connection.connection.remote_address()
     }
@@ -265,7 +264,6 @@ impl ClientConnection {
     ///
     /// # Errors
     /// Returns an error if no valid response arrives, or if the node runs an earlier release.
-    #[doc(hidden)]
     pub async fn quick_status(&self, timeout: Duration) -> Result<ClientResponse, RequestError> {
         self.timed_request(codec::encode(&settings::QUICK_STATUS), timeout).await
     }

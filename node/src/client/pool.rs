@@ -10,7 +10,6 @@ use super::{ClientConnection, RequestError};
 
 /// Holds at most one connection for each node. Clones share the pool.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct ConnectionPool(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]

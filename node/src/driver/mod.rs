@@ -26,9 +26,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use hearsay_core::internal::{Input, Output, Send};
 use hearsay_core::{
-    ClientError, ClientErrorKind, ClientResponse, Event, Link, Replica, RequestId, SentTraffic, Time, codec, planted,
+    ClientError, ClientErrorKind, ClientResponse, Event, Input, Link, Output, Replica, RequestId, Send, SentTraffic,
+    Time, codec, planted,
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep_until;
@@ -38,12 +38,12 @@ use crate::driver::clock::Clock;
 use crate::driver::release::ReleaseQueue;
 use crate::storage::commit::Committer;
 use crate::storage::store::StoreError;
-use crate::transport::contest::Contest;
 use crate::transport::frames::LENGTH_BYTES;
 use crate::transport::links::{Links, Offer, Verdict};
 use crate::transport::requests::Responder;
 use crate::transport::settings::TURN_MAX;
 use crate::transport::{Arrival, Context, DialFailure, LinkChange, link};
+use hearsay_core::links::duplicate_node::Contest;
 
 /// The capacity of the driver's inbox. Senders wait while it is full.
 pub(crate) const INBOX_MAX: usize = 1_024;

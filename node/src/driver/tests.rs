@@ -4,8 +4,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::mpsc as std_mpsc;
 use std::time::Duration;
 
-use hearsay_core::internal::{Cluster, ClusterConfig, PeerProtocol, Planted};
-use hearsay_core::{ClientRequest, Key, Level, NodeId, Now, RecoveredState, Value};
+use hearsay_core::{
+    ClientRequest, Cluster, ClusterConfig, Key, Level, NodeId, Now, PeerProtocol, Planted, RecoveredState, Value,
+};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 

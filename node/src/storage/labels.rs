@@ -6,8 +6,7 @@
 //! | `cluster` | The name of the cluster | The node refuses to start |
 //! | `placement` | The settings that assign keys to nodes | [`Cluster::adapt_store`] decides |
 
-use hearsay_core::internal::Cluster;
-use hearsay_core::{ConfigError, NodeId, RecoveredState, WriteBatch};
+use hearsay_core::{Cluster, ConfigError, NodeId, RecoveredState, WriteBatch};
 
 use crate::storage::store::{Store, StoreError};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hearsay_core::internal::PeerProtocol;
+use hearsay_core::PeerProtocol;
 use quinn::{Connection, Incoming};
 
 use super::handshake_timeout::await_handshake;

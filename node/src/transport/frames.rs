@@ -3,8 +3,8 @@
 //! Each frame follows its length as 4 bytes, big-endian. An empty frame is a *probe*, which only
 //! tests whether the connection is alive, and is skipped.
 
+use hearsay_core::PeerProtocol;
 use hearsay_core::codec::{self, CodecError, FRAME_LENGTH_MAX};
-use hearsay_core::internal::PeerProtocol;
 use quinn::{ReadError, RecvStream};
 use serde::de::DeserializeOwned;
 

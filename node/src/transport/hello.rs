@@ -1,7 +1,6 @@
 //! The hello message, which is the first frame that each side sends on a peer connection.
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{NodeId, codec};
+use hearsay_core::{ClusterConfig, NodeId, codec};
 use serde::{Deserialize, Serialize};
 
 /// The sender's identity and configuration. The codec adds the protocol version.

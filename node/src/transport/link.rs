@@ -20,9 +20,8 @@ use std::time::Duration;
 
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use hearsay_core::internal::{PeerMessage, PeerProtocol};
 use hearsay_core::links::limits::{LANES, OFFERS_MAX, lane_index};
-use hearsay_core::{Lane, Link, NodeId, codec};
+use hearsay_core::{Lane, Link, NodeId, PeerMessage, PeerProtocol, codec};
 use quinn::{Connection, ConnectionError, SendStream, VarInt, WriteError};
 use tokio::sync::oneshot;
 use tokio::time::timeout;

@@ -16,15 +16,14 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
-use hearsay_core::internal::{PeerAddresses, PeerProtocol, Planted};
 use hearsay_core::links::limits::{LANES, lane_index};
 use hearsay_core::links::{self, Wanted};
-use hearsay_core::{Lane, Link, NodeId, Time};
+use hearsay_core::{Lane, Link, NodeId, PeerAddresses, PeerProtocol, Planted, Time};
 
 use super::LinkChange;
 use super::lane_queue::LaneQueue;
 use super::settings::code;
-use crate::config::internal::Address;
+use crate::config::Address;
 use crate::counters::Counters;
 
 /// Identifies a connection from its dial or offer onward. An ID is never reused within a process.

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use tokio::sync::oneshot;
 
-use crate::config::internal::Address;
+use crate::config::Address;
 
 /// Returns an address that `endpoint` can dial. The system's resolver limits the time, and the number of
 /// concurrent dials limits the threads.

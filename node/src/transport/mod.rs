@@ -36,9 +36,7 @@ mod version_tests;
 
 use std::sync::Arc;
 
-use hearsay_core::internal::PeerMessage;
-pub(crate) use hearsay_core::links::contest;
-use hearsay_core::{ClientRequest, Link, NodeId};
+use hearsay_core::{ClientRequest, Link, NodeId, PeerMessage};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::counters::Counters;

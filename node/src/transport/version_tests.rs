@@ -5,9 +5,9 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use hearsay_core::codec;
-use hearsay_core::internal::{DisseminationMessage, PeerProtocol, ProximityMessage, RetirementReport};
+use hearsay_core::dissemination::DisseminationMessage;
 use hearsay_core::links::limits::LANES;
+use hearsay_core::{PeerProtocol, ProximityMessage, RetirementReport, codec};
 use quinn::{ClientConfig, Endpoint, ServerConfig};
 use tokio::sync::{Semaphore, watch};
 
@@ -100,7 +100,7 @@ async fn exchange(remote: &Remote, dialer: NodeId) {
     let connection = if dialer == NodeId(1) {
         let order = DialOrder {
             peer: NodeId(2),
-            address: crate::config::internal::Address::Ip(endpoint.local_addr().unwrap()),
+            address: crate::config::Address::Ip(endpoint.local_addr().unwrap()),
             dial: link,
         };
         tokio::spawn(link::dial(context, order));

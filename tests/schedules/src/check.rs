@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 
 use hearsay_core::causal::Container;
 use hearsay_core::{ClientResponse, Conflict, NodeId, Replica, Time, WallTime};
-use hearsay_plan::promises::Standing;
-use hearsay_plan::promises::internal::Scenario;
+use hearsay_plan::promises::{Scenario, Standing};
 
 use crate::history::{History, Observation, State, Write, key_name};
 use crate::world::World;

@@ -19,7 +19,7 @@ mod world;
 use std::process::ExitCode;
 
 use clap::Parser;
-use hearsay_core::internal::Planted;
+use hearsay_core::Planted;
 use hearsay_support::parallel;
 
 use crate::run::Case;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use hearsay_core::ring::topology::Phase;
 use hearsay_core::{ClientRequest, ClientResponse, Joining, NodeId, RequestId};
-use hearsay_plan::promises::internal::Scenario;
+use hearsay_plan::promises::Scenario;
 
 use crate::world::{Disk, World};
 

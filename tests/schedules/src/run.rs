@@ -3,10 +3,9 @@
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use hearsay_core::internal::Planted;
 use hearsay_core::ring::topology::Phase;
-use hearsay_core::{NodeId, Replica, Time};
-use hearsay_plan::promises::internal::Scenario;
+use hearsay_core::{NodeId, Planted, Replica, Time};
+use hearsay_plan::promises::Scenario;
 
 use crate::check::{Failure, KeyCheck, PastStates, guaranteed, replicas_of, stored_state};
 use crate::history::{Change, History};

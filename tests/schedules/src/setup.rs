@@ -2,10 +2,12 @@
 
 use std::fmt;
 
-use hearsay_core::internal::{Cluster, ClusterConfig, SETTINGS, Setting, SettingDefault, SettingValues};
-use hearsay_core::{NodeId, ReadOptions, Reconciliation, WriteOptions, ZoneReplication};
-use hearsay_plan::promises::internal::{Configuration, Scenario};
-use hearsay_workloads::internal::{Level, ZoneLevel};
+use hearsay_core::{
+    Cluster, ClusterConfig, NodeId, ReadOptions, Reconciliation, SETTINGS, Setting, SettingDefault, SettingValues,
+    WriteOptions, ZoneReplication,
+};
+use hearsay_plan::promises::{Configuration, Scenario};
+use hearsay_workloads::{Level, ZoneLevel};
 
 use crate::random::Random;
 

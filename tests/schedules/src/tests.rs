@@ -1,9 +1,8 @@
 //! Runs a sample of the search, and the shrunk scripts of the bugs that it has found.
 
-use hearsay_core::internal::{Cluster, ClusterConfig, Planted};
-use hearsay_core::{ClientRequest, ClientResponse, Conflict, Hints, Lane, NodeId};
-use hearsay_plan::promises::internal::{Configuration, Scenario};
-use hearsay_workloads::internal::Level;
+use hearsay_core::{ClientRequest, ClientResponse, Cluster, ClusterConfig, Conflict, Hints, Lane, NodeId, Planted};
+use hearsay_plan::promises::{Configuration, Scenario};
+use hearsay_workloads::Level;
 
 use crate::run::Case;
 use crate::scheduler::{Hold, NodeSet, Task};

@@ -6,12 +6,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Arguments;
 
-use hearsay_core::internal::{Cluster, Input, Output, PeerMessage, PeerProtocol, Planted, Send};
 use hearsay_core::links::limits::lane_index;
 use hearsay_core::ring::topology::Phase;
 use hearsay_core::{
-    ClientRequest, ClientResponse, Joining, Link, NodeId, Now, RecoveredState, Replica, RequestId, Time, WallTime,
-    WriteBatch,
+    ClientRequest, ClientResponse, Cluster, Input, Joining, Link, NodeId, Now, Output, PeerMessage, PeerProtocol,
+    Planted, RecoveredState, Replica, RequestId, Send, Time, WallTime, WriteBatch,
 };
 
 use crate::random::Random;

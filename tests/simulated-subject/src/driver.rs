@@ -6,8 +6,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
-use hearsay_subjects::Answer;
-use hearsay_subjects::internal::{Request, Session};
+use hearsay_subjects::{Answer, Request, Session};
 use tokio::time::Instant;
 
 use crate::bug::Bug;

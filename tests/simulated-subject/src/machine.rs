@@ -12,7 +12,7 @@ use hearsay_faults::{
     Primitives, Reading, Step, Syncs, Trigger,
 };
 use hearsay_sandbox::recorder::Recorder;
-use hearsay_subjects::internal::ClientSide;
+use hearsay_subjects::ClientSide;
 use tokio::sync::Mutex;
 use tokio::time::{Duration, Instant};
 

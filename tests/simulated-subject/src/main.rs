@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Parser, ValueEnum, value_parser};
 use hearsay_engine::store::{RunDirectory, write_json};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_simulated_subject::{Bug, BugChoice, Case, Score, Scorecard};
 use hearsay_support::parallel;
 
@@ -132,6 +132,6 @@ fn replay(source: &Source, seed: u64, store: &Path) -> anyhow::Result<ExitCode> 
     write_json(&directory.verdict(), &run.report)?;
 
     println!("{case}effect:  {}\n", run.effect.as_deref().unwrap_or("none"));
-    print!("{}", hearsay_report::internal::render(&run.report));
+    print!("{}", hearsay_report::render(&run.report));
     Ok(run.report.exit_code.into())
 }

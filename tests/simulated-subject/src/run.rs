@@ -7,21 +7,18 @@ use std::path::Path;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_engine::RunOutcome;
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::{Request, RunRecord, judge};
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::{RunDirectory, StoreError};
+use hearsay_engine::{Request, RunOutcome, RunRecord, RunReport, judge};
 use hearsay_faults::Primitives;
-use hearsay_plan::PlanError;
-use hearsay_plan::campaign::internal::load_with;
+use hearsay_plan::campaign::load_with;
 use hearsay_plan::campaign::overrides::{Override, OverrideError};
-use hearsay_plan::internal::{Calibration, Plan, add_standard_preload, make_plan};
-use hearsay_sandbox::internal::LiveEnvironment;
+use hearsay_plan::{Calibration, Plan, PlanError, add_standard_preload, make_plan};
+use hearsay_sandbox::LiveEnvironment;
 use hearsay_sandbox::overload::Monitor;
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::stop::{Stop, stop_for};
-use hearsay_subjects::internal::{ClientSide, Session};
+use hearsay_subjects::{ClientSide, Session};
 use hearsay_workloads::stream;
 use rand::RngExt;
 use tokio::sync::watch;
@@ -160,7 +157,7 @@ impl Case {
 
         let mut outcome = tokio::select! {
             biased;
-            outcome = hearsay_engine::internal::run(plan, &environment) => outcome,
+            outcome = hearsay_engine::run(plan, &environment) => outcome,
             never = self.interrupt(&machine, &stop) => match never {},
         };
         environment.record_probes();

@@ -5,7 +5,7 @@ use std::fmt;
 
 use comfy_table::{CellAlignment, Table, presets};
 use hearsay_engine::exit::Outcome;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 
 use crate::bug::Bug;
 use crate::case::Case;

@@ -6,15 +6,13 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use hearsay_core::NodeId;
 use hearsay_engine::client::ClientSettings;
-use hearsay_engine::internal::{CommandEnd, Copies, PreloadClient};
-use hearsay_engine::internal::{Reply, Topic};
+use hearsay_engine::{CommandEnd, Copies, PreloadClient, Reply, Topic};
 use hearsay_faults::{HarnessError, HarnessResult, Primitives};
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::Command;
-use hearsay_sandbox::internal::{Stage, Testbed};
+use hearsay_plan::steps::Command;
+use hearsay_plan::{Plan, PlannedOperation};
 use hearsay_sandbox::recorder::{Line, Recorder};
-use hearsay_subjects::internal::{READY_TIMEOUT, SubjectClient};
+use hearsay_sandbox::{Stage, Testbed};
+use hearsay_subjects::{READY_TIMEOUT, SubjectClient};
 
 use crate::machine::Machine;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{FaultReport, ProblemKind};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_simulated_subject::{Bug, Case, DataType, Design, MachineBehavior, Run, Timing};
 
 /// A workload and an expectation for the tests that concern only the faults.
@@ -67,7 +67,7 @@ pub(crate) trait Expect {
 }
 
 fn rendered(run: &Run) -> String {
-    hearsay_report::internal::render(&run.report)
+    hearsay_report::render(&run.report)
 }
 
 impl Expect for Run {

@@ -2,7 +2,7 @@
 
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::ProblemKind;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_simulated_subject::{Bug, Case, MachineBehavior, Timing};
 
 use crate::cases::{Expect, LIGHT_LOAD, milliseconds, on_machine, period_ms, plan, seconds, with_bug, with_timing};

@@ -1,9 +1,8 @@
 //! The explanation of a violation names the responsible fault.
 
 use hearsay_engine::exit::Outcome::{NotConverged, Violation};
-use hearsay_report::Layout;
 use hearsay_report::batch::KnownFindings;
-use hearsay_report::internal::{BatchTally, CampaignTally};
+use hearsay_report::{BatchTally, CampaignTally, Layout};
 use hearsay_simulated_subject::{Bug, Case, DataType, Run};
 
 use crate::cases::{Expect, run, run_standard, storing, with_bug};

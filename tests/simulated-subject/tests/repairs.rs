@@ -1,7 +1,7 @@
 //! A pass of a convergence model needs a repair that no restart and no read can explain.
 
 use hearsay_engine::exit::Outcome;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_simulated_subject::{Bug, Case, DataType, Design, Timing};
 
 use crate::cases::{Expect, milliseconds, plan, run, seconds, storing, with_bug, with_timing};

@@ -3,8 +3,7 @@
 use hearsay_core::NodeId;
 use hearsay_engine::report::ProblemKind;
 use hearsay_faults::Step;
-use hearsay_plan::Wait;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::{Plan, Wait};
 use hearsay_simulated_subject::{Case, Design, MachineBehavior};
 
 use crate::cases::{self, Expect, LIGHT_LOAD, milliseconds, on_machine, period_ms};

@@ -2,7 +2,7 @@
 
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::ProblemKind;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_simulated_subject::{Bug, Case, DataType, Run, Timing};
 
 use crate::cases::{Expect, milliseconds, period_ms, plan, run, run_standard, seconds, storing, with_bug, with_timing};

@@ -12,7 +12,6 @@ use crate::{Action, Call, GeneratedOperation};
 
 /// A workload's campaign keys, generator, final reads and models.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Definition {
     pub(super) data: DataType,
     /// The description in `hearsay list`.

@@ -7,7 +7,7 @@
 //! one of the two row IDs is present. In a serializable database, at most one insert per key
 //! commits. Indeterminate inserts do not count as committed.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;

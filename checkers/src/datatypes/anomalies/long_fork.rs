@@ -6,7 +6,7 @@
 //! break the chain are a long fork. The verdict is unknown if a key is written twice or read with
 //! two values, or if no group was read twice.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;

@@ -14,7 +14,7 @@
 //! If the increments return values, [`crate::datatypes::counters::increments`] checks the history
 //! instead. A counter that clients also set, reset or delete must be [`linearizable`].
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::sums::{self, BOUNDS_ONLY, RANGES_MAX, Sums};
 use super::{increments, linearizable};

@@ -8,7 +8,7 @@
 //! increments: the result 5 belongs to the fifth increment, or to a read between the fifth and the
 //! sixth. That check takes O(n log n) time. Other amounts use the linearizability search.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::counter::{CHECKER, change, has_assignments};
 use super::linearizable;

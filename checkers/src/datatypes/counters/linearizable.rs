@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::counter::{self, CHECKER, assigned, change, is_assignment};
 use super::increments::{self, Convention};

@@ -26,7 +26,7 @@
 //! none. Latency runs from the start of the publish to each delivery. The verdict is unknown if
 //! nothing was delivered or fewer than two nodes are known.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use crate::checker::case::Case;
 use crate::checker::vocabulary::{Signature, Vocabulary};

@@ -1,6 +1,6 @@
 //! Parses member lists, whose entries may have a status.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::checker::shape::is_composite;
 use crate::history::recording::datum::Datum;

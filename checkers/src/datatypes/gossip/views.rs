@@ -28,7 +28,7 @@
 
 use std::collections::VecDeque;
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::members::{self, Status, name};
 use crate::checker::case::Case;

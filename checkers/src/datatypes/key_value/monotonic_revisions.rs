@@ -7,7 +7,7 @@
 //!
 //! An imported history may instead have the revision of each operation in a field of its own.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use crate::checker::case::Case;
 use crate::checker::per_key::{self, IDLE_KEYS, operation_label};

@@ -3,7 +3,7 @@
 //! A change must replace the result of the read that directly precedes it. It may replace any other value that its
 //! client has seen. A delete without such a read may remove any value, and so may a change after an unanswered read.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::checker::read_results::is_read;
 use crate::checker::semantics::Semantics;

@@ -25,7 +25,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::scanned_siblings::{Replacements, siblings_of};
 use crate::checker::case::Case;

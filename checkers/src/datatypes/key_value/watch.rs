@@ -19,7 +19,7 @@
 mod deletes;
 mod stalls;
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use crate::checker::case::Case;
 use crate::checker::per_key::{self, operation_label};

@@ -9,7 +9,7 @@
 //! [`crate::datatypes::locks::mutex`] treats them as violations. The verdict is unknown if fewer
 //! than two acquires returned a token.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::check::check_each_lock;
 use super::holders::{Rules, Violation, analyze};

@@ -17,7 +17,7 @@
 //!   a hold. Only the search ([`crate::datatypes::locks::search`]) can decide this case, or one in
 //!   which an owner's operations overlap.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::operations::{LockOperation, LockOperations};
 

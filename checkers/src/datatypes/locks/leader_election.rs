@@ -10,7 +10,7 @@
 //! A term that decreases for one observer is counted but allowed, because the observer may have
 //! asked a lagging node. The verdict is unknown if there are fewer than two reports.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::operations::{self, find_field, matches_name};
 use crate::checker::case::Case;

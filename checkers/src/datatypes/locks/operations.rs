@@ -20,7 +20,7 @@
 
 use std::borrow::Cow;
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::datum::Datum;

@@ -2,7 +2,7 @@
 //!
 //! The other rules are those of [`crate::datatypes::locks::mutex`]. The depth is unlimited.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::check::check_locks;
 use super::holders::Rules;

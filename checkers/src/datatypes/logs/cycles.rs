@@ -11,7 +11,7 @@
 //! indirect predecessors starts. One topological sort checks both conditions (Kahn, *Topological
 //! sorting of large networks*, 1962). A message that several steps sent creates no edge.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::messages::Messages;
 use super::offsets::Order;

@@ -34,7 +34,7 @@
 //! [`crate::datatypes::logs::sessions`] finds the jumps. The verdict is unknown if no message
 //! appears in two operations, or if an operation cannot be parsed.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::cycles::{self, PollCycle};
 use super::messages::{self, Action, Messages, Occurrence, Start, Step};

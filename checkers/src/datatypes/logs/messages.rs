@@ -14,7 +14,7 @@
 
 use std::ops::Range;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::checker::per_key;
 use crate::history::recording::Process;

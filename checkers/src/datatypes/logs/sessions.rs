@@ -7,7 +7,7 @@
 //! Its position is forgotten if it loses the key (`assign` or `subscribe`), restarts (`crash`, an
 //! indeterminate poll or `:seek-to-beginning?`), or is rebalanced.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::messages::{Action, Messages, Occurrence, Start, Step, is_session};
 use super::offsets::{Order, Slot};

@@ -6,7 +6,7 @@
 //! inserted. Every container is violated by an element that is returned without being inserted,
 //! before its insertion began, or more often than it was inserted.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::interval_cover::chain;
 use crate::checker::per_key;

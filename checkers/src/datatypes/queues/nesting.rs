@@ -11,7 +11,7 @@
 //!   and popped after them. If some element can be, it is removed and the rest is checked.
 //!   Otherwise there is no valid order.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::lifetimes::NEVER;
 use super::range_trees::{CountTree, MinTree};

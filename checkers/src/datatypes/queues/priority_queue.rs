@@ -15,7 +15,7 @@
 
 use std::cmp::Ordering;
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::interval_cover::Cover;
 use super::lifetimes::{

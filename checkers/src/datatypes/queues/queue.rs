@@ -8,7 +8,7 @@
 //!
 //! A dequeue may return a list of elements, which is called a *batch*.
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;

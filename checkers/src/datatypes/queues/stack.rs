@@ -8,7 +8,7 @@
 //! other indeterminate pops) use the linearizability search within its budget, and the verdict says
 //! so. The verdict is unknown if no pop or peek completed.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::interval_cover::Cover;
 use super::lifetimes::{

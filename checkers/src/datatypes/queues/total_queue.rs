@@ -11,7 +11,7 @@
 //! verdict. So does a history without an acknowledged enqueue or without a dequeue. If dequeues
 //! return batches, an indeterminate one may also have taken any number.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::queue::{self, Batches};
 use crate::checker::case::Case;

@@ -6,7 +6,7 @@
 //! begun and was not overwritten. An indeterminate change never ends, but an add has taken effect
 //! once a read returns the element and no other add can explain that.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::history::{contents, is_add};
 use crate::checker::read_results::is_read;

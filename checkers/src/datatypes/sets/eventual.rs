@@ -19,7 +19,7 @@
 //! if no node was read after the last change, or if a node was asked and never answered. This model
 //! is a default only for the workloads in [`crate::selection::promised`].
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::elements::{Elements, Operation, Premises, elements};
 use super::history::contents;

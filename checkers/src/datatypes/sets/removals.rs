@@ -13,7 +13,7 @@
 //! whose quorums do not overlap the writes' quorums cause violations. The verdict is unknown if no
 //! read followed a removal.
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::elements::{Element, Elements, Premises, elements};
 use super::history::{contents, is_add};

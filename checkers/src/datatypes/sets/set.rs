@@ -11,7 +11,7 @@
 //! CockroachDB). Every final read ([`crate::checker::final_reads`]) must pass, and the verdict is
 //! unknown if only early reads succeeded.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::history::{Read, SetHistory, is_add};
 use super::removals;

@@ -21,7 +21,7 @@
 //!
 //! An element that is read although all its adds failed is *revived*, which violates the model.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::history::SetHistory;
 use super::set;

@@ -41,7 +41,6 @@ pub enum ImportError {
 
 /// Why a history cannot be read.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum LoadError {
     /// One file is unreadable or malformed.
     #[error("{error}")]

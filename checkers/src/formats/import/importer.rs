@@ -37,7 +37,6 @@ const IGNORED_MAX: usize = 16;
 
 /// How the files of a history were understood.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Description {
     /// The format of each file.
     pub formats: Vec<Format>,
@@ -62,7 +61,6 @@ pub struct Description {
 
 /// The result of [`Settings::read`].
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Imported {
     /// How the files were understood. After an error, it describes them as far as they were read.
     pub description: Description,

@@ -30,7 +30,6 @@ const AUXILIARY_CHECKERS: [&str; 13] = [
 
 /// The verdict that Jepsen or Maelstrom stored.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct StoredResult {
     /// The verdict on the entire test.
     pub verdict: Judgement,

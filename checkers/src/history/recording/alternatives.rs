@@ -7,7 +7,7 @@ use std::fmt;
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::Recording;
 

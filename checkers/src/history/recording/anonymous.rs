@@ -14,7 +14,7 @@
 
 use std::collections::VecDeque;
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::Record;
 use super::datum::Datum;

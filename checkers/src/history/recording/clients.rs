@@ -17,7 +17,7 @@
 use std::borrow::Cow;
 use std::cell::OnceCell;
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::datum::Text;
 use super::{Process, Record};

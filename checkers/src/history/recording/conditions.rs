@@ -59,7 +59,6 @@ impl<'r> Condition<&'r Datum> {
 /// A failed operation states a reason if its error is the reason's [code](Refusal::code), starts
 /// with the code and a colon, or is a list that starts with the code. The codes are Maelstrom's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Refusal {
     /// The condition of the write was false.
     Mismatch,

@@ -5,7 +5,7 @@
 //! bounds ([`Bound`]). A violation under the loosest order is definite, and so is a `holds` verdict
 //! under the tightest order.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use super::alternatives::Alternatives;

@@ -11,7 +11,7 @@
 //! its invocation and its completion, or before the end of the history if it is indeterminate. Its
 //! result stays unknown, so reads and transactions that read remain indeterminate.
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 use thiserror::Error;
 
 use super::datum::Datum;

@@ -10,7 +10,7 @@
 //! list. The models identify clients by number. A client without a usable number is given a
 //! synthetic one, which is called its `code`.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 use thiserror::Error;
 
 use super::anonymous::{CompletionMatch, Unnamed};

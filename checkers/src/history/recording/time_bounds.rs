@@ -14,7 +14,7 @@
 //! The adjusted starts and ends are ranks in the new order. They are no longer indices into the
 //! list of records, but they can be compared in the same way.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::Record;
 use super::interpretation::{Bound, Reading};

@@ -11,7 +11,7 @@
 //! - Some operation is a read or returns a version.
 //! - Every successful update returns the value with which it was invoked.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::datum::Datum;
 use super::{Process, Record, Recording};

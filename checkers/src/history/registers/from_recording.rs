@@ -2,7 +2,7 @@
 //! input of the register models. `Registers` stores each operation in a fixed size, with numbers in
 //! place of keys and values.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use thiserror::Error;
 
 use super::{Clock, OPEN, RegisterOp, Registers, Sessions};

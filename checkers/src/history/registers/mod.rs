@@ -14,13 +14,13 @@ pub(crate) mod events;
 pub(crate) mod from_recording;
 pub(crate) mod jsonl;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::event::{Function, History, OpIndex, Outcome, ProcessId};
 use crate::util::hash::Interner;
 
 /// The value of [`RegisterOp::completed`] for an indeterminate operation.
-pub const OPEN: u64 = u64::MAX;
+pub(crate) const OPEN: u64 = u64::MAX;
 
 /// The base for synthetic process numbers. A [`History`] allows only one session for each process.
 /// So each later session of a process is given the process number `SESSION_PROCESS_BASE + session`.

@@ -13,7 +13,7 @@ pub mod notation;
 
 use thiserror::Error;
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::event::{OpIndex, Outcome, ProcessId};
 use crate::util::hash::{Interner, PairInterner};

@@ -8,7 +8,7 @@
 //! untimed                                # times mean nothing between processes
 //! ```
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::{MicroOp, TransactionHistory, TransactionHistoryBuilder, Value};
 use crate::history::event::{OpIndex, Outcome, ProcessId};

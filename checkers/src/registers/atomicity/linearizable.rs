@@ -27,7 +27,7 @@
 //! linearizability: sorting the operations by version, with each write before its reads, respects
 //! real time. If no such order is found, the search decides.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::sequential;
 use crate::checker::case::Case;

@@ -12,8 +12,7 @@
 //! ([`crate::search`]) over a register that remembers two versions. The search can be exponential
 //! in the number of concurrent operations, and gives `unknown` if it exceeds its budget.
 
-use hearsay_support::internal::SortedSet;
-use hearsay_support::parallel;
+use hearsay_support::{SortedSet, parallel};
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};

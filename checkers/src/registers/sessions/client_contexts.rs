@@ -4,7 +4,7 @@
 //! values that those have replaced. Sets are positions in the list of the changes of one key.
 
 use fixedbitset::FixedBitSet;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use crate::history::event::Operation;
 

@@ -7,7 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
 use crate::verdict::reason::Inconclusive;

@@ -14,7 +14,7 @@
 //! [`ClientContexts`] decides whether a missing value can have been replaced.
 
 use fixedbitset::FixedBitSet;
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::client_contexts::ClientContexts;
 use super::delete_choice;

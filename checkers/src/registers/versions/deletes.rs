@@ -15,7 +15,7 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::graph::{Node, Version, VersionGraph, Visit};
 use crate::checker::guarantee::Guarantee;

@@ -35,7 +35,7 @@
 //! lost: a *some delete* node has only one operation, so the times of the other nodes already imply
 //! every path through it.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::indexes::{CompletedOperations, Delete, Deletes, Floor, earliest};
 use super::observed::{Confirmation, confirmed_pairs};

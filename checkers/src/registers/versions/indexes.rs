@@ -1,7 +1,7 @@
 //! Indexes of one key's operations by time, from which the version graph finds the versions that a
 //! read must reflect and the deletes that it can have observed.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use crate::checker::guarantee::SessionGuarantee;
 use crate::checker::semantics::Semantics;

@@ -14,7 +14,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use crate::history::by_key::{KeyHistory, Origin};
 
@@ -114,7 +114,7 @@ fn sweep(steps: &[Step]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use hearsay_support::internal::OrderBy;
+    use hearsay_support::OrderBy;
     use proptest::prelude::*;
 
     use super::*;

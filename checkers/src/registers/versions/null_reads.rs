@@ -3,7 +3,7 @@
 //! The search takes a read that fits no delete, and assumes in turn that it observed each possible
 //! version. If every assumption leads to a cycle, the guarantee is violated.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::deletes::{may_observe, unexplained_read};
 use super::explanation::{Explanation, explain_cycle};

@@ -5,7 +5,7 @@
 //! looks for. Real time alone does not prove it either, because the earlier of two concurrent writes
 //! may win. So one write counts as older than another only if both agree.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::checker::guarantee::SessionGuarantee;
 use crate::checker::semantics::Semantics;

@@ -8,7 +8,7 @@
 
 use std::cmp::Reverse;
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
 use crate::history::event::Function;

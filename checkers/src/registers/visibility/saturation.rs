@@ -20,7 +20,7 @@
 //! after a write of its key is also a violation (WriteHBInitRead). PRAM uses the same algorithm,
 //! but only the session's own reads add reads-from edges.
 
-use hearsay_support::internal::{is_any_less, raise_each};
+use hearsay_support::{is_any_less, raise_each};
 
 use super::cycles::Overwrite;
 use super::vector_clocks::{ByKey, SessionOrder, read_from};

@@ -7,7 +7,7 @@
 //! form a prefix, so one counter per chain describes them. Time and memory are proportional to
 //! nodes times chains, and the caller checks this against the budget.
 
-use hearsay_support::internal::{OrderBy, SortedMap, raise_each};
+use hearsay_support::{OrderBy, SortedMap, raise_each};
 
 use crate::history::event::Outcome;
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN};

@@ -12,7 +12,7 @@
 
 use std::collections::VecDeque;
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::Call;
 use crate::history::recording::datum::Datum;

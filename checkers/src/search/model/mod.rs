@@ -45,7 +45,7 @@ mod nondeterministic;
 use std::fmt;
 use std::hash::Hash;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::check::{ObjectResult, PriorCounts, check_object, check_objects};
 use super::counterexample::Core;

@@ -15,7 +15,7 @@
 //! Ambiguous splits never cause a violation, because the fallback reasons only about substrings and
 //! lengths. This module does not determine which of two equal appends a read contains.
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::known_order::{Decided, Placed, contradiction};
 use crate::search::frontier::Called;

@@ -21,7 +21,7 @@
 //! The algorithm takes O(n log n) time. An indeterminate write need not take effect if no read
 //! observed it. Compare-and-set is not supported.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::two_atomic::{Access, TimingResult};
 

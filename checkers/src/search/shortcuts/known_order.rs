@@ -6,7 +6,7 @@
 //! such pair, each operation can take effect at an instant between its start and its end, in the
 //! given order. The history is then linearizable.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use crate::search::counterexample::{Core, Why};
 

@@ -37,7 +37,7 @@
 
 use std::iter::once;
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 /// The offset added to all times, so that 0 precedes every operation.
 const TIME_OFFSET: u64 = 1;

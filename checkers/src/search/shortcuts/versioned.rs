@@ -20,7 +20,7 @@
 //! constant is no version either. Versions that are mostly equal, or wrong more often than right, may
 //! be unrelated to the values, so they allow neither a violation nor a pass.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::known_order::{Decided, Placed, contradiction};
 use crate::search::frontier::Called;

@@ -47,7 +47,6 @@ const RESERVATIONS_MAX: u64 = 1 << 23;
 
 /// The result of [`check_compact`].
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct CompactCheck {
     /// The format of the file.
     pub format: Format,

@@ -17,7 +17,7 @@
 
 use std::collections::VecDeque;
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::{Components, Graph, INFERRED, PASS, RW, Rule, SESSION, TIME, WR, WW};
 use crate::transactions::budget::StepBudget;

@@ -11,7 +11,7 @@
 //! Components are computed over pairs of a node and a phase, so they contain only the cycles that
 //! match the pattern. A `mask` is a set of edge kinds as bits.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 pub(crate) mod cycles;
 pub(crate) mod precedence;

@@ -1,6 +1,6 @@
 //! Collects the anomalies found during inference, and formats transactions and keys for them.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::history::event::Outcome;
 use crate::history::transactions::notation::operation_text;

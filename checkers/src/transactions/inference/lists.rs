@@ -11,7 +11,7 @@
 //! second wrote a later version of a key, *wr* if the second read a write of the first, and *rw* if
 //! the first read a version that the second overwrote.
 
-use hearsay_support::internal::{OrderBy, SortedSet};
+use hearsay_support::{OrderBy, SortedSet};
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::observations::{ListRead, Observed, Writer, source, value_of};

@@ -13,7 +13,7 @@
 //! Invariants: reads and writes are stored in transaction order, and all readers committed. A
 //! writer that was read from either participates or aborted, and the latter is an anomaly.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::write_index::{ValueRanges, WriteIndex};

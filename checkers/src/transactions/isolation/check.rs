@@ -22,7 +22,7 @@
 //! Once a violation is proven, [`crate::transactions::isolation::shortest_cycle`] looks for a
 //! shorter cycle to report. If the budget runs out, the cycle at hand is reported.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::duplicate_writes;
 use super::explanation::Reasons;

@@ -10,7 +10,7 @@
 //! each session (the transactions of one client). Groups of transactions that share no key are
 //! searched separately. If the scope is sessions, the groups must also share no session.
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use crate::history::event::Outcome;
 use crate::history::transactions::notation::operation_text;

@@ -10,7 +10,7 @@
 //! Invariant: `holds` applies to all reads except the exempt ones, and the verdict reports their
 //! number.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::check::LevelChecker;
 use crate::history::event::Outcome;

@@ -9,7 +9,7 @@
 //! could see the `earlier` writer but read from the `later` one. Its *visibility path* is the chain
 //! of edges that shows why the reader could see the earlier writer.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::history::transactions::notation::list_text;
 use crate::history::transactions::{Key, MicroOp, TransactionHistory, TransactionId, Value};

@@ -18,7 +18,7 @@
 //! cycles, a weaker scope is preferred. If the budget runs out, the result may be a longer cycle or
 //! none.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use crate::history::event::Outcome;
 use crate::history::transactions::TransactionHistory;

@@ -3,11 +3,11 @@
 use std::fmt;
 
 use hearsay_checkers::Judgement;
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::ProblemKind;
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use hearsay_workloads::{COMMAND, Expectation, RESTARTS};
 use serde::Serialize;
 
@@ -34,7 +34,6 @@ pub enum Anomaly {
 
 impl Anomaly {
     /// Returns whether a run has this anomaly.
-    #[doc(hidden)]
     pub fn is_found_in(&self, report: &RunReport, facts: &Facts) -> bool {
         anomalies_of(report, facts).iter().any(|found| match self {
             Anomaly::NodeDied { words } => found.anomaly.is_exit() && has_crash(facts, words),

@@ -7,7 +7,7 @@
 use std::ops::Range;
 
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Fault;
+use hearsay_plan::Fault;
 use serde_json::Value;
 
 /// Lengths of all lists in a fault, such as its nodes or its pairs.

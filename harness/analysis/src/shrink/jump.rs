@@ -10,12 +10,11 @@
 //! scheduled at their observed start times, because the removed operations no longer delay their
 //! clients.
 
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::{Plan, PlannedOperation};
 
 use super::times::{gaps, with_fitting_phases, with_gaps};
 use super::{Focus, Witness};
-use crate::shrink::internal::Search;
+use crate::shrink::Search;
 
 /// The number of variations of each small candidate, per round.
 const ROUNDS: [u64; 4] = [2, 8, 32, 128];

@@ -14,7 +14,7 @@
 //! Invariants:
 //! - A candidate is accepted only if the same checker finds the same kind of violation
 //!   ([`Anomaly`]) in a run of it.
-//! - Every candidate is a valid plan ([`hearsay_plan::internal::Plan::validate`]). Settings that could cause
+//! - Every candidate is a valid plan ([`hearsay_plan::Plan::validate`]). Settings that could cause
 //!   a violation on their own never shrink: replication, consistency levels, timeouts and the
 //!   convergence deadline.
 //! - The first failing candidate in order is accepted, however many are tried in parallel. The
@@ -45,27 +45,15 @@ mod witness;
 #[cfg(test)]
 mod tests;
 
-#[cfg(not(without_legacy))]
-pub use crate::legacy::shrink::*;
-pub use anomaly::{Anomaly, Choice, NothingToShrink};
-pub use outcome::{Ended, Shrunk};
+pub use anomaly::{Anomaly, Choice, NothingToShrink, anomalies_of, choose};
+pub use outcome::{Ended, ScenarioResult, Shrunk, render, render_with};
+pub use race::RaceResult;
 pub use real::RealProcesses;
-pub use search::{Budget, processor_time};
+pub use scenario::{FailedRun, Seeds};
+pub use search::{Budget, Search, processor_time};
 pub use size::PlanSize;
 pub use sweep::sweep;
-pub use trial::Simulator;
-pub use witness::{Focus, Witness};
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::anomaly::{anomalies_of, choose};
-    pub use super::outcome::{ScenarioResult, render, render_with};
-    pub use super::race::RaceResult;
-    pub use super::scenario::{FailedRun, Seeds};
-    pub use super::search::Search;
-    pub use super::times::with_more_time;
-    pub use super::trial::Trial;
-    pub use super::waits::as_executed;
-    pub use super::witness::witness_with_records;
-}
+pub use times::with_more_time;
+pub use trial::{Simulator, Trial};
+pub use waits::as_executed;
+pub use witness::{Focus, Witness, witness_with_records};

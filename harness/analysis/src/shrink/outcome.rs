@@ -2,13 +2,13 @@
 
 use std::fmt::Write;
 
-use hearsay_engine::internal::timeline::targets;
-use hearsay_plan::internal::Plan;
+use hearsay_engine::timeline::targets;
+use hearsay_plan::Plan;
 use serde::Serialize;
 
 use super::passes::with_other_expectations_open;
 use super::{Anomaly, PlanSize};
-use crate::shrink::internal::Search;
+use crate::shrink::Search;
 
 /// The maximum number of timeline lines. A larger plan is not printed.
 const LINES_MAX: usize = 40;

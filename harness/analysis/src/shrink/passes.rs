@@ -7,16 +7,15 @@
 use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::{Plan, PlannedFault};
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_plan::{Plan, PlannedFault, PlannedOperation};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::Expectation;
 
 use super::Anomaly;
 use super::fault_parts::{lists, renumber, without, without_node};
 use super::sweep::sweep;
 use super::times::{gaps, with_fitting_phases, with_gaps};
-use crate::shrink::internal::Search;
+use crate::shrink::Search;
 
 /// The number of variations per candidate. The search moves to the next value when it stalls.
 const VARIATIONS: [u64; 4] = [1, 4, 16, 64];
@@ -220,7 +219,7 @@ fn with_smaller_preload(plan: &Plan, divisor: u32) -> Plan {
         preload.changes = preload.changes.map(|changes| changes.min(preload.keys));
     }
     if plan.preload.take_if(|preload| preload.keys == 0).is_some() {
-        plan.expect.remove(hearsay_plan::internal::PRELOAD);
+        plan.expect.remove(hearsay_plan::PRELOAD);
     }
     plan
 }

@@ -10,19 +10,18 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use hearsay_engine::Records;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
-use hearsay_plan::internal::Plan;
+use hearsay_engine::{Records, RunReport};
+use hearsay_plan::Plan;
 use hearsay_pool::Workers;
 use tempfile::TempDir;
 
 use super::race::{Race, RaceResult};
 use super::witness::{needs_report, witness_from_report, witness_of_exit, witness_with_records};
 use super::{Anomaly, Witness};
-use crate::shrink::internal::Trial;
+use crate::shrink::Trial;
 
 /// The interval at which a child is polled for its exit.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -78,7 +77,6 @@ impl RealProcesses {
 
     /// Registers a stored run of `plan` in `folder`. Its anomaly then need not be reproduced, which
     /// could take most of the budget.
-    #[doc(hidden)]
     pub fn with_original_run(self, plan: Plan, folder: PathBuf) -> Self {
         RealProcesses { stored: Some((plan, folder)), ..self }
     }
@@ -97,13 +95,11 @@ impl RealProcesses {
     }
 
     /// Runs the plans in a pool that several trials share.
-    #[doc(hidden)]
     pub fn with_workers(self, workers: Arc<Workers>) -> Self {
         RealProcesses { workers: Some(workers), ..self }
     }
 
     /// Ends the runs once `stop` is set. They then count as not reproducing.
-    #[doc(hidden)]
     pub fn with_stop(self, stop: Arc<AtomicBool>) -> Self {
         RealProcesses { stop, ..self }
     }
@@ -117,7 +113,6 @@ impl RealProcesses {
     }
 
     /// Runs the candidates in parallel, until the first that reproduces the anomaly is known.
-    #[doc(hidden)]
     pub fn race(&self, candidates: &[Plan], anomaly: &Anomaly) -> RaceResult {
         let cancelled = Vec::from_iter(candidates.iter().map(|_| AtomicBool::new(false)));
         let mut race = Race::new((self.repeats, self.needed), self.until, &cancelled);
@@ -139,7 +134,6 @@ impl RealProcesses {
     }
 
     /// Returns the directory of the latest new run that had the anomaly. It exists as long as this trial does.
-    #[doc(hidden)]
     pub fn latest_reproduction(&self) -> Option<PathBuf> {
         self.reproduction.lock().expect("the lock is not poisoned").as_ref().map(|(path, _)| path.clone())
     }
@@ -151,7 +145,6 @@ impl RealProcesses {
 
     /// Runs a plan once and stores the run under `store`. Returns `None` if the run could not be
     /// executed or was killed at the deadline.
-    #[doc(hidden)]
     pub fn run_plan_file(&self, plan: &Path, store: &Path) -> Option<(RunDirectory, RunReport)> {
         self.run_unless(plan, store, &AtomicBool::new(false))
     }
@@ -289,9 +282,8 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use hearsay_plan::internal::make_plan;
-    use hearsay_sim::Settings;
-    use hearsay_sim::internal::simulate;
+    use hearsay_plan::make_plan;
+    use hearsay_sim::{Settings, simulate};
 
     /// Writes a fake `hearsay` that counts its invocations and runs `script`. The script can copy a
     /// simulated run of `plan` from `made/`.
@@ -318,7 +310,7 @@ mod tests {
 
     #[test]
     fn enough_runs_must_reproduce_the_anomaly() {
-        let plan = make_plan(&hearsay_plan::campaign::internal::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         // Only every second run produces results.
         let script = "mkdir -p \"$last\"; [ $((runs % 2)) = 1 ] || cp -r made/. \"$last\"";
         for (repeats, needed, shown, made) in [(3, 1, true, 2), (3, 2, false, 3), (4, 2, true, 4), (5, 3, false, 5)] {
@@ -332,7 +324,7 @@ mod tests {
 
     #[test]
     fn a_stored_run_counts_only_for_its_own_plan() {
-        let plan = make_plan(&hearsay_plan::campaign::internal::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         let real = RealProcesses::new(
             fake_hearsay(scratch_dir.path(), &plan, ""),
@@ -348,7 +340,7 @@ mod tests {
 
     #[test]
     fn parallel_runs_stop_once_the_result_is_decided() {
-        let plan = make_plan(&hearsay_plan::campaign::internal::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         // One run produces results after all three have started. The others never exit.
         let script = "if mkdir first 2> /dev/null\nthen until [ \"$(wc -l < runs)\" = 3 ]; do sleep 0.01; done\n\
@@ -361,7 +353,7 @@ mod tests {
 
     #[test]
     fn errors_that_prevent_a_run_are_reported() {
-        let plan = make_plan(&hearsay_plan::campaign::internal::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         let program = fake_hearsay(scratch_dir.path(), &plan, "echo no sandbox here >&2; exit 70");
         let real = RealProcesses::new(program, (1, 1), None, scratch_dir.path().to_owned());
@@ -374,7 +366,7 @@ mod tests {
 
     #[test]
     fn a_run_ends_with_the_budget() {
-        let plan = make_plan(&hearsay_plan::campaign::internal::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         let program = fake_hearsay(scratch_dir.path(), &plan, "exec tail -f /dev/null");
         let until = Instant::now().checked_add(Duration::from_secs(1));

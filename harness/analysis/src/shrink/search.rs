@@ -6,15 +6,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_pool::Workers;
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 use nix::time::{ClockId, clock_gettime};
 
 use super::race::RaceResult;
 use super::vary::varied;
 use super::{Anomaly, RealProcesses, Witness};
-use crate::shrink::internal::Trial;
+use crate::shrink::Trial;
 
 /// The number of candidates in one race on real processes.
 const RACERS_MAX: usize = 32;
@@ -124,17 +124,6 @@ impl<'a> Search<'a> {
             cut_off: AtomicBool::new(false),
             stop: None,
         }
-    }
-
-    /// Replaces the arguments that the search borrows, and keeps its progress.
-    #[cfg(not(without_legacy))]
-    pub(crate) fn with_arguments<'b>(
-        self,
-        trial: &'b dyn Trial,
-        anomaly: &'b Anomaly,
-        on_kept: &'b (dyn Fn(&Plan, u64) + Sync),
-    ) -> Search<'b> {
-        Search { trial, anomaly, on_kept, ..self }
     }
 
     /// Makes the search stop once `stop` is set.

@@ -1,7 +1,7 @@
 //! The size of a plan, as shown in the summary table after shrinking.
 
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::SortedSet;
+use hearsay_plan::Plan;
+use hearsay_support::SortedSet;
 use serde::Serialize;
 
 /// The counts that describe the size of a plan.
@@ -23,7 +23,6 @@ pub struct PlanSize {
 
 impl PlanSize {
     /// Measures a plan.
-    #[doc(hidden)]
     pub fn from_plan(plan: &Plan) -> PlanSize {
         let clients: SortedSet<u32> = plan.operations.iter().map(|operation| operation.client).collect();
         let keys: SortedSet<&str> = plan.actions().flat_map(|action| plan.workload.keys(action)).collect();

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::facts::Facts;
 use hearsay_engine::report::RunReport;
 use hearsay_plan::{Plan, campaign, make_plan};
 use hearsay_sim::simulate;
@@ -23,7 +24,7 @@ fn stale_read() -> Anomaly {
 }
 
 fn report(plan: &Plan) -> RunReport {
-    simulate(plan, Simulator::default().settings).report(plan, String::new(), String::new())
+    simulate(plan, Simulator::default().settings).build_report(plan, String::new(), String::new())
 }
 
 /// The smaller plan, how the search ended, and how many plans were tried.
@@ -41,7 +42,7 @@ fn a_stale_read_needs_one_fault_and_three_operations() {
     for seed in [4, 5] {
         let original = stale_reads(seed);
         let (small, ended, _) = shrunk(&original, 2, NO_LIMIT);
-        let size = PlanSize::of(&small);
+        let size = PlanSize::from_plan(&small);
         // A write that one replica misses, a read that sees it, and one that does not.
         assert_eq!((ended, size.faults, size.operations), (Ended::Minimal, 1, 3), "{}", small.to_yaml());
         assert!(size.seconds < 1.0 && size.keys == 1, "{}", small.to_yaml());
@@ -70,7 +71,7 @@ fn replicas_that_stay_unequal_need_one_write_that_one_of_them_missed() {
     let mut search = Search::begin(&simulator, &anomaly, &original, (2, 1), NO_LIMIT, &|_, _| {}).unwrap();
     search.run();
     let (small, ended) = search.into_plan(&anomaly);
-    let size = PlanSize::of(&small);
+    let size = PlanSize::from_plan(&small);
     assert_eq!((ended, size.faults, size.operations), (Ended::Minimal, 1, 1), "{}", small.to_yaml());
     assert_eq!(small.phases.converge_within_ms, original.phases.converge_within_ms);
     assert_eq!(report(&small).outcome, Outcome::NotConverged);
@@ -137,23 +138,24 @@ fn the_unexpected_or_requested_anomaly_is_chosen() {
         checker: checker.map(str::to_owned),
         kind: kind.map(str::to_owned),
     };
-    let error = choose("a run", &report, &Choice::default()).unwrap_err().to_string();
+    let error = choose("a run", &report, &Facts::default(), &Choice::default()).unwrap_err().to_string();
     assert!(error.contains("nothing to shrink") && error.contains("monotonic-reads: stale-read"), "{error}");
-    assert_eq!(choose("a run", &report, &choice(Some("monotonic-reads"), None)), Ok(stale_read()));
-    let error = choose("a run", &report, &choice(Some("convergence"), None)).unwrap_err().to_string();
+    assert_eq!(choose("a run", &report, &Facts::default(), &choice(Some("monotonic-reads"), None)), Ok(stale_read()));
+    let error =
+        choose("a run", &report, &Facts::default(), &choice(Some("convergence"), None)).unwrap_err().to_string();
     assert!(error.contains("no violation `convergence`") && error.contains("help: the run found "), "{error}");
-    let error = choose("a run", &report, &choice(None, Some("lost-write"))).unwrap_err().to_string();
+    let error = choose("a run", &report, &Facts::default(), &choice(None, Some("lost-write"))).unwrap_err().to_string();
     assert!(error.contains("lost-write"), "{error}");
     for judged in &mut report.verdicts {
         judged.outcome = Outcome::Violation;
     }
-    let first = choose("a run", &report, &Choice::default()).unwrap();
+    let first = choose("a run", &report, &Facts::default(), &Choice::default()).unwrap();
     assert!(matches!(first, Anomaly::Violation { .. }), "{first}");
     // A node crash takes priority.
     let message = "n2 ended by itself: row 7 is missing".to_owned();
     report
         .problems
         .push(hearsay_engine::report::Problem { kind: hearsay_engine::report::ProblemKind::NodeDied, message });
-    let first = choose("a run", &report, &Choice::default()).unwrap();
+    let first = choose("a run", &report, &Facts::default(), &Choice::default()).unwrap();
     assert_eq!(first.to_string(), "a node died: row # is missing");
 }

@@ -1,7 +1,7 @@
 //! Changes the times in a plan without changing the order of its events.
 
-use hearsay_plan::internal::{Fault, Plan};
-use hearsay_support::internal::SortedSet;
+use hearsay_plan::{Fault, Plan};
+use hearsay_support::SortedSet;
 
 /// Returns every time that occurs in the plan, including zero, in ascending order.
 pub(super) fn instants(plan: &Plan) -> Vec<u64> {

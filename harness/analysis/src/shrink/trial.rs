@@ -1,8 +1,7 @@
 //! Runs a candidate plan and checks whether it still reproduces the anomaly.
 
-use hearsay_plan::internal::Plan;
-use hearsay_sim::Settings;
-use hearsay_sim::internal::simulate;
+use hearsay_plan::Plan;
+use hearsay_sim::{Settings, simulate};
 
 use super::witness::{needs_report, witness_from_report, witness_with_records};
 use super::{Anomaly, RealProcesses, Witness};

@@ -4,7 +4,7 @@
 //! timing. A variation therefore uses another seed and shifts operations slightly. It depends only
 //! on the plan and the variation number.
 
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 
 /// The maximum shift of an operation in either direction, selected by variation number. With zero,
 /// only the seed changes.
@@ -47,12 +47,11 @@ fn next_random(state: &mut u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hearsay_plan::campaign;
-    use hearsay_plan::internal::make_plan;
+    use hearsay_plan::{campaign, make_plan};
 
     #[test]
     fn a_variation_is_a_plan_that_moves_operations_and_changes_nothing_else() {
-        let plan = make_plan(&campaign::internal::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&campaign::load("stale-reads").unwrap(), 4);
         assert_eq!(varied(&plan, 0), plan);
         for number in 1..=24 {
             let other = varied(&plan, number);

@@ -3,11 +3,10 @@
 use std::borrow::Cow;
 
 use hearsay_checkers::{Case, Phase};
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::timeline::{FaultStep, timeline};
-use hearsay_plan::Phases;
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_engine::RunReport;
+use hearsay_engine::timeline::{FaultStep, timeline};
+use hearsay_plan::{Phases, Plan};
+use hearsay_support::NS_PER_MS;
 
 /// A step is this late without any wait.
 const JITTER_MS: u64 = 100;
@@ -90,10 +89,9 @@ pub(super) fn without_waits<'a>(plan: &Plan, case: &'a Case) -> Cow<'a, Case> {
 
 #[cfg(test)]
 mod tests {
-    use hearsay_plan::campaign::internal::parse;
-    use hearsay_plan::internal::make_plan;
-    use hearsay_sim::Settings;
-    use hearsay_sim::internal::simulate;
+    use hearsay_plan::campaign::parse;
+    use hearsay_plan::make_plan;
+    use hearsay_sim::{Settings, simulate};
 
     use super::*;
 

@@ -4,15 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hearsay_checkers::{Case, FinalEntry, Function, Judgement, KindCount, Operation, Verdict};
-use hearsay_engine::Records;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::load::Load;
-use hearsay_engine::internal::{Request, RunRecord, judge, needs_more_than_case, options_of};
+use hearsay_engine::load::Load;
 use hearsay_engine::report::{Problem, ProblemKind};
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_engine::{Records, Request, RunRecord, RunReport, judge, needs_more_than_case, options_of};
+use hearsay_plan::{Plan, PlannedOperation};
+use hearsay_support::{OrderBy, SortedMap};
 use hearsay_workloads::{Action, Expectation};
 
 use super::Anomaly;

@@ -10,9 +10,8 @@ use std::path::Path;
 use std::sync::mpsc::Receiver;
 use std::thread;
 
-use hearsay_plan::internal::Plan;
-use hearsay_sim::internal::simulate_with;
-use hearsay_sim::{Events, LoggedEvent, Settings, Simulated, Watch};
+use hearsay_plan::Plan;
+use hearsay_sim::{Events, LoggedEvent, Settings, Simulated, Watch, simulate_with};
 
 use super::event_file::{EventFile, EventsError, EventsHeader, write_events};
 use super::labels::seconds;

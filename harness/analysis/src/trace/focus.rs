@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use hearsay_checkers::{Case, Function, History, Judgement, OpIndex, Operation};
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::JudgedVerdict;
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 use hearsay_workloads::Expectation;
 
 use super::labels::seconds;

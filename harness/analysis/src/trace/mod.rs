@@ -21,20 +21,11 @@ mod svg;
 mod tests;
 mod text;
 
-#[cfg(not(without_legacy))]
-pub use crate::legacy::trace::*;
 pub use chart::{Chart, Life, Row, Shape, Tone};
-pub use compare::{Difference, both_files};
+pub use compare::{Difference, both_files, record_events, run_both, words_at};
 pub use event_file::{EventFile, EventsError, EventsHeader, write_events};
-pub use focus::{Around, Focus, FocusError, counterpart};
+pub use focus::{Around, Focus, FocusError, counterpart, find_focus};
 pub use replay::{ReplayError, chart_of, draw};
 pub use rows::tell;
 pub use svg::render_svg;
 pub use text::render_text;
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::compare::{record_events, run_both, words_at};
-    pub use super::focus::find_focus;
-}

@@ -4,13 +4,11 @@
 use std::path::{Path, PathBuf};
 
 use hearsay_checkers::{Case, Operation};
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::about;
-use hearsay_engine::internal::load::Load;
+use hearsay_engine::load::Load;
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed, write_atomically};
-use hearsay_plan::internal::Plan;
-use hearsay_sim::internal::{simulate_version1, simulate_with};
-use hearsay_sim::{Settings, Simulated, Trace, Watch};
+use hearsay_engine::{RunReport, about};
+use hearsay_plan::Plan;
+use hearsay_sim::{Settings, Simulated, Trace, Watch, simulate_version1, simulate_with};
 
 use super::focus::{counterpart_by, find_focus};
 use super::{Around, Chart, render_svg, tell};
@@ -23,7 +21,6 @@ pub fn draw(run: &Path, diagram: &Path) -> Result<(), ReplayError> {
 
 /// A run could not be traced.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReplayError {
     /// The run cannot be read or simulated, or does not contain the requested operation.
     #[error("{0}")]

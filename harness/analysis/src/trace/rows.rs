@@ -17,7 +17,7 @@ use hearsay_core::message::OperationId;
 use hearsay_core::{Key, Link, NodeId, Version};
 use hearsay_engine::report::FaultReport;
 use hearsay_sim::{DropReason, MessageRef, Note, Say, Trace, What};
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::chart::{Chart, Life, Row, Shape, Tone};
 use super::context_rows::{add_faults, add_gaps, fault_name, propagate_states};

@@ -125,9 +125,9 @@ fn a_chart_that_is_too_long_says_what_is_missing() {
 fn a_violation_of_a_simulated_run_is_shown_from_write_to_stale_read() {
     let plan = make_plan(&campaign::load("stale-reads").unwrap(), 1);
     let plain = simulate(&plan, Settings::default());
-    let report = plain.report(&plan, String::new(), String::new());
+    let report = plain.build_report(&plan, String::new(), String::new());
     let Some(Ok(case)) = &plain.case else { panic!("a history") };
-    let timeout = u64::try_from(Load::of(&plan).timeout().as_nanos()).unwrap();
+    let timeout = u64::try_from(Load::from_plan(&plan).timeout().as_nanos()).unwrap();
     let focus = find_focus(&Around::FirstViolation, (None, None), case, &report, timeout).unwrap();
     assert!(focus.operations.len() >= 2, "{focus:?}");
 
@@ -227,7 +227,7 @@ fn a_run_of_another_build_is_traced_only_if_its_history_repeats() {
     simulated.write(&run).unwrap();
 
     let trace = |commit: &str| {
-        let mut report = simulated.report(&plan, String::new(), String::new());
+        let mut report = simulated.build_report(&plan, String::new(), String::new());
         report.commit = commit.to_owned();
         report.simulation.as_mut().unwrap().run_hash = "another hash".to_owned();
         write_json(&run.verdict(), &report).unwrap();

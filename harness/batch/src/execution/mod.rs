@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::internal::{BatchTally, CampaignTally};
+use hearsay_report::{BatchTally, CampaignTally};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -64,7 +64,6 @@ pub trait Frontend {
 
 /// The results of all campaigns.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Finished {
     /// The tally of each campaign.
     pub batch: BatchTally,

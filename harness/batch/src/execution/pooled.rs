@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use hearsay_report::batch::matrix::{Configuration, Matrix};
-use hearsay_report::internal::{BatchTally, CampaignTally};
+use hearsay_report::{BatchTally, CampaignTally};
 use serde_json::Value;
 
 use super::{Finished, MissingResult, check_store};
@@ -27,7 +27,6 @@ impl Entry {
     /// Prepares the runs of `chosen`. `command` runs it without a seed, and `min_finished_runs` is
     /// the number of runs that must reach a verdict. `has_many_seeds` states whether the user asked
     /// for a summary of several seeds.
-    #[doc(hidden)]
     pub fn for_campaign(
         chosen: &Chosen,
         command: &str,

@@ -6,11 +6,9 @@
 use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
-use hearsay_faults::PartitionShape;
-use hearsay_faults::internal::{Fault, FaultKind, Variant};
-use hearsay_plan::Subject;
-use hearsay_plan::campaign::internal::Campaign;
-use hearsay_plan::internal::PacketChoice;
+use hearsay_faults::{Fault, FaultKind, PartitionShape, Variant};
+use hearsay_plan::campaign::Campaign;
+use hearsay_plan::{PacketChoice, Subject};
 use hearsay_workloads::stream;
 
 use super::episode::{Action, Episode, Exposure, Route};

@@ -3,18 +3,16 @@
 use std::ops::Range;
 use std::path::Path;
 
-use hearsay_analysis::shrink::Anomaly;
-use hearsay_analysis::shrink::internal::witness_with_records;
+use hearsay_analysis::shrink::{Anomaly, witness_with_records};
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_core::NodeId;
-use hearsay_engine::Records;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::{Exit, Facts};
-use hearsay_engine::internal::{LastingOutage, RunRecord, RunReport, first_match_time};
 use hearsay_engine::report::{FaultReport, ProblemKind};
 use hearsay_engine::store::{RunDirectory, load_case};
-use hearsay_faults::internal::Fault;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_engine::{LastingOutage, Records, RunRecord, RunReport, first_match_time};
+use hearsay_faults::Fault;
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::RESTARTS;
 use serde::{Deserialize, Serialize};
 

@@ -36,6 +36,3 @@ mod tests;
 pub use search::{Options, Search};
 pub use summary::{Coverage, ReportedFinding};
 pub use workers::Explorer;
-
-#[cfg(not(without_legacy))]
-pub use crate::legacy::explore::{Progress, Summary};

@@ -13,13 +13,10 @@
 use std::ops::{Range, RangeInclusive};
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::Fault;
-use hearsay_faults::{Endpoint, PartitionShape, Step, Target, Trigger};
-use hearsay_plan::Wait;
-use hearsay_plan::campaign::internal::Campaign;
-use hearsay_plan::internal::{Plan, PlannedFault, make_plan};
-use hearsay_workloads::internal::RECOVERY;
-use hearsay_workloads::{Expectation, OPERATIONS_MAX, RESTARTS, stream};
+use hearsay_faults::{Endpoint, Fault, PartitionShape, Step, Target, Trigger};
+use hearsay_plan::campaign::Campaign;
+use hearsay_plan::{Plan, PlannedFault, Wait, make_plan};
+use hearsay_workloads::{Expectation, OPERATIONS_MAX, RECOVERY, RESTARTS, stream};
 use rand::seq::SliceRandom;
 use rand::{Rng, RngExt};
 

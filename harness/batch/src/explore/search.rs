@@ -7,10 +7,9 @@ use std::time::Duration;
 
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::goals;
 use hearsay_engine::sightings::Sightings;
-use hearsay_plan::campaign::internal::Campaign;
+use hearsay_engine::{RunReport, goals};
+use hearsay_plan::campaign::Campaign;
 use hearsay_plan::campaign::overrides::Override;
 use hearsay_report::batch::Retries;
 use hearsay_workloads::stream;
@@ -52,7 +51,6 @@ const RECHECKS_MAX: u32 = 3;
 
 /// The settings of a search.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Options {
     /// The seed of all choices.
     pub seed: u64,
@@ -61,7 +59,6 @@ pub struct Options {
     /// The number of runs in parallel.
     pub jobs: usize,
     /// Whether fewer than `jobs` runs execute while the machine has no resources for more.
-    #[doc(hidden)]
     pub is_throttled: bool,
     /// The part of the pairs that this search tries.
     pub shard: Shard,
@@ -84,7 +81,6 @@ pub struct Options {
 impl Options {
     /// Returns the options of a search with one job. The state's file depends on the campaign's name,
     /// its `overrides` and the shard.
-    #[doc(hidden)]
     pub fn from_campaign(
         campaign: &Campaign,
         overrides: &[Override],
@@ -170,7 +166,6 @@ impl Search {
     ///
     /// # Errors
     /// Returns an error if the campaign has no fault to aim, or if the state cannot be read or written.
-    #[doc(hidden)]
     pub fn from_campaign(campaign: Campaign, options: Options) -> Result<Search, BatchError> {
         let mut allowed = Allowed::of(&campaign);
         if allowed.actions().is_empty() {

@@ -6,8 +6,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::ProblemKind;
 use hearsay_report::batch::sites::{PairStatus, SiteRow, SiteTable};
 use hearsay_report::batch::{self, Example, RUNS, Retries, problem_name};
-use hearsay_report::counted;
-use hearsay_report::internal::{BatchTally, CampaignTally};
+use hearsay_report::{BatchTally, CampaignTally, counted};
 use hearsay_workloads::Expectation;
 use serde::Serialize;
 
@@ -25,7 +24,6 @@ const DISK_SITES: &str = "faults at disk operations";
 
 /// The result of a search, as `--json` prints it.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Summary {
     /// The overall outcome.
     pub outcome: Outcome,
@@ -56,7 +54,6 @@ pub struct Summary {
 
 /// The progress of this search and of the searches that it continues.
 #[derive(Clone, Copy, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Coverage {
     /// The number of known sites.
     pub sites: usize,
@@ -72,7 +69,6 @@ pub struct Coverage {
 
 /// The failures that have one cause.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct ReportedFinding {
     /// The worst outcome of the failures.
     pub outcome: Outcome,

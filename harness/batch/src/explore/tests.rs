@@ -5,16 +5,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::{Request, RunRecord, judge};
 use hearsay_engine::report::FaultReport;
 use hearsay_engine::sightings::Sightings;
+use hearsay_engine::{Request, RunOutcome, RunRecord, judge};
 use hearsay_faults::{ActiveFaults, Event, FileOperation, Operation};
-use hearsay_plan::campaign;
-use hearsay_plan::campaign::internal::Campaign;
-use hearsay_plan::internal::{Plan, make_plan};
+use hearsay_plan::campaign::Campaign;
+use hearsay_plan::{Plan, campaign, make_plan};
 
 use super::allowed::Allowed;
 use super::diagnosis::{Diagnosis, Replay};
@@ -33,7 +31,7 @@ fn campaign(nodes: u16, faults: &str) -> Campaign {
         "campaign: test\nsubject: etcd\ncluster: {{nodes: {nodes}}}\nphases: {{warmup: 1s, faults: 60s}}\n\
          workload: {{register: {{keys: 1, clients: 1, rate: 1}}}}\nfaults: {{between: 2s, {faults}}}\n"
     );
-    campaign::internal::parse("test.yaml", &text).unwrap_or_else(|errors| panic!("{errors}"))
+    campaign::parse("test.yaml", &text).unwrap_or_else(|errors| panic!("{errors}"))
 }
 
 fn write(path: &str) -> Event {
@@ -366,7 +364,7 @@ fn faults_on_connections_keep_their_servers_and_callers() {
     let mut described = BTreeSet::new();
     for (_, plan) in all_plans(&campaign(3, faults)) {
         assert_eq!(plan.validate(), Vec::<String>::new());
-        described.extend(plan.faults.iter().map(|planned| hearsay_engine::internal::timeline::targets(&planned.fault)));
+        described.extend(plan.faults.iter().map(|planned| hearsay_engine::timeline::targets(&planned.fault)));
     }
     assert_eq!(Vec::from_iter(described), ["n1 > clients", "n3 > n1 n2"]);
 }

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::sightings::Sightings;
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_pool::Workers;
 use hearsay_report::batch::matrix::Matrix;
 
@@ -29,7 +29,6 @@ const FAULTLESS_MS: u64 = 5_000;
 
 /// The state of a search after one of its runs.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Progress<'a> {
     /// The result so far.
     pub summary: &'a Summary,
@@ -59,7 +58,6 @@ enum Task {
 impl<'a> Explorer<'a> {
     /// Searches until the time limit or a signal. `executor` must run the plan file of each job. The
     /// caller completes the reports with [`Outputs::complete`].
-    #[doc(hidden)]
     pub fn explore(
         search: Search,
         executor: &'a dyn Executor,

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use hearsay_plan::Subject;
-use hearsay_plan::campaign::internal::Campaign;
+use hearsay_plan::campaign::Campaign;
 use serde::{Deserialize, Serialize};
 
 /// The hashes of a parsed campaign. They ignore comments, layout, descriptions, the password and

@@ -6,8 +6,8 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use hearsay_report::BatchTally;
 use hearsay_report::batch::KnownFindings;
-use hearsay_report::internal::BatchTally;
 use serde::{Deserialize, Serialize};
 
 use super::outputs::write_file;
@@ -90,7 +90,7 @@ fn read(path: &Path) -> Result<KnownFindings, BatchError> {
 #[cfg(test)]
 mod tests {
     use hearsay_engine::exit::Outcome;
-    use hearsay_report::internal::CampaignTally;
+    use hearsay_report::CampaignTally;
 
     use super::*;
 

@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use hearsay_report::BatchTally;
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::internal::BatchTally;
 
 use super::results::{Results, find, read};
 use crate::Shard;
@@ -166,7 +166,7 @@ mod tests {
     use super::super::fingerprint::Fingerprint;
     use super::*;
     use hearsay_engine::exit::Outcome;
-    use hearsay_report::internal::CampaignTally;
+    use hearsay_report::CampaignTally;
 
     /// Returns the results of a shard whose campaigns all ran as expected.
     fn part(number: u64, of: u64, campaigns: &[&str]) -> LoadedResults {
@@ -224,7 +224,7 @@ mod tests {
             let (file, text) = (directory.path().join("a.yaml"), CAMPAIGN.replace(old, new));
             std::fs::write(&file, &text).unwrap();
             std::fs::write(directory.path().join("s.yaml"), SUBJECT.replace(old, new)).unwrap();
-            let campaign = hearsay_plan::campaign::internal::load(file.to_str().unwrap()).unwrap();
+            let campaign = hearsay_plan::campaign::load(file.to_str().unwrap()).unwrap();
 
             let mut shard = part(number, 2, &["a"]);
             shard.1.campaigns.insert("a".to_owned(), text);

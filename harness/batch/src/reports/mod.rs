@@ -12,6 +12,3 @@ pub(crate) use outputs::try_to_write;
 pub use outputs::{Notice, OutputPaths, Outputs};
 pub use results::ResultsFile;
 pub(crate) use results::read_versioned;
-
-#[cfg(not(without_legacy))]
-pub use crate::legacy::reports::merge;

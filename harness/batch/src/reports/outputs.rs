@@ -11,9 +11,7 @@ use std::path::{Path, PathBuf};
 use hearsay_engine::store::write_atomically;
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::batch::sites::SiteTable;
-use hearsay_report::internal::{
-    BatchTally, annotations, html_with_matrix, html_with_sites, junit, markdown_with_matrix,
-};
+use hearsay_report::{BatchTally, annotations, html_with_matrix, html_with_sites, junit, markdown_with_matrix};
 
 use super::known::KnownFile;
 use super::reserved::{reserve_for, rewrite};
@@ -27,7 +25,6 @@ const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 
 /// The report files that the user asked for.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct OutputPaths {
     /// The JUnit report.
     pub junit: Option<PathBuf>,
@@ -41,7 +38,6 @@ pub struct OutputPaths {
 
 /// Text that the caller should print.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub enum Notice<'a> {
     /// An error that does not change the outcome of the batch.
     Warning(&'a BatchError),
@@ -125,7 +121,6 @@ impl Outputs {
     }
 
     /// Marks the findings that earlier batches also had.
-    #[doc(hidden)]
     pub fn mark_known_findings(&self, batch: &mut BatchTally) {
         if let Some(known) = &self.known {
             known.mark(batch);
@@ -134,7 +129,6 @@ impl Outputs {
 
     /// Rewrites the files that track the batch's progress. A failure of one does not prevent the
     /// others.
-    #[doc(hidden)]
     pub fn update_files(&mut self, batch: &BatchTally, matrix: &Matrix) -> Result<(), BatchError> {
         self.rewrite_files(batch, matrix, reserve_for(batch))
     }
@@ -172,7 +166,6 @@ impl Outputs {
     }
 
     /// Writes the final reports. A failure of one does not prevent the others.
-    #[doc(hidden)]
     pub fn complete(
         &mut self,
         batch: &BatchTally,

@@ -10,7 +10,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use hearsay_engine::store::StoreError;
-use hearsay_report::internal::BatchTally;
+use hearsay_report::BatchTally;
 
 /// The reserve for each campaign. A new kind of finding needs up to 3 KiB.
 const RESERVE_BYTES: usize = 16 << 10;

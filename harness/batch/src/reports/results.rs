@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 
 use hearsay_engine::store::StoreError;
 use hearsay_plan::Inputs;
+use hearsay_report::BatchTally;
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::internal::BatchTally;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -87,7 +87,6 @@ pub struct ResultsFile {
 impl ResultsFile {
     /// Creates the file in `directory`. `seeds` describes the seeds of all shards together, and
     /// `plan` is the plan file if the command replays one.
-    #[doc(hidden)]
     pub fn begin(
         directory: &Path,
         shard: Option<Shard>,

@@ -4,14 +4,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use hearsay_analysis::shrink::Anomaly;
-use hearsay_analysis::shrink::internal::anomalies_of;
+use hearsay_analysis::shrink::{Anomaly, anomalies_of};
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::{FAULT_INJECTION, RunReport};
 use hearsay_engine::report::ProblemKind;
-use hearsay_plan::internal::Plan;
+use hearsay_engine::{FAULT_INJECTION, RunReport};
+use hearsay_plan::Plan;
 use serde::Serialize;
 
 /// The maximum number of seeds listed per finding.
@@ -192,10 +191,8 @@ fn matches_name(name: &str, wanted: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hearsay_plan::campaign;
-    use hearsay_plan::internal::make_plan;
-    use hearsay_sim::Settings;
-    use hearsay_sim::internal::simulate;
+    use hearsay_plan::{campaign, make_plan};
+    use hearsay_sim::{Settings, simulate};
 
     #[test]
     fn a_finding_matches_its_released_name_and_its_title() {
@@ -207,7 +204,7 @@ mod tests {
 
     #[test]
     fn findings_are_counted_by_kind_with_the_shortest_plan() {
-        let plan = make_plan(&campaign::internal::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&campaign::load("stale-reads").unwrap(), 4);
         let mut report = simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new());
         assert_eq!(names(&report), [""; 0], "an expected violation is not a finding");
         let expected = Shortest { faults: 3, operations: 1, seed: 4, directory: String::new() };

@@ -7,21 +7,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use hearsay_checkers::Judgement;
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::load_case;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_report::batch::matrix::Operations;
-use hearsay_sim::internal::simulate;
-use hearsay_sim::{Settings, Simulated};
+use hearsay_sim::{Settings, Simulated, simulate};
 use hearsay_workloads::Expectation;
 
 use crate::{BatchError, Children, watch_signals};
 
 /// One run to execute.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Job {
     /// The index of the series to which the run belongs.
     pub series: usize,
@@ -33,7 +31,6 @@ pub struct Job {
 
 /// The result of a job.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum JobResult {
     /// The run has a report. Its operations are counted only if the executor was asked to.
     Reported(Box<RunReport>, Operations),

@@ -13,23 +13,19 @@ mod stop_on;
 use std::time::{Duration, Instant};
 
 use hearsay_checkers::Judgement;
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 use hearsay_report::counted;
 
 use crate::Seeds;
 
 pub use stop_on::stop_on_warning;
 
-#[cfg(not(without_legacy))]
-pub use crate::legacy::executors;
-
 /// The maximum number of characters of a reason in a summary.
 const REASON_CHARS_MAX: usize = 300;
 
 /// The seeds to run, and the conditions for stopping early.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct SeedLoop {
     /// The campaign, as the user named it.
     pub campaign: String,

@@ -7,8 +7,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::RunDirectory;
 use hearsay_pool::{Coordinator, Workers};
 
@@ -18,7 +18,6 @@ use crate::BatchError;
 
 /// The options of the loop.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Pool {
     /// The maximum number of parallel runs.
     pub jobs: usize,
@@ -28,12 +27,10 @@ pub struct Pool {
     /// same seeds.
     pub completes_rounds: bool,
     /// Whether fewer than `jobs` runs execute while the machine has no resources for more.
-    #[doc(hidden)]
     pub is_throttled: bool,
 }
 
 /// The state of the loop. The observer receives it after each run, and periodically.
-#[non_exhaustive]
 pub struct Progress<'a> {
     /// The results so far.
     pub series: &'a [Series],
@@ -47,7 +44,6 @@ pub struct Progress<'a> {
 
 /// A run that has just finished.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct FinishedRun {
     /// The index of its series.
     pub series: usize,
@@ -76,7 +72,6 @@ impl Pool {
 
     /// Runs the seeds of every series. After a signal or an error, no run starts, and the runs in
     /// progress are still recorded.
-    #[doc(hidden)]
     pub fn run_series(
         &self,
         series: &mut [Series],

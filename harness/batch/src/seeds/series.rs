@@ -5,14 +5,13 @@ use std::fmt::Write;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::{RunDirectory, StoreError};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_report::batch::Retries;
 use hearsay_report::batch::matrix::Configuration;
-use hearsay_report::counted;
-use hearsay_report::internal::{CampaignTally, CoverageTally, unavailable_clause};
+use hearsay_report::{CampaignTally, CoverageTally, counted, unavailable_clause};
 use serde::Serialize;
 
 use super::findings::{Findings, Shortest, names};
@@ -148,7 +147,6 @@ impl Series {
     }
 
     /// Renders the summary as text. Without `verbose`, it only names the parts that were not tested.
-    #[doc(hidden)]
     pub fn text_with(&self, verbose: bool) -> String {
         let Series { summary, seed_loop, .. } = self;
         let coverage = summary.coverage.text(&summary.campaign, summary.finished, verbose);
@@ -328,14 +326,12 @@ fn text(summary: &Summary, requested_runs: u64, command: &str, unavailable: &str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hearsay_plan::campaign;
-    use hearsay_plan::internal::make_plan;
-    use hearsay_sim::Settings;
-    use hearsay_sim::internal::simulate;
+    use hearsay_plan::{campaign, make_plan};
+    use hearsay_sim::{Settings, simulate};
 
     #[test]
     fn stop_on_matches_expected_violations() {
-        let plan = make_plan(&campaign::internal::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&campaign::load("stale-reads").unwrap(), 4);
         let report = simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new());
         for (stop_on, found) in [(Some("stale-read"), true), (Some("lost-write"), false), (None, false)] {
             assert_eq!(record_findings(&mut Findings::default(), &report, stop_on), found, "{stop_on:?}");

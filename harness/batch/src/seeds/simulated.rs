@@ -6,15 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::marks::{marks_count, marks_line, never_hit};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_pool::Coordinator;
-use hearsay_report::counted;
-use hearsay_report::internal::CoverageTally;
-use hearsay_sim::internal::simulate;
-use hearsay_sim::{Settings, Simulated};
+use hearsay_report::{CoverageTally, counted};
+use hearsay_sim::{Settings, Simulated, simulate};
 use serde::Serialize;
 
 use super::findings::{Findings, Shortest};
@@ -77,7 +75,6 @@ struct SeedResult {
 
 /// The state of the loop after a run.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Progress {
     /// The number of finished runs.
     pub runs: usize,
@@ -113,7 +110,6 @@ impl Workers {
 
     /// Simulates the plan of every seed. `store` writes a run to the store and records its
     /// directory in the report; an error from it ends the loop.
-    #[doc(hidden)]
     pub fn simulate<E>(
         self,
         seed_loop: &SeedLoop,

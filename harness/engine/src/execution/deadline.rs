@@ -7,8 +7,8 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_plan::Plan;
+use hearsay_support::NS_PER_MS;
 
 /// The time of a run.
 pub trait Clock {

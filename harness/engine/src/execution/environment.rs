@@ -11,8 +11,8 @@ use futures::future::{Either, FutureExt, LocalBoxFuture, select};
 use hearsay_checkers::{Case, FinalState, ReportedVersions};
 use hearsay_core::NodeId;
 use hearsay_faults::{HarnessError, HarnessResult, Primitives};
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::Command;
+use hearsay_plan::Plan;
+use hearsay_plan::steps::Command;
 
 use super::{Clock, CommandEnd, Copies, Failover, Pace, PreloadClient, StepRequest, StepResponse};
 use crate::record::{Facts, FaultLine, Observation, Reply, Sample, UnstartedOperations};

@@ -7,7 +7,7 @@ use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::{FinalEntry, FinalNode, FinalState};
 use hearsay_core::{ClientRequest, Conflict, Key};
 use hearsay_faults::{Evidence, HarnessResult, KillTime, Step};
-use hearsay_plan::internal::topology_at_end;
+use hearsay_plan::topology_at_end;
 use hearsay_workloads::{DataKind, Expectation};
 
 use super::probe::convergence::{Scans, add_siblings, differing_from, final_entries, undelivered_hints, watch_time};

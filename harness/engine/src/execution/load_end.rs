@@ -2,9 +2,8 @@
 //! recovered cluster, and until any remaining damage has either gone or outlasted its limit.
 
 use hearsay_checkers::gossip::Difference;
-use hearsay_support::internal::NS_PER_MS;
-use hearsay_workloads::Expectation;
-use hearsay_workloads::internal::RECOVERY;
+use hearsay_support::NS_PER_MS;
+use hearsay_workloads::{Expectation, RECOVERY};
 
 use super::recovery::POLL_WAIT_MAX;
 use super::{AgreementWait, Deadline, Execution, Observer, Pace, ServiceWait};

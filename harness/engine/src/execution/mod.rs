@@ -30,8 +30,8 @@ use futures::future::{FutureExt, LocalBoxFuture, OptionFuture, join, join3, sele
 use hearsay_checkers::Phase;
 
 use hearsay_faults::{HarnessError, HarnessResult};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_plan::Plan;
+use hearsay_support::NS_PER_MS;
 
 use crate::record::{ProblemKind, RunOutcome, SECOND, Sample, phases_until, seconds};
 use crate::schedule::final_reads::PHASE;

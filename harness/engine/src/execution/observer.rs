@@ -18,9 +18,9 @@ use hearsay_checkers::gossip::{
 use hearsay_core::metadata::MemberState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::{Endpoint, HarnessResult, Primitives};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::{NS_PER_MS, SortedMap};
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_plan::Plan;
+use hearsay_support::{NS_PER_MS, SortedMap};
+use hearsay_workloads::WorkloadSpec;
 
 use super::probe::convergence::watch_time;
 use super::{ClusterProbe, Context, Deadline, Environment, Pauses, PolledKeys, before};

@@ -5,9 +5,8 @@ use std::cmp::Reverse;
 use std::rc::Rc;
 
 use hearsay_core::NodeId;
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::{Plan, Preload};
-use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
+use hearsay_plan::{Plan, PlannedOperation, Preload};
+use hearsay_support::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::Action;
 
 /// The number of keys that each poll reads in rotation.
@@ -108,15 +107,14 @@ impl PolledKeys {
 mod tests {
     use std::collections::BTreeSet;
 
-    use hearsay_plan::campaign;
-    use hearsay_plan::internal::make_plan;
+    use hearsay_plan::{campaign, make_plan};
 
     use super::*;
 
     #[test]
     fn a_poll_of_many_replicas_reads_the_keys_in_use_and_the_others_in_turn() {
         let text = "campaign: c\ncluster: {nodes: 3}\nworkload: {register: {keys: 10, key_life: 1s, rate: 200}}\nphases: {warmup: 60s}";
-        let plan = make_plan(&campaign::internal::parse("c.yaml", text).unwrap(), 1);
+        let plan = make_plan(&campaign::parse("c.yaml", text).unwrap(), 1);
         let mut keys = PolledKeys::default();
         keys.add(&plan.operations);
         let (now, mut cursor) = (60_000 * NS_PER_MS, 0);

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use hearsay_checkers::gossip::Difference;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_support::NS_PER_MS;
 
 use super::{Context, Deadline, Observer};
 use crate::record::{CONFIRMATION, SECOND};

@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_checkers::internal::{OrderOfWrites, Properties};
 use hearsay_checkers::record::Record;
-use hearsay_checkers::{Case, EventType, Function, Judgement, Verdict, opportunities};
-use hearsay_plan::internal::Plan;
-use hearsay_workloads::internal::Setting;
-use hearsay_workloads::{DataType, Expectation};
+use hearsay_checkers::{Case, EventType, Function, Judgement, OrderOfWrites, Properties, Verdict, opportunities};
+use hearsay_plan::Plan;
+use hearsay_workloads::{DataType, Expectation, Setting};
 
 use super::models::repairs::MERGED_WITNESSES;
 use super::models::{OPPORTUNITIES_PREFIX, lacks_opportunity, properties};

@@ -1,11 +1,10 @@
 //! Lists the keys that violate a model. A verdict explains only its clearest violation.
 
 use hearsay_checkers::gossip::{CONVERGENCE, Changes, replicas};
-use hearsay_checkers::internal::Timing;
 use hearsay_checkers::record::{Datum, Recording};
-use hearsay_checkers::{Case, CheckOptions, FinalState, Function, Judgement, OpIndex, Verdict};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_checkers::{Case, CheckOptions, FinalState, Function, Judgement, OpIndex, Timing, Verdict};
+use hearsay_plan::Plan;
+use hearsay_support::{SortedMap, SortedSet};
 use serde::Serialize;
 
 use super::models::polls::polled_state;

@@ -10,6 +10,7 @@
 pub(crate) mod coverage;
 mod degradation;
 pub(crate) mod keys;
+pub mod library;
 pub(crate) mod models;
 pub(crate) mod notes;
 mod onsets;
@@ -22,9 +23,8 @@ mod written_history;
 use std::borrow::Cow;
 
 use hearsay_checkers::{STALENESS, measure_staleness};
-use hearsay_plan::internal::Plan;
-use hearsay_workloads::DataType;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_plan::Plan;
+use hearsay_workloads::{DataType, WorkloadSpec};
 
 use crate::record::{RunRecord, UnstartedOperations};
 use crate::report::about::about;

@@ -2,14 +2,11 @@
 
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::{Case, Judgement, Operation, Outcome, Semantics, Verdict, depends_on_sessions, export};
-use hearsay_plan::Subject;
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::STEPS;
+use hearsay_plan::steps::STEPS;
 use hearsay_plan::subject::WriteOrder;
-use hearsay_support::internal::SortedSet;
-use hearsay_workloads::internal::RECOVERY;
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{DataType, RESTARTS, single_append_steps};
+use hearsay_plan::{Plan, Subject};
+use hearsay_support::SortedSet;
+use hearsay_workloads::{DataType, RECOVERY, RESTARTS, WorkloadSpec, single_append_steps};
 use serde_json::Value;
 
 use super::models::preload::preload_note;

@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::{Step, Task};
-use hearsay_support::internal::{NS_PER_MS, SortedSet};
+use hearsay_plan::Plan;
+use hearsay_plan::steps::{Step, Task};
+use hearsay_support::{NS_PER_MS, SortedSet};
 
 use crate::record::{RunRecord, Span, StepReport, is_write, load_end, phases_until, spans};
 use crate::schedule::final_reads::PHASE;

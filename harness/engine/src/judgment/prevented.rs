@@ -7,9 +7,9 @@
 
 use std::ops::Range;
 
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::Task;
-use hearsay_support::internal::{NS_PER_MS, SortedMap};
+use hearsay_plan::Plan;
+use hearsay_plan::steps::Task;
+use hearsay_support::{NS_PER_MS, SortedMap};
 
 use super::Run;
 use crate::record::{Span, StepReport, load_end, spans};

@@ -4,10 +4,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
-use hearsay_checkers::internal::OrderOfWrites;
-use hearsay_checkers::{Case, CheckOptions, Judgement, Semantics, Verdict, find};
+use hearsay_checkers::{Case, CheckOptions, Judgement, OrderOfWrites, Semantics, Verdict, find};
 use hearsay_faults::ActiveFaults;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_workloads::Expectation;
 
 use super::written_history::WrittenHistory;

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use hearsay_checkers::{Case, CheckOptions, EventType, FaultWindow, Reason, Verdict, judge};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use hearsay_workloads::CommandSpec;
 
 use super::Run;

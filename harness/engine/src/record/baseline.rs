@@ -5,9 +5,9 @@ use std::ops::Range;
 use hearsay_checkers::Outcome;
 use hearsay_checkers::record::Refusal;
 use hearsay_core::{Conflict, NodeId};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::{SortedMap, SortedSet};
-use hearsay_workloads::internal::{Setting, WorkloadSpec};
+use hearsay_plan::Plan;
+use hearsay_support::{SortedMap, SortedSet};
+use hearsay_workloads::{Setting, WorkloadSpec};
 
 /// The operations that a healthy system accepts, whatever it stores.
 const READS: [&str; 3] = ["read", "scan", "poll"];

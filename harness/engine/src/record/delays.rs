@@ -42,7 +42,6 @@ impl Period {
 /// The delays of a run. The default is a run that was never delayed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Delays {
     periods: Vec<Period>,
     /// The time at which the run ended, or at which a node's exit began to end it.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_faults::Evidence;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use serde::Serialize;
 
 use crate::exit::Outcome;

@@ -7,7 +7,7 @@ use std::io::BufRead;
 use std::path::Path;
 
 use hearsay_core::{NodeId, OverlayReport, StatusReport};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use super::MARK_PREFIX;

@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use hearsay_checkers::{Case, ReportedVersions, Verdict};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 
 use crate::store::{RunDirectory, StoreError, load_case, open_lines, plain_or_compressed};
 use delays::Delays;
@@ -110,7 +110,6 @@ impl<'a> RunRecord<'a> {
 
 /// The polls, delays, versions and facts that a run recorded.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Records {
     /// The answers of the nodes to polls.
     pub observations: Vec<Observation>,
@@ -126,8 +125,7 @@ pub struct Records {
     pub(crate) resources: Vec<ResourceSample>,
     /// The totals of the nodes' counters before the first delay or incident, if the run had any.
     pub(crate) early_counts: BTreeMap<String, u64>,
-    /// Whether the records were loaded from a run. Runs of earlier releases may have none.
-    #[cfg_attr(without_legacy, allow(dead_code, reason = "only released functions read it"))]
+    /// Whether the records were loaded from a run, which may have left none.
     pub(crate) is_loaded: bool,
 }
 

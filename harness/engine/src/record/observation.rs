@@ -15,7 +15,6 @@ use crate::store::{RunDirectory, StoreError, load_lines};
 
 /// A node's reply to a poll.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Reply {
     /// The node's state, in any order.
     Items(Vec<Item>),
@@ -28,7 +27,6 @@ pub enum Reply {
 /// The effects of the active faults on the nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Faults {
     /// The members that have no process.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
@@ -43,11 +41,9 @@ pub struct Faults {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub outside: BTreeSet<NodeId>,
     /// The nodes in `outside` that have failed for good, and that no member can hear.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub lost: BTreeSet<NodeId>,
     /// The nodes in `outside` that some members still hear.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub half_connected: BTreeSet<NodeId>,
     /// The directed pairs of nodes whose packets are dropped.
@@ -77,7 +73,6 @@ impl Faults {
 /// A line of `observations.jsonl`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Observation {
     /// The effects of the active faults changed.
     Faults {

@@ -151,7 +151,6 @@ pub const MARK_PREFIX: &str = "mark_";
 
 /// A period in which a node ran one version of the subject.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct VersionSpan {
     /// The node, such as `n1`.
     pub node: String,

@@ -12,7 +12,6 @@ pub(crate) const NOTE_PREFIX: &str = "the machine was overloaded";
 
 /// The evidence that the machine was overloaded during a run. It is stored as `overload.json`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Overload {
     /// The duration of the run, in milliseconds.
     pub duration_ms: u64,

@@ -1,7 +1,7 @@
 //! The lines of `resources.jsonl`: the resource usage of the nodes' processes.
 
-use hearsay_plan::internal::Measure;
-use hearsay_support::internal::SortedMap;
+use hearsay_plan::Measure;
+use hearsay_support::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use super::SECOND;

@@ -7,8 +7,8 @@ use std::ops::Range;
 
 use hearsay_checkers::Outcome;
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_plan::Plan;
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::baseline::Vocabulary;
 use super::{Attempt, Baseline, SECOND};

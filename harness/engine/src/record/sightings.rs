@@ -3,7 +3,7 @@
 
 use hearsay_core::NodeId;
 use hearsay_faults::Event;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use crate::store::{RunDirectory, StoreError, load_json, write_atomically};
@@ -18,7 +18,6 @@ const BURST_MS: u64 = 50;
 
 /// Some repetitions of an event in quick succession.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Burst {
     /// The node.
     pub node: NodeId,

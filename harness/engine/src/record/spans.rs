@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use hearsay_checkers::record::{Datum, Process, RecordedOperation};
 use hearsay_checkers::{Case, OpIndex, Operation, Outcome, ProcessId};
-use hearsay_plan::internal::Plan;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_plan::Plan;
+use hearsay_workloads::WorkloadSpec;
 
 use crate::schedule::final_reads::PHASE;
 

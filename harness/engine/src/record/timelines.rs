@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::Observation;
 

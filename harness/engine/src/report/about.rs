@@ -1,7 +1,7 @@
 //! Describes the cluster and the workload of a run in one line.
 
-use hearsay_plan::internal::Plan;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_plan::Plan;
+use hearsay_workloads::WorkloadSpec;
 
 use crate::schedule::{Topic, format_ends};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use hearsay_checkers::gossip::{Node, State, broadcast, membership, replicas};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_plan::Plan;
+use hearsay_support::NS_PER_MS;
 
 use crate::record::Observation;
 use crate::schedule::Topic;
@@ -17,7 +17,6 @@ const STEP_MIN_NS: u64 = 50 * NS_PER_MS;
 
 /// A count over time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Curve {
     /// The title.
     pub name: &'static str,

@@ -4,8 +4,8 @@ pub(crate) mod about;
 pub(crate) mod coverage;
 pub(crate) mod curves;
 pub(crate) mod expectations;
-pub(crate) mod legacy;
 pub mod marks;
+pub(crate) mod migrate;
 pub(crate) mod onset;
 pub(crate) mod operations;
 pub(crate) mod recoveries;
@@ -18,10 +18,7 @@ pub use crate::record::problem::{Problem, ProblemKind};
 
 pub use expectations::required_outcome;
 pub use operations::PhaseOperations;
-pub use types::JudgedVerdict;
-
-#[cfg(not(without_legacy))]
-pub use crate::legacy::report::{RunReport, operations_by_phase, operations_of_case, outcome_of};
+pub use types::{JudgedVerdict, RunReport};
 
 pub(crate) use coverage::{Coverage, Gap, ModelCoverage};
 pub(crate) use onset::{Onset, describe_loss, explains_each_kind};

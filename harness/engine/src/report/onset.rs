@@ -1,9 +1,8 @@
 //! The period in which a violation arose, and the sentence that states each kind of violation.
 
 use hearsay_checkers::Verdict;
-use hearsay_plan::internal::PRELOAD;
-use hearsay_workloads::internal::RECOVERY;
-use hearsay_workloads::{ASSERTIONS, COMMAND};
+use hearsay_plan::PRELOAD;
+use hearsay_workloads::{ASSERTIONS, COMMAND, RECOVERY};
 use serde::{Deserialize, Serialize};
 
 use super::types::RunReport;

@@ -1,6 +1,6 @@
 //! The times that a cluster needed to recover from each fault.
 
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_support::NS_PER_MS;
 use serde::{Deserialize, Serialize};
 
 use crate::record::seconds;

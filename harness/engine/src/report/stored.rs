@@ -5,7 +5,7 @@ use hearsay_checkers::{KindCount, Reason, Verdict};
 use hearsay_workloads::Expectation;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::legacy::mention_overload;
+use super::migrate::mention_overload;
 use super::results::Results;
 use super::types::RunReport;
 use super::{JudgedVerdict, StalenessMeasurement};

@@ -8,9 +8,8 @@ use std::collections::{BTreeSet, VecDeque};
 
 use hearsay_checkers::Function;
 use hearsay_core::{Key, NodeId};
-use hearsay_plan::internal::{Plan, topology_at_end};
-use hearsay_plan::{PlannedOperation, SMALL_CLUSTER_MAX};
-use hearsay_support::internal::SortedMap;
+use hearsay_plan::{Plan, PlannedOperation, SMALL_CLUSTER_MAX, topology_at_end};
+use hearsay_support::SortedMap;
 use hearsay_workloads::Action;
 
 use super::{ClientSettings, Load, is_scanned, keys_of, reads_through_replicas, spread};
@@ -19,7 +18,6 @@ use super::{ClientSettings, Load, is_scanned, keys_of, reads_through_replicas, s
 pub const PHASE: &str = "final-reads";
 
 /// The maximum number of attempts per key. Each attempt is a separate operation in the history.
-#[doc(hidden)]
 pub const ATTEMPTS_MAX: usize = 3;
 
 /// The number of keys that are read through a sample of all nodes, whether or not a client changed them.
@@ -30,7 +28,6 @@ const FULLY_READ_KEYS_MAX: usize = 10_000;
 
 /// A client that makes final reads through one node.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct FinalReader {
     /// The node that coordinates the reads.
     pub node: NodeId,
@@ -88,7 +85,6 @@ pub fn reads(
 }
 
 /// Works like [`reads`], and keeps the order of the keys.
-#[doc(hidden)]
 pub fn reads_in_order<'a>(
     slot: u64,
     settings: ClientSettings,

@@ -7,10 +7,8 @@ use std::time::Duration;
 
 use hearsay_checkers::{AvailabilityBounds, ProcessId};
 use hearsay_core::{Level, NodeId};
-use hearsay_plan::internal::{Plan, members_at_end};
-use hearsay_plan::{PlannedOperation, SMALL_CLUSTER_MAX};
-use hearsay_workloads::internal::{Level as PlannedLevel, ZoneLevel};
-use hearsay_workloads::{Action, DataKind};
+use hearsay_plan::{Plan, PlannedOperation, SMALL_CLUSTER_MAX, members_at_end};
+use hearsay_workloads::{Action, DataKind, Level as PlannedLevel, ZoneLevel};
 
 /// The settings that all clients of a run share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +53,6 @@ const READERS_MAX: usize = 250;
 
 impl Load {
     /// Extracts the configuration from a plan.
-    #[doc(hidden)]
     pub fn from_plan(plan: &Plan) -> Load {
         let workload = plan.workload.load();
         let settings = ClientSettings {

@@ -9,8 +9,8 @@ pub(crate) mod roles;
 pub mod timeline;
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::Fault;
-use hearsay_plan::internal::Plan;
+use hearsay_faults::Fault;
+use hearsay_plan::Plan;
 
 pub(crate) use load::{ClientSettings, Load, is_scanned, keys_of, node_level, reads_through_replicas, spread};
 pub(crate) use non_members::{NonMembers, all_nodes, left_before};
@@ -43,8 +43,7 @@ pub fn tombstones_collected(plan: &Plan, at: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use hearsay_plan::campaign;
-    use hearsay_plan::internal::make_plan;
+    use hearsay_plan::{campaign, make_plan};
 
     use super::*;
 
@@ -55,7 +54,7 @@ mod tests {
                 "campaign: c\ncluster: {{nodes: 3, tombstone_grace: 20s}}\nworkload: {{register: {{}}}}\nphases: {{faults: 3s}}\n\
              faults: {{between: 100ms, kinds: [clock: {{nodes: one, offset: {offset}, for: 2s}}]}}\nexpect: {{convergence: any}}"
             );
-            tombstones_collected(&make_plan(&campaign::internal::parse("c.yaml", &text).unwrap(), 1), 5_000_000_000)
+            tombstones_collected(&make_plan(&campaign::parse("c.yaml", &text).unwrap(), 1), 5_000_000_000)
         };
         assert_eq!(["1s", "18s", "-18s"].map(collected), [false, true, true]);
     }

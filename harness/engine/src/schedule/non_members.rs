@@ -5,9 +5,8 @@
 use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::Fault;
-use hearsay_faults::{ActiveFaults, Endpoint};
-use hearsay_plan::internal::Plan;
+use hearsay_faults::{ActiveFaults, Endpoint, Fault};
+use hearsay_plan::Plan;
 
 /// Returns the plan's initial members and spare nodes.
 pub fn all_nodes(plan: &Plan) -> BTreeSet<NodeId> {
@@ -28,7 +27,6 @@ pub struct NonMembers {
 
 impl NonMembers {
     /// Returns the non-members at the start of a plan.
-    #[doc(hidden)]
     pub fn from_plan(plan: &Plan) -> NonMembers {
         let members: BTreeSet<NodeId> = plan.cluster.members.iter().copied().collect();
         let changes = plan.faults.iter().any(|planned| planned.fault.changes_ring());

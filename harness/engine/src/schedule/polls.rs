@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 
 use hearsay_checkers::gossip::{BROADCAST, CONVERGENCE, Node, Setup};
-use hearsay_checkers::internal::{Needs, Timing};
+use hearsay_checkers::{Needs, Timing};
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
-use hearsay_plan::internal::{Fault, Plan};
 use hearsay_plan::subject::Purpose;
-use hearsay_support::internal::NS_PER_MS;
-use hearsay_workloads::internal::{RECOVERY, WorkloadSpec};
-use hearsay_workloads::{Expectation, MEMBERSHIP};
+use hearsay_plan::{Fault, Plan};
+use hearsay_support::NS_PER_MS;
+use hearsay_workloads::{Expectation, MEMBERSHIP, RECOVERY, WorkloadSpec};
 
 use super::{NonMembers, all_nodes};
 
@@ -32,7 +31,6 @@ pub(crate) fn may_stop_nodes(plan: &Plan, fault: &Fault) -> bool {
 
 /// The local state for which a run polls its nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Topic {
     /// The members that a node considers alive.
     Views,
@@ -41,14 +39,12 @@ pub enum Topic {
     /// The values in a node's own replica.
     Replicas,
     /// The hints and the transfers that a node has yet to complete. Each item is a name with a count.
-    #[doc(hidden)]
     PendingWork,
 }
 
 impl Topic {
     /// Returns the topic of a plan, or `None` if its nodes are not polled. Hearsay's own node
     /// reports its deliveries and replicas through its status and the final state instead.
-    #[doc(hidden)]
     pub fn from_plan(plan: &Plan) -> Option<Topic> {
         match &plan.workload {
             WorkloadSpec::Membership(_) => Some(Topic::Views),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use serde::{Deserialize, Serialize};
 
 /// The characters that can follow the name of a node.

@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
-use hearsay_faults::internal::Fault;
-use hearsay_faults::{Endpoint, Pair, RingChange};
-use hearsay_plan::Zones;
-use hearsay_plan::internal::{Plan, PlannedFault};
-use hearsay_support::internal::SortedMap;
+use hearsay_faults::{Endpoint, Fault, Pair, RingChange};
+use hearsay_plan::{Plan, PlannedFault, Zones};
+use hearsay_support::SortedMap;
 
 /// A step in the lifetime of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

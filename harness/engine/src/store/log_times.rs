@@ -40,7 +40,6 @@ impl LogClock {
 
 /// A line of a `.times` file. It applies to the log lines that begin between its offset and the next.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Stamp {
     /// The time of capture on the logs' clock, in nanoseconds.
     pub time: u64,
@@ -61,7 +60,6 @@ impl Stamp {
 /// A start or an exit of a node's main process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum ProcessEvent {
     /// The process is being started.
     Started,

@@ -40,10 +40,6 @@ pub use compression::{open_lines, plain_or_compressed};
 pub use jsonl::JsonLines;
 pub(crate) use jsonl::load_lines;
 
-#[allow(deprecated)]
-#[cfg(not(without_legacy))]
-pub use crate::legacy::names::{plain_or_packed, write_whole};
-
 /// The name of the symbolic link to the newest run.
 const LATEST: &str = "latest";
 /// The directory of a campaign that is named like the link. No campaign name has an underscore.
@@ -162,7 +158,6 @@ impl RunDirectory {
         self.path.join("observations.jsonl")
     }
     /// Returns the path of the nodes' resource usage, which is compressed like the history.
-    #[doc(hidden)]
     pub fn resources(&self) -> PathBuf {
         self.path.join("resources.jsonl")
     }

@@ -16,7 +16,6 @@ use crate::{Evidence, HarnessResult, Pair, Requirements, Size, key_docs};
 /// Resets TCP connections at both ends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ConnectionReset {
     /// The links that the replies take, as (server, caller).
     #[serde(with = "pairs")]

@@ -16,7 +16,6 @@ use crate::{Evidence, HarnessResult, Pair, Requirements, Size, key_docs};
 /// Drops replies after the server has received their requests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct LostReplies {
     /// The links that the replies take, as (server, caller).
     #[serde(with = "pairs")]

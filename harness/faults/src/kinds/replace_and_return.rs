@@ -26,7 +26,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A member is killed, a spare node takes its place, and the member restarts with its old disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ReplaceAndReturn {
     /// The member that is killed and returns.
     #[serde(with = "node_name")]

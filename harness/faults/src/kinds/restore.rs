@@ -23,7 +23,6 @@ use crate::{Evidence, HarnessError, HarnessResult, Size, key, key_docs};
 /// Kills a node and replaces its disk with a backup. Healing restarts it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Restore {
     /// The node to restore.
     #[serde(with = "node_name")]

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_support::NS_PER_MS;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 

@@ -41,6 +41,8 @@ mod answers;
 mod process;
 mod workload;
 
+pub use workload::{check_run, verify_model};
+
 use std::time::Duration;
 
 use hearsay_checkers::model::{AnyOf, judge_model};
@@ -48,9 +50,6 @@ use hearsay_checkers::{Case, CheckOptions, Verdict, shared_verdict};
 
 use answers::ProgramModel;
 use process::ModelProcess;
-
-#[cfg(not(without_legacy))]
-pub use crate::legacy::{check_run, verify_model};
 
 /// The name of the model in verdicts.
 pub const NAME: &str = hearsay_workloads::MODEL_PROGRAM;
@@ -124,11 +123,4 @@ fn check_with_process(
 
 fn unknown(reason: String) -> Verdict {
     Verdict { explanation: vec![reason], ..Verdict::new(NAME) }
-}
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::workload::check_run;
-    pub use super::workload::verify_model;
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hearsay_checkers::{Budget, Case, CheckOptions, Verdict};
 use hearsay_engine::store::{RunDirectory, open_lines, recording_of};
-use hearsay_workloads::internal::{CustomSpec, WorkloadSpec};
+use hearsay_workloads::{CustomSpec, WorkloadSpec};
 use serde_json::json;
 
 use super::answers::ProgramModel;

@@ -59,13 +59,13 @@ fn measure_process_startup() -> Result<f64> {
 }
 
 /// Returns a campaign with default settings and almost no load.
-pub(super) fn idle_campaign(nodes: u16, seconds: u32) -> Result<campaign::internal::Campaign> {
+pub(super) fn idle_campaign(nodes: u16, seconds: u32) -> Result<campaign::Campaign> {
     let text = format!(
         "campaign: bench\ncluster: {{nodes: {nodes}, replication: 3}}\nworkload: {{register: {{keys: 1, clients: 1, \
          rate: 1, mix: {{read: 1}}, read_level: one, write_level: one}}}}\nphases: {{warmup: {seconds}s}}\n\
          expect: {{convergence: any}}\n"
     );
-    campaign::internal::parse("bench", &text).map_err(|mistakes| anyhow!("{mistakes}"))
+    campaign::parse("bench", &text).map_err(|mistakes| anyhow!("{mistakes}"))
 }
 
 /// Starts a cluster of `nodes` nodes and measures it. It can be called once per sandbox.

@@ -3,7 +3,7 @@
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
-use hearsay_engine::internal::final_reads;
+use hearsay_engine::final_reads;
 use hearsay_engine::store::{Observed, RunDirectory, load_json};
 
 use super::Figure;
@@ -46,7 +46,7 @@ pub(super) fn measure(nodes: u16, is_simulated: bool) -> Result<Vec<Figure>> {
         .from;
     let seconds = converged.saturating_sub(restarted) as f64 / 1e9;
 
-    let interval_s = hearsay_core::internal::ClusterConfig::default().merkle_interval_ms as f64 / 1e3;
+    let interval_s = hearsay_core::ClusterConfig::default().merkle_interval_ms as f64 / 1e3;
     let goal_s = if nodes <= 100 { 5.0 } else { 10.0 };
     Ok(vec![Figure {
         what: format!("time to converge, {nodes} {} nodes", if is_simulated { "simulated" } else { "real" }),

@@ -13,13 +13,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::ValueEnum;
 use hearsay_core::dissemination::{DisseminationConfig, MembershipKind, MessageId};
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{ClientRequest, ClientResponse, NodeId, OverlayReport, StatusReport, Value};
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId, OverlayReport, StatusReport, Value};
 use hearsay_engine::store::RunDirectory;
 use hearsay_node::client::ClientConnection;
 use hearsay_overlay::components_of;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::make_plan;
+use hearsay_plan::{campaign, make_plan};
 use hearsay_sandbox::Sandbox;
 use hearsay_sandbox::cluster::Cluster;
 use hearsay_sandbox::disk::DiskKind;
@@ -135,7 +133,7 @@ pub(crate) fn configuration(protocol_name: &str) -> Result<DisseminationConfig> 
     let Some((_, name)) = PROTOCOLS.iter().find(|(known, _)| *known == protocol_name) else {
         bail!("unknown protocol `{protocol_name}`\nhelp: use direct, periodic, rumor, tree or plumtree");
     };
-    let campaign = campaign::internal::load(name)?;
+    let campaign = campaign::load(name)?;
     campaign.cluster.dissemination.with_context(|| format!("the campaign {name} has no `dissemination` settings"))
 }
 
@@ -373,7 +371,7 @@ pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, protocol_name: &str, 
          workload: {{register: {{keys: 1, clients: 1, rate: 1, \
          mix: {{read: 1}}, read_level: one, write_level: one}}}}\nphases: {{warmup: 1s}}\nexpect: {{convergence: any}}\n"
     );
-    let campaign = campaign::internal::parse("gossip", &text).map_err(|mistakes| anyhow!("{mistakes}"))?;
+    let campaign = campaign::parse("gossip", &text).map_err(|mistakes| anyhow!("{mistakes}"))?;
     let mut plan = make_plan(&campaign, 1);
     let dissemination = configuration(protocol_name)?;
     if dissemination.membership == MembershipKind::HyParView {
@@ -549,7 +547,7 @@ mod tests {
     use hearsay_core::dissemination::{BroadcastKind, MembershipKind};
 
     use super::*;
-    use hearsay_plan::campaign::internal::Variant;
+    use hearsay_plan::campaign::Variant;
 
     #[test]
     fn claim_campaigns_match_the_simulated_protocols() {
@@ -560,12 +558,10 @@ mod tests {
             assert_eq!(small, protocol_name.protocol == BroadcastKind::Plumtree, "{}", protocol_name.name);
         }
         assert!(configuration("carrier-pigeon").is_err());
-        let world = hearsay_overlay::internal::WorldConfig::default();
+        let world = hearsay_overlay::WorldConfig::default();
         for (_, name) in PROTOCOLS {
-            let faults = campaign::internal::load(name)
-                .expect("the campaign is built in")
-                .faults
-                .expect("the campaign has link faults");
+            let faults =
+                campaign::load(name).expect("the campaign is built in").faults.expect("the campaign has link faults");
             let links = faults.kinds.iter().flat_map(|kind| &kind.variants).find_map(|variant| match variant {
                 Variant::Links(_, ranges) => {
                     Some((ranges.latency.min_ms, ranges.latency.max_ms + ranges.jitter.max_ms))

@@ -9,8 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{ClientRequest, ClientResponse, Hints, Key, Level, NodeId, ReadRepair, Value};
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Hints, Key, Level, NodeId, ReadRepair, Value};
 use hearsay_node::client::ClientConnection;
 
 use super::local_cluster::LocalCluster;

@@ -8,8 +8,7 @@ use std::{fmt, fs};
 
 use anyhow::{Context, Result, anyhow};
 use hearsay_core::dissemination::{DisseminationConfig, MembershipKind};
-use hearsay_core::internal::{ClusterConfig, Planted};
-use hearsay_core::{ClientRequest, ClientResponse, NodeId};
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId, Planted};
 use hearsay_sim::SimulatedCluster;
 use serde::{Deserialize, Serialize};
 

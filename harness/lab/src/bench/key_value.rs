@@ -10,8 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{ClientRequest, ClientResponse, Key, Level, NodeId, Reconciliation, Value};
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Key, Level, NodeId, Reconciliation, Value};
 use hearsay_node::client::ClientConnection;
 
 use super::echo::{EchoClient, streams_for};

@@ -10,12 +10,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{ClientRequest, ClientResponse, NodeId};
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId};
 use hearsay_node::certificates::{Authority, Identity};
 use hearsay_node::client::{ClientConnection, ClientEndpoint};
-use hearsay_node::config::internal::{Address, JoinConfig, NodeConfig};
-use hearsay_node::config::{CertificatePaths, Member};
+use hearsay_node::config::{Address, CertificatePaths, JoinConfig, Member, NodeConfig};
 
 /// How long the processes may take to serve.
 const READY_WITHIN: Duration = Duration::from_secs(30);

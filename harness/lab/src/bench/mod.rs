@@ -37,8 +37,6 @@ use tokio::runtime::Runtime;
 
 use self::throughput::Costs;
 
-#[cfg(not(without_legacy))]
-pub use crate::legacy::bench::What;
 pub(crate) use gossip::configuration;
 pub use gossip::{Gossiped, Scope, gossiped};
 pub use idle::Sent;

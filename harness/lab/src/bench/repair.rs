@@ -9,10 +9,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use futures::{StreamExt, TryStreamExt, stream};
 use hdrhistogram::Histogram;
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{ClientRequest, ClientResponse, Conflict, Key, Level, NodeId, StatusReport, Value};
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Conflict, Key, Level, NodeId, StatusReport, Value};
 use hearsay_node::client::ClientConnection;
-use hearsay_plan::internal::Preload;
+use hearsay_plan::Preload;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::echo::{EchoClient, STREAMS_DEFAULT};

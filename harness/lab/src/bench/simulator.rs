@@ -12,10 +12,8 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
 use hearsay_engine::exit::Outcome;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::make_plan;
-use hearsay_sim::internal::simulate;
-use hearsay_sim::{Settings, benchmark_queue};
+use hearsay_plan::{campaign, make_plan};
+use hearsay_sim::{Settings, benchmark_queue, simulate};
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
 use serde::{Deserialize, Serialize};
@@ -85,7 +83,7 @@ fn queue_step_ns(pending: usize) -> Result<f64> {
 /// # Errors
 /// Returns an error if a run has an unexpected result or resource usage cannot be read.
 pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
-    let campaign = campaign::internal::load("quickstart")?;
+    let campaign = campaign::load("quickstart")?;
     let (mut rates, mut bare_rates, mut speedups) = (Vec::new(), Vec::new(), Vec::new());
     for seed in 1..=options.rounds.max(3) as u64 {
         bare_rates.push(1e9 / queue_step_ns(PENDING_SMALL)?);
@@ -221,7 +219,7 @@ pub fn measure_size(args: &BenchSimulatedArgs) -> Result<()> {
     let turn_ns = queue_step_ns(PENDING_PER_NODE * usize::from(args.nodes))?;
     let mut campaign = match args.idle {
         Some(seconds) => super::cluster::idle_campaign(args.nodes, seconds)?,
-        None => campaign::internal::load(LARGE_CAMPAIGN)?,
+        None => campaign::load(LARGE_CAMPAIGN)?,
     };
     campaign.cluster.members = (1..=args.nodes).map(hearsay_core::NodeId).collect();
     let plan = make_plan(&campaign, 1);

@@ -7,8 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, anyhow, ensure};
 use hearsay_core::{ClientRequest, ClientResponse, Key, Level};
 use hearsay_engine::client::encode_value;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::{Plan, make_plan};
+use hearsay_plan::{Plan, campaign, make_plan};
 use hearsay_sandbox::Connections;
 use hearsay_sandbox::cluster::Cluster;
 use hearsay_workloads::Action;
@@ -43,7 +42,7 @@ pub(super) fn plan(nodes: u16) -> Result<Plan> {
         "campaign: bench\ncluster: {{nodes: {nodes}}}\nphases: {{warmup: 10s}}\n\
          workload: {{register: {{keys: 100, clients: {CLIENTS}, rate: 10000, routing: replicas}}}}\n"
     );
-    Ok(make_plan(&campaign::internal::parse("bench", &text).map_err(|mistakes| anyhow!("{mistakes}"))?, 1))
+    Ok(make_plan(&campaign::parse("bench", &text).map_err(|mistakes| anyhow!("{mistakes}"))?, 1))
 }
 
 /// Repeats the plan's quorum reads and writes as fast as the cluster responds.

@@ -12,7 +12,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 use comfy_table::Table;
-use hearsay_core::internal::Planted;
+use hearsay_core::Planted;
 use serde::Serialize;
 
 /// Every claim, by number.

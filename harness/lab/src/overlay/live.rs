@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use hearsay_core::NodeId;
 use hearsay_node::certificates::Identity;
 use hearsay_node::client::ClientEndpoint;
-use hearsay_node::config::internal::NodeConfig;
+use hearsay_node::config::NodeConfig;
 use hearsay_sandbox::observer::Observer;
 
 use super::snapshots::Round;

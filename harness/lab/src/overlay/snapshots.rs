@@ -12,7 +12,7 @@ use hearsay_core::dissemination::MessageId;
 use hearsay_core::{NodeId, OverlayReport};
 use hearsay_engine::store::open_lines;
 use hearsay_overlay::pictures::{Moment, Views, moment_of, places_of, strip};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use serde::Deserialize;
 
 /// The nodes' reports at one time.

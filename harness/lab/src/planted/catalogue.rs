@@ -4,11 +4,10 @@
 //!
 //! Entries without such a system are written `Case::of(bug, campaign, checker, seeds)`.
 
-use hearsay_core::internal::Bug;
+use hearsay_core::Bug;
 
 /// A planted bug and how it is found.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Case {
     /// The bug.
     pub bug: Bug,
@@ -472,11 +471,11 @@ mod tests {
 
     #[test]
     fn every_bug_has_one_case_with_a_known_campaign_and_checker() {
-        for &bug in Bug::WITH_CAMPAIGN {
+        for &bug in Bug::ALL {
             let cases = CASES.iter().filter(|case| case.bug == bug).count();
             assert_eq!(cases, 1, "{}", bug.name());
             let Some(&Case { campaign, checker, within, .. }) = case(bug) else { continue };
-            let campaign = hearsay_plan::campaign::internal::load(campaign).expect("the campaign is built in");
+            let campaign = hearsay_plan::campaign::load(campaign).expect("the campaign is built in");
             let is_limited = checker == hearsay_workloads::LIMITS && !campaign.limits.is_empty();
             assert!(
                 is_limited || campaign.expect.contains_key(checker),

@@ -3,15 +3,14 @@
 
 use std::ops::RangeInclusive;
 
-use hearsay_core::internal::Bug;
+use hearsay_core::Bug;
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 use hearsay_plan::campaign::{self, CampaignError};
-use hearsay_plan::internal::make_plan;
-use hearsay_sim::Settings;
-use hearsay_sim::internal::simulate;
+use hearsay_plan::make_plan;
+use hearsay_sim::{Settings, simulate};
 
-use crate::planted::internal::Case;
+use crate::planted::Case;
 
 /// The seed that hunts begin with.
 pub const FIRST_SEED: u64 = 1;
@@ -61,7 +60,7 @@ pub fn is_as_expected(campaign: &str, seed: u64) -> Result<bool, CampaignError> 
 
 fn run(campaign: &str, bug: Option<Bug>, seed: u64) -> Result<RunReport, CampaignError> {
     let planted = bug.map(|bug| bug.name().to_owned());
-    let mut plan = make_plan(&campaign::internal::load(campaign)?, seed);
+    let mut plan = make_plan(&campaign::load(campaign)?, seed);
     plan.planted = planted;
     Ok(simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new()))
 }

@@ -11,15 +11,6 @@ mod shrink;
 pub mod shrink_survey;
 pub mod survey;
 
-#[cfg(not(without_legacy))]
-pub use crate::legacy::planted::*;
-pub use hunt::{FIRST_SEED, Found, is_as_expected};
-pub use shrink::ShrinkBugError;
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::catalogue::{CASES, Case, case};
-    pub use super::hunt::{hunt, seeds};
-    pub use super::shrink::{ShrunkBug, planted_plan, shrink_planted};
-}
+pub use catalogue::{CASES, Case, case};
+pub use hunt::{FIRST_SEED, Found, hunt, is_as_expected, seeds};
+pub use shrink::{ShrinkBugError, ShrunkBug, planted_plan, shrink_planted};

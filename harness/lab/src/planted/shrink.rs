@@ -1,20 +1,20 @@
 //! Shrinks the plan with which a hunt (a search over seeds) found a planted bug, and verifies that
 //! the result still fails only with the bug.
 
-use hearsay_analysis::shrink::internal::{Search, Trial, choose};
-use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, NothingToShrink, PlanSize, Simulator, Witness};
-use hearsay_core::internal::Bug;
+use hearsay_analysis::shrink::{
+    Anomaly, Budget, Choice, Ended, NothingToShrink, PlanSize, Search, Simulator, Trial, Witness, choose,
+};
+use hearsay_core::Bug;
 use hearsay_engine::facts::Facts;
 use hearsay_plan::campaign::{self, CampaignError};
-use hearsay_plan::internal::{Plan, make_plan};
-use hearsay_sim::internal::simulate;
+use hearsay_plan::{Plan, make_plan};
+use hearsay_sim::simulate;
 use thiserror::Error;
 
-use crate::planted::internal::Case;
+use crate::planted::Case;
 
 /// A bug's failing plan, shrunk.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct ShrunkBug {
     /// The anomaly that every accepted plan reproduced.
     pub anomaly: Anomaly,
@@ -56,7 +56,7 @@ pub enum ShrinkBugError {
 /// # Errors
 /// Returns an error if the campaign cannot be loaded.
 pub fn planted_plan(case: &Case, seed: u64) -> Result<Plan, CampaignError> {
-    let mut plan = make_plan(&campaign::internal::load(case.campaign)?, seed);
+    let mut plan = make_plan(&campaign::load(case.campaign)?, seed);
     plan.planted = Some(case.bug.name().to_owned());
     Ok(plan)
 }

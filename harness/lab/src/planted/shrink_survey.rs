@@ -12,10 +12,7 @@ use hearsay_plan::campaign::CampaignError;
 use serde::Serialize;
 
 use super::ShrinkBugError;
-use crate::planted::internal::{Case, ShrunkBug, hunt, shrink_planted};
-
-#[cfg(not(without_legacy))]
-pub use crate::legacy::planted::surveys::run_shrink_survey as run;
+use crate::planted::{Case, ShrunkBug, hunt, shrink_planted};
 
 /// The target maximum number of faults in a shrunk plan.
 const FAULTS_GOAL: usize = 5;
@@ -56,7 +53,6 @@ struct BugResult {
 
 /// The survey could not be completed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SurveyError {
     /// The output directory cannot be created.
     #[error("cannot create {0}: {1}\nhelp: choose a writable directory with --out")]

@@ -7,15 +7,11 @@ use std::time::Instant;
 
 use comfy_table::{Table, presets};
 use hearsay_plan::campaign::CampaignError;
-use hearsay_support::internal::{OrderBy, SortedMap};
-use hearsay_support::parallel;
+use hearsay_support::{OrderBy, SortedMap, parallel};
 use serde::Serialize;
 
 use super::{FIRST_SEED, Found, is_as_expected};
-use crate::planted::internal::{CASES, Case, hunt, seeds};
-
-#[cfg(not(without_legacy))]
-pub use crate::legacy::planted::surveys::run_survey as run;
+use crate::planted::{CASES, Case, hunt, seeds};
 
 /// The table, as `--json` prints it.
 #[derive(Debug, Serialize)]

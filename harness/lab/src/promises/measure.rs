@@ -6,18 +6,14 @@
 
 use std::ops::Add;
 
-use hearsay_analysis::shrink::internal::Search;
-use hearsay_analysis::shrink::{Anomaly, Budget, Simulator};
+use hearsay_analysis::shrink::{Anomaly, Budget, Search, Simulator};
 use hearsay_checkers::Judgement;
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::Problem;
-use hearsay_plan::internal::{Plan, make_plan};
-use hearsay_plan::internal::{PromiseTrial, scenario_trials};
-use hearsay_plan::promises::internal::Scenario;
-use hearsay_plan::promises::{Promise, Standing};
-use hearsay_sim::Settings;
-use hearsay_sim::internal::simulate;
+use hearsay_plan::promises::{Promise, Scenario, Standing};
+use hearsay_plan::{Plan, PromiseTrial, make_plan, scenario_trials};
+use hearsay_sim::{Settings, simulate};
 use hearsay_workloads::Expectation;
 use serde::Serialize;
 
@@ -36,7 +32,6 @@ pub struct Tally {
 
 /// The measurements of one model.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Measured {
     /// The model and its guarantee.
     #[serde(flatten)]
@@ -64,7 +59,6 @@ pub struct Example {
 
 /// The measurements of a configuration.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Measurement {
     /// The measurements of each model.
     pub models: Vec<Measured>,
@@ -205,11 +199,10 @@ pub fn shrink(example: &Example, jobs: usize, budget: Budget) -> Plan {
 
 #[cfg(test)]
 mod tests {
-    use hearsay_core::NodeId;
-    use hearsay_core::internal::ClusterConfig;
-    use hearsay_workloads::internal::Level;
+    use hearsay_core::{ClusterConfig, NodeId};
+    use hearsay_workloads::Level;
 
-    use hearsay_plan::promises::internal::Configuration;
+    use hearsay_plan::promises::Configuration;
 
     use super::*;
 

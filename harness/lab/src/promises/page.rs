@@ -3,12 +3,10 @@
 
 use std::fmt::Write;
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{NodeId, ReadRepair};
-use hearsay_plan::promises::Standing;
-use hearsay_plan::promises::internal::{Configuration, promises};
-use hearsay_support::internal::SortedMap;
-use hearsay_workloads::internal::Level;
+use hearsay_core::{ClusterConfig, NodeId, ReadRepair};
+use hearsay_plan::promises::{Configuration, Standing, promises};
+use hearsay_support::SortedMap;
+use hearsay_workloads::Level;
 
 use super::measure::Measurement;
 

@@ -3,16 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_faults::RingChange;
-use hearsay_faults::internal::{Fault, Variant};
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{Expectation, stream};
+use hearsay_core::ClusterConfig;
+use hearsay_faults::{Fault, RingChange, Variant};
+use hearsay_workloads::{Expectation, WorkloadSpec, stream};
 
 use super::types::{Campaign, FaultSchedule, Phases};
 use crate::Zones;
-use crate::promises::internal::{Configuration, Scenario};
-use crate::promises::{ClientZones, Promise, Standing};
+use crate::promises::{ClientZones, Configuration, Promise, Scenario, Standing};
 
 /// A checker that runs only on request. It checks the strongest model that remains when reads see
 /// all acknowledged writes but may go backward.
@@ -103,7 +100,7 @@ pub(crate) fn keeps_preload(campaign: &Campaign, has_changes: bool) -> bool {
     let load = workload.load_mut();
     load.mix.delete = has_changes.into();
     if !has_changes {
-        load.write_level = hearsay_workloads::internal::Level::All;
+        load.write_level = hearsay_workloads::Level::All;
     }
     let promised = promised((cluster, zones), &workload, faults.as_ref(), phases);
     let holds = |model: &str| promised.iter().any(|promise| promise.model == model);

@@ -42,7 +42,7 @@ pub enum CampaignError {
 }
 
 fn shipped_names() -> impl Iterator<Item = &'static str> {
-    hearsay_workloads::internal::all_campaigns().iter().chain(hearsay_workloads::subjects()).map(|(name, _)| *name)
+    hearsay_workloads::all_campaigns().iter().chain(hearsay_workloads::subjects()).map(|(name, _)| *name)
 }
 
 fn help_for_unknown(name: &str, known: &str) -> String {

@@ -3,7 +3,7 @@
 //! Parsing turns a file into a validated [`Campaign`] or a list of errors. Each error has a line
 //! and column, the allowed values and a suggested fix. Nothing is started until the file is valid.
 //!
-//! A campaign describes what *may* happen in a run. [`crate::internal::make_plan`] samples a plan from it,
+//! A campaign describes what *may* happen in a run. [`crate::make_plan`] samples a plan from it,
 //! which describes what *will* happen.
 
 mod capabilities;
@@ -19,8 +19,6 @@ mod unused_keys;
 mod tests;
 
 pub use crate::bounds::{FAULTS_MAX, NODES_MAX, PROCESSES_MAX, is_campaign_name};
-#[cfg(not(without_legacy))]
-pub use crate::legacy::campaign::*;
 pub(crate) use expectations::{expected_in_zones, keeps_preload};
 pub(crate) use keys::workload::{is_setting, keys_of_workload};
 pub use keys::{CAMPAIGN_KEYS, SECTIONS};
@@ -29,18 +27,12 @@ pub(crate) use parse::{default_cluster, parse_in};
 pub use types::Phases;
 pub(crate) use types::{FaultSource, Script, ScriptedFault, expects_convergence};
 
+pub use expectations::{expected, expects_less};
 pub use hearsay_faults::kinds::LinkRanges;
 pub use hearsay_faults::reading::{KeyDoc, Mistake, Mistakes, Place, Span};
-pub use hearsay_faults::{SIZES_ALLOWED, Size};
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::expectations::{expected, expects_less};
-    pub use super::keys::cluster::when_omitted;
-    pub use super::load::{each_promised_workload, load};
-    pub use super::overrides::editor::load_with;
-    pub use super::parse::parse;
-    pub use super::types::{Campaign, FaultSchedule, Swarm};
-    pub use hearsay_faults::internal::{FAULT_KINDS, FaultKind, Variant};
-}
+pub use hearsay_faults::{FAULT_KINDS, FaultKind, SIZES_ALLOWED, Size, Variant};
+pub use keys::cluster::when_omitted;
+pub use load::{each_promised_workload, load};
+pub use overrides::editor::load_with;
+pub use parse::parse;
+pub use types::{Campaign, FaultSchedule, Swarm};

@@ -1,11 +1,9 @@
 //! Tests of campaign parsing. The golden tests compare the error messages for small edits of a
 //! valid campaign.
 
-use hearsay_workloads::Expectation;
-use hearsay_workloads::internal::{Level, WorkloadSpec};
+use hearsay_workloads::{Expectation, Level, WorkloadSpec};
 
-use super::internal::{Variant, load, parse};
-use super::*;
+use super::{Variant, load, parse, *};
 use crate::PartitionShape;
 
 const BASE: &str = "\
@@ -227,18 +225,15 @@ faults: {between: 1s, kinds: [{crash: {nodes: one, for: 2s}}]}
     assert_eq!((campaign.nodes(), load.read_level, load.write_level), (3, Level::Quorum, Level::Quorum));
     assert_eq!((load.mix.read, load.mix.write, load.mix.delete), (50, 50, 0));
     assert_eq!(campaign.expect["linearizable"], Expectation::Holds);
-    assert!(!crate::internal::make_plan(&campaign, 1).faults.is_empty());
+    assert!(!crate::make_plan(&campaign, 1).faults.is_empty());
 }
 
 #[test]
 fn omitted_keys_have_defaults() {
     let campaign = parse("my.yaml", BASE).expect("the base campaign is valid");
     assert_eq!((campaign.name.as_str(), campaign.nodes()), ("base", 5));
-    let default = hearsay_core::internal::ClusterConfig::default();
-    assert_eq!(
-        campaign.cluster,
-        hearsay_core::internal::ClusterConfig { members: campaign.cluster.members.clone(), ..default }
-    );
+    let default = hearsay_core::ClusterConfig::default();
+    assert_eq!(campaign.cluster, hearsay_core::ClusterConfig { members: campaign.cluster.members.clone(), ..default });
     let WorkloadSpec::Register(register) = &campaign.workload else { panic!("{:?}", campaign.workload) };
     assert_eq!((register.read_level, register.sticky_clients, register.mix.delete), (Level::Quorum, 0, 0));
     assert_eq!((register.client_timeout_ms, register.overdue_skip_ms), (2_000, 1_000));
@@ -286,7 +281,7 @@ fn every_cluster_setting_can_be_set() {
     let text = BASE.replace("  replication: 3\n", &format!("  replication: 3\n{settings}"));
     let campaign = parse("my.yaml", &text).expect("the campaign is valid");
 
-    let expected = hearsay_core::internal::ClusterConfig {
+    let expected = hearsay_core::ClusterConfig {
         members: campaign.cluster.members.clone(),
         replication: 3,
         vnodes: 4,
@@ -313,7 +308,7 @@ fn every_cluster_setting_can_be_set() {
         broadcast_retention_kib: 4_096,
         speculative_delay_ms: Some(20),
         speculative_percentile: Some(95),
-        detection: hearsay_core::internal::Detection::Phi,
+        detection: hearsay_core::Detection::Phi,
         phi_threshold: 4,
         digest_reads: false,
         reconciliation: hearsay_core::Reconciliation::Rateless,
@@ -370,7 +365,7 @@ proptest::proptest! {
         let until = (from + length).min(BASE.len());
         let text = format!("{}{inserted}{}", &BASE[..from], &BASE[until..]);
         match parse("my.yaml", &text) {
-            Ok(campaign) => drop(crate::internal::make_plan(&campaign, 1)),
+            Ok(campaign) => drop(crate::make_plan(&campaign, 1)),
             Err(mistakes) => proptest::prop_assert!(mistakes.to_string().starts_with("my.yaml:")),
         }
     }

@@ -4,20 +4,16 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{Hints, ReadRepair, Reconciliation};
-use hearsay_workloads::Expectation;
-use hearsay_workloads::internal::{Level, WorkloadSpec};
+use hearsay_core::{ClusterConfig, Hints, ReadRepair, Reconciliation};
+use hearsay_workloads::{Expectation, Level, WorkloadSpec};
 use serde::{Deserialize, Serialize};
 
 use crate::subject::Subject;
-use hearsay_faults::When;
-use hearsay_faults::internal::{Fault, FaultKind};
 use hearsay_faults::reading::Span;
+use hearsay_faults::{Fault, FaultKind, When};
 
 /// A validated campaign, whose cluster, workload, phases and faults are consistent with each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Campaign {
     /// The name. It consists of lowercase letters, digits and `-`, because it also names a
     /// directory.
@@ -200,7 +196,6 @@ pub struct Swarm {
 
 /// The kinds of faults in a campaign, and the gaps between them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FaultSchedule {
     /// The gap between healing one fault and injecting the next.
     pub between: Span,
@@ -213,7 +208,6 @@ pub struct FaultSchedule {
     /// The kinds of faults to sample from.
     pub kinds: Vec<FaultKind>,
     /// The kinds from which the fault that is never healed is sampled.
-    #[doc(hidden)]
     pub lasting: Vec<FaultKind>,
 }
 

@@ -7,8 +7,7 @@
 
 use hearsay_core::Conflict;
 use hearsay_faults::reading::{Mistake, Node, Place, Reader, Value};
-use hearsay_workloads::internal::{DataSpec, Level, WorkloadSpec};
-use hearsay_workloads::{DataType, Expectation, MaelstromWorkload, STALENESS, stream};
+use hearsay_workloads::{DataSpec, DataType, Expectation, Level, MaelstromWorkload, STALENESS, WorkloadSpec, stream};
 
 use super::capabilities::{Capabilities, Feature};
 use super::types::Campaign;
@@ -427,8 +426,7 @@ impl Audit<'_> {
 
 #[cfg(test)]
 mod tests {
-    use crate::campaign::internal::Campaign;
-    use crate::campaign::internal::parse;
+    use crate::campaign::{Campaign, parse};
 
     fn campaign(subject: &str, workload: &str, rest: &str) -> Result<Campaign, String> {
         let text = format!("campaign: c\n{subject}\nworkload: {{{workload}}}\nphases: {{faults: 9s}}\n{rest}\n");
@@ -473,7 +471,7 @@ mod tests {
 
     #[test]
     fn shipped_campaigns_have_no_warnings() {
-        for (name, text) in hearsay_workloads::internal::all_campaigns() {
+        for (name, text) in hearsay_workloads::all_campaigns() {
             assert_eq!(parse(name, text).unwrap().warnings, [""; 0]);
         }
     }

@@ -5,9 +5,8 @@
 //! A *hint* is a write that a node stores for an unreachable replica. Conflicts are resolved by
 //! last-write-wins (`Lww`) or with dotted causal containers (`Dcc`), which keep concurrent values.
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{Conflict, Hints, ReadRepair};
-use hearsay_workloads::internal::{Level, RegisterSpec};
+use hearsay_core::{ClusterConfig, Conflict, Hints, ReadRepair};
+use hearsay_workloads::{Level, RegisterSpec};
 
 /// The replication, level and repair settings of a cluster, and the faults that it may suffer.
 /// Partitions, crashes, power cuts and pauses are always assumed. A [`Scenario`](super::Scenario)

@@ -7,7 +7,7 @@
 //! - *Agreement*: every read contacts a replica that has the value returned by an earlier read.
 //!
 //! [`Scenario::promises`] lists the consistency models that follow, with reasons.
-//! [`expected`](crate::campaign::internal::expected) turns them into the expectations of a campaign.
+//! [`expected`](crate::campaign::expected) turns them into the expectations of a campaign.
 //!
 //! Sources: Gifford, *Weighted voting for replicated data*, 1979; Attiya, Bar-Noy and Dolev,
 //! *Sharing memory robustly in message-passing systems*, 1995 (a read writes back the value that it
@@ -20,17 +20,9 @@ mod scenario;
 mod tests;
 mod zones;
 
-pub use models::{Promise, Standing};
+pub use configuration::Configuration;
+pub use models::{Promise, Standing, promises};
+pub use scenario::Scenario;
 pub use zones::ClientZones;
 
-#[cfg(not(without_legacy))]
-pub use crate::legacy::promises::{Configuration, Scenario, promises};
 pub(crate) use zones::primaries_problem;
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::configuration::Configuration;
-    pub use super::models::promises;
-    pub use super::scenario::Scenario;
-}

@@ -1,17 +1,15 @@
 //! A configuration with all the faults that it may suffer, and the quorum properties that follow.
 //! [`super::configuration`] defines the terms.
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{Conflict, Hints, ReadRepair};
+use hearsay_core::{ClusterConfig, Conflict, Hints, ReadRepair};
 use hearsay_faults::reading::show_ms;
-use hearsay_workloads::internal::Level;
+use hearsay_workloads::Level;
 
 use super::configuration::Configuration;
 use super::zones::{Between, ClientZones};
 
 /// Everything that determines the guarantees of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Scenario {
     /// The settings, the lost disks and the longest outage.
     pub configuration: Configuration,

@@ -1,15 +1,12 @@
 //! Tests the derived guarantees against tables of expected results and against the shipped
 //! campaigns.
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{Conflict, Hints, NodeId, ReadRepair};
-use hearsay_workloads::Expectation;
-use hearsay_workloads::internal::Level;
+use hearsay_core::{ClusterConfig, Conflict, Hints, NodeId, ReadRepair};
+use hearsay_workloads::{Expectation, Level};
 
-use super::internal::{Configuration, Scenario, promises};
-use super::*;
-use crate::campaign::internal::{expects_less, load, parse};
-use crate::internal::scenario_trials;
+use super::{Configuration, Scenario, promises, *};
+use crate::campaign::{expects_less, load, parse};
+use crate::scenario_trials;
 
 fn configuration(nodes: u16, replication: u8, read: Level, write: Level) -> Configuration {
     let members = (1..=nodes).map(NodeId).collect();
@@ -98,7 +95,7 @@ fn other_settings_change_the_guarantees() {
 /// hold must be guaranteed, and a model that they violate must not be.
 #[test]
 fn shipped_campaigns_agree_with_the_derived_guarantees() {
-    for (name, text) in hearsay_workloads::internal::all_campaigns() {
+    for (name, text) in hearsay_workloads::all_campaigns() {
         let campaign = parse(name, text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
         // Replicas and levels imply nothing about failure detection.
         let is_membership = campaign.workload.name() == hearsay_workloads::MEMBERSHIP;
@@ -107,7 +104,7 @@ fn shipped_campaigns_agree_with_the_derived_guarantees() {
         if !is_derivable || campaign.workload.kind().is_fully_replicated() || is_membership {
             continue;
         }
-        let crate::campaign::internal::Campaign { cluster, workload, faults, phases, .. } = &campaign;
+        let crate::campaign::Campaign { cluster, workload, faults, phases, .. } = &campaign;
         // Hints alone repair all missing writes if no coordinator crashes, and a node that loses
         // its disk cannot restore deleted values. After the tombstone grace period, deleted values
         // may reappear. `time-jumps` allows this and requires only that they reappear on all
@@ -169,7 +166,7 @@ fn trials_check_every_guaranteed_model() {
             }
             let churn = Scenario { ring_changes: true, returning_nodes: true, deletes: false, ..configuration.into() };
             for trial in trials.into_iter().chain(scenario_trials(&churn)) {
-                assert_eq!(crate::internal::make_plan(&trial.campaign, 1).validate(), [""; 0]);
+                assert_eq!(crate::make_plan(&trial.campaign, 1).validate(), [""; 0]);
             }
         }
     }
@@ -194,7 +191,7 @@ fn a_sloppy_quorum_is_strict_only_until_a_node_joins_that_is_no_replica() {
              workload: {{register: {{keys: 1, clients: 1, rate: 1, mix: {{read: 1, write: 1}}, read_level: quorum, write_level: quorum}}}}\n\
              faults: {{between: 1s, {faults}}}\n"
         );
-        let campaign = crate::campaign::internal::parse("grows", &text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
+        let campaign = crate::campaign::parse("grows", &text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
         assert_eq!(campaign.expect["linearizable"], expected, "{faults}");
     }
 }

@@ -4,16 +4,14 @@
 //! in each zone. It depends on the zone of the client, so a property must hold for every pair of zones in which
 //! two requests can run.
 
-use hearsay_core::ReadRepair;
-use hearsay_core::internal::ClusterConfig;
-use hearsay_workloads::internal::{Level, ZoneLevel};
+use hearsay_core::{ClusterConfig, ReadRepair};
+use hearsay_workloads::{Level, ZoneLevel};
 
 use super::configuration::Configuration;
 use super::scenario::{Answer, Scenario};
 
 /// The zones through which clients send their requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ClientZones {
     /// All clients use the zone at this position.
     One(usize),

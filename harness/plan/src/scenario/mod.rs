@@ -8,15 +8,14 @@
 pub(crate) mod text;
 pub(crate) mod validate;
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::Action;
 
-use crate::Phases;
-use crate::internal::{Plan, PlannedFault, Preload};
 use crate::make::{generate_operations, route_operations};
 use crate::script::{
     Condition, FAULT_STEP_MS, PRELOAD_CLIENT, Task, ends_at_once, nominal_ms, starts_workload, unused_configuration,
 };
+use crate::{Phases, Plan, PlannedFault, Preload};
 
 impl Plan {
     /// Returns whether steps order the plan, instead of its times.

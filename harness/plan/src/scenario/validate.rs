@@ -1,24 +1,21 @@
 //! The rules for the steps of a plan. The parser of scenarios reports the same problems, with their lines.
 
 use hearsay_core::NodeId;
-use hearsay_faults::Event;
-use hearsay_faults::internal::Fault;
 use hearsay_faults::link::LinkScope;
 use hearsay_faults::reading::{DURATION_MAX_MS, join};
-use hearsay_support::internal::{SortedMap, SortedSet};
-use hearsay_workloads::internal::DELETE_RANGE;
-use hearsay_workloads::internal::Level;
-use hearsay_workloads::{Action, LEVELS_ALLOWED, WRITE_LEVELS_ALLOWED};
+use hearsay_faults::{Event, Fault};
+use hearsay_support::{SortedMap, SortedSet};
+use hearsay_workloads::{Action, DELETE_RANGE, LEVELS_ALLOWED, Level, WRITE_LEVELS_ALLOWED};
 
-use crate::campaign::internal::Campaign;
+use crate::campaign::Campaign;
 use crate::diagnostic::Diagnostic;
-use crate::internal::{Plan, PlannedFault, Preload};
 use crate::make::unchecked_plan;
 use crate::script::{
     CLIENTS_MAX, Condition, Inspection, NodeChoice, Operation, PRELOADED, STEPS_MAX, Step, Task, VALUE_MAX, verbs,
 };
 use crate::subject::{Deletes, Direction, Subject};
 use crate::validate::describe_conflict;
+use crate::{Plan, PlannedFault, Preload};
 
 type Check = Result<(), Diagnostic>;
 
@@ -399,7 +396,7 @@ impl<'a> State<'a> {
 
     fn check_level(&self, name: &str, operation: &Operation) -> Check {
         let is_read = match (&self.plan.workload, &operation.action) {
-            (hearsay_workloads::internal::WorkloadSpec::Custom(custom), Action::Call(call)) => {
+            (hearsay_workloads::WorkloadSpec::Custom(custom), Action::Call(call)) => {
                 custom.operation(&call.name).is_some_and(|operation| operation.read_only)
             }
             _ => verbs::is_read(&operation.verb, &operation.action),

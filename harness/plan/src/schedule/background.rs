@@ -10,7 +10,7 @@ use rand::RngExt;
 
 use super::{FaultSampler, Placed, SampledFault, Timeline, sample_required, shortened, silences};
 use crate::Phases;
-use crate::campaign::internal::FaultSchedule;
+use crate::campaign::FaultSchedule;
 
 /// Returns all background faults, sorted by start time.
 pub(super) fn place_background(

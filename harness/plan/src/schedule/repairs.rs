@@ -4,10 +4,9 @@
 use hearsay_faults::PartitionShape;
 
 use super::{Placed, SampledFault, Timeline, shortened};
-use crate::campaign::internal::{Campaign, FaultSchedule};
-use crate::internal::{Fault, PacketChoice, Plan, PlannedFault, Variant};
+use crate::campaign::{Campaign, FaultSchedule};
 use crate::targets::Cluster;
-use crate::{Endpoint, FAULTS_MAX};
+use crate::{Endpoint, FAULTS_MAX, Fault, PacketChoice, Plan, PlannedFault, Variant};
 
 /// The time for which a restored node is cut off from its peers.
 const ISOLATION_MS: u64 = 2_000;
@@ -102,8 +101,8 @@ pub(crate) fn isolate_restored_nodes(plan: &mut Plan, campaign: &Campaign) {
 
 #[cfg(test)]
 mod tests {
-    use crate::campaign::internal::parse;
-    use crate::internal::{Plan, make_plan};
+    use crate::campaign::parse;
+    use crate::{Plan, make_plan};
 
     fn plans(kinds: &str) -> impl Iterator<Item = Plan> {
         let text = format!(

@@ -4,10 +4,9 @@ use hearsay_faults::{PartitionShape, Target, Trigger};
 use hearsay_workloads::stream;
 
 use super::Generated;
-use crate::campaign::internal::Campaign;
-use crate::campaign::{FaultSource, Script, ScriptedFault};
-use crate::internal::{Fault, PlannedFault, Variant};
+use crate::campaign::{Campaign, FaultSource, Script, ScriptedFault};
 use crate::targets::{Cluster, keep_links_to};
+use crate::{Fault, PlannedFault, Variant};
 
 /// Returns the faults of the steps, without their times.
 pub(crate) fn generate_scripted(script: &Script, campaign: &Campaign, seed: u64) -> Generated {

@@ -1,11 +1,10 @@
 //! Plans the faults that have a `when`: their triggers, and the crashes that provoke their events.
 
-use hearsay_faults::internal::{FaultKind, Variant};
-use hearsay_faults::{Provocation, Trigger};
+use hearsay_faults::{FaultKind, Provocation, Trigger, Variant};
 use rand::{Rng, RngExt};
 
-use crate::campaign::internal::FaultSchedule;
-use crate::internal::Fault;
+use crate::Fault;
+use crate::campaign::FaultSchedule;
 use crate::targets::Cluster;
 
 /// The trigger of a sampled fault.

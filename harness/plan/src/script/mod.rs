@@ -11,9 +11,8 @@ use std::fmt;
 use std::path::PathBuf;
 
 use hearsay_core::NodeId;
-use hearsay_faults::Endpoint;
-use hearsay_faults::internal::Fault;
 use hearsay_faults::nodes::{node_name, node_names};
+use hearsay_faults::{Endpoint, Fault};
 use hearsay_workloads::Action;
 use serde::{Deserialize, Serialize};
 

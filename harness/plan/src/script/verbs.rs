@@ -1,7 +1,6 @@
 //! The operations that steps can send in each workload, and their actions.
 
-use hearsay_workloads::internal::DELETE_RANGE;
-use hearsay_workloads::{Action, Call, NEWS};
+use hearsay_workloads::{Action, Call, DELETE_RANGE, NEWS};
 use serde_json::{Value, json};
 
 /// The arguments of an operation, which determine its keys in a step.

@@ -17,7 +17,6 @@ pub(super) const REPAIR_INTERVAL_MAX_MS: u64 = 300_000;
 /// The lifetime of a subject's session guarantees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum SessionScope {
     /// The guarantees survive even a restart of the client program.
     Client,
@@ -28,7 +27,6 @@ pub enum SessionScope {
 /// The rule that decides which of two writes to a key is newer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum WriteOrder {
     /// A write is newer than the writes that it causally follows.
     #[default]
@@ -44,7 +42,6 @@ pub enum WriteOrder {
 /// The effect of deleting a register.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Deletes {
     /// A delete is ordered like any other write.
     Permanent,
@@ -116,38 +113,32 @@ fn is_causal(order: &WriteOrder) -> bool {
 impl Subject {
     /// Returns whether a dead machine sends nothing. The plans of earlier releases lack this key, and their dead
     /// machines close and refuse connections.
-    #[doc(hidden)]
     pub fn has_silent_power_cuts(&self) -> bool {
         self.levels.behavior.silent_power_cuts == Some(true)
     }
 
     /// Returns whether the subject declares that it keeps no data on its disks.
-    #[doc(hidden)]
     pub fn is_in_memory(&self) -> bool {
         self.levels.behavior.storage == Storage::Memory
     }
 
     /// Stores `silent_power_cuts` for a new plan. Without a `choice`, the subject's value or the default applies.
-    #[doc(hidden)]
     pub fn choose_silent_power_cuts(&mut self, choice: Option<bool>) {
         let stored = &mut self.levels.behavior.silent_power_cuts;
         *stored = choice.or(*stored).or(Some(true));
     }
 
     /// Returns whether the subject declares that its client program has `read-local`.
-    #[doc(hidden)]
     pub fn has_local_reads(&self) -> bool {
         self.levels.behavior.local_reads
     }
 
     /// Returns whether the client program reports the work that a node has yet to do.
-    #[doc(hidden)]
     pub fn reports_pending_work(&self) -> bool {
         self.levels.behavior.pending_work
     }
 
     /// Returns the declared `repair_interval` in milliseconds.
-    #[doc(hidden)]
     pub fn repair_interval_ms(&self) -> Option<u64> {
         self.levels.behavior.repair_interval_ms
     }

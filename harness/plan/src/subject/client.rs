@@ -43,7 +43,6 @@ pub enum Client {
 /// A built-in client and its options. [`Subject::password`](super::Subject::password) returns the
 /// password.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct ConfiguredClient {
     /// The name of the built-in client.
     pub name: String,
@@ -63,7 +62,6 @@ pub struct ConfiguredClient {
 /// The list transactions that a client program supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum TransactionShapes {
     /// Any sequence of reads and appends.
     Any,

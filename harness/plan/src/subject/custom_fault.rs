@@ -37,7 +37,6 @@ const RESERVED_NAMES: [&str; 17] = [
 /// A fault that commands inject and heal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct CustomFault {
     /// The command that injects the fault.
     pub inject: Command,
@@ -51,7 +50,6 @@ pub struct CustomFault {
     #[serde(default = "default_timeout", serialize_with = "write_timeout", deserialize_with = "read_timeout")]
     pub timeout: Duration,
     /// The reason why an operator would run the command.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Purpose::is_fault")]
     pub purpose: Purpose,
 }
@@ -59,7 +57,6 @@ pub struct CustomFault {
 /// The reason why an operator would run a command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Purpose {
     /// The command disturbs the system.
     #[default]
@@ -79,7 +76,6 @@ impl Purpose {
 /// The machine on which the commands of a custom fault run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum RunOn {
     /// The clients' machine, which reaches the node over the network.
     #[default]
@@ -113,19 +109,16 @@ impl Subject {
     }
 
     /// Returns the name of the repair command of a subject without roles, or of one node's subject.
-    #[doc(hidden)]
     pub fn repair_command(&self) -> Option<&str> {
         self.faults.iter().find(|(_, fault)| fault.purpose == Purpose::Repair).map(|(name, _)| name.as_str())
     }
 
     /// Returns whether any role has a repair command.
-    #[doc(hidden)]
     pub fn has_repair_command(&self) -> bool {
         self.all_faults().any(|(_, fault)| fault.purpose == Purpose::Repair)
     }
 
     /// Returns the purpose of the commands with this name. It is `Fault` if that is their purpose in any role.
-    #[doc(hidden)]
     pub fn purpose_of(&self, name: &str) -> Purpose {
         let purposes = self.all_faults().filter(|(own, _)| *own == name).map(|(_, fault)| fault.purpose);
         purposes.reduce(|one, other| if other.is_fault() { other } else { one }).unwrap_or_default()

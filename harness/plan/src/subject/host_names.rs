@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::Subject;
 use super::place::node_named;

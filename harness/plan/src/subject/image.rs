@@ -38,7 +38,6 @@ fn mount_points(role: &Role) -> Vec<(&'static str, &String)> {
 
 impl Subject {
     /// Returns whether more than one node uses a value of `shared_volumes`, or another part of that volume.
-    #[doc(hidden)]
     pub fn is_shared_between_nodes(&self, volume: &str) -> bool {
         let is_same = |other: &String| other.split('/').next() == volume.split('/').next();
         let users = self.roles.iter().filter(|(_, role)| role.shared_volumes.values().any(is_same));

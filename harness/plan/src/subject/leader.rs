@@ -9,7 +9,6 @@ use super::Command;
 /// The way to ask a node which node is the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum LeaderQuery {
     /// The client program answers `leader` requests.
     Client,

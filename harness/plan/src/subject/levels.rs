@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_faults::reading::join;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::WorkloadSpec;
 use serde::{Deserialize, Serialize};
 
 use super::behavior::Behavior;
@@ -111,7 +111,6 @@ impl Levels {
     }
 
     /// Returns whether the subject names this read level.
-    #[doc(hidden)]
     pub fn has_read_level(&self, name: &str) -> bool {
         self.names(Direction::Read).contains(&name)
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use hearsay_core::NodeId;
 use hearsay_faults::reading::join;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Role, Subject};
@@ -16,7 +16,6 @@ use crate::bounds::PROCESSES_MAX;
 /// The exits after which a node is started again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum RestartPolicy {
     /// The node must not exit.
     #[default]
@@ -30,7 +29,6 @@ pub enum RestartPolicy {
 /// The state that all nodes of a role must reach before a dependent role starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum StartCondition {
     /// The processes have been started.
     Started,
@@ -74,7 +72,6 @@ impl Subject {
     }
 
     /// Returns all nodes and jobs, each after those on which it depends.
-    #[doc(hidden)]
     pub fn start_order(&self) -> Vec<NodeId> {
         let all = (1..=self.nodes).map(NodeId).chain(self.job_nodes());
         let mut waiting = Vec::from_iter(all.map(|node| (node, self.dependencies_of(node))));

@@ -79,8 +79,8 @@ fn parse(file: &str, text: &str) -> Result<Subject, SubjectError> {
         file: file.to_owned(),
         message: without_source_lines(&message, text),
     };
-    hearsay_yaml::internal::refuse_tags(text).map_err(|mistake| malformed(describe(file, text, vec![mistake])))?;
-    let mut subject: Subject = hearsay_yaml::internal::deserialize(text, Default::default()).map_err(|error| {
+    hearsay_yaml::refuse_tags(text).map_err(|mistake| malformed(describe(file, text, vec![mistake])))?;
+    let mut subject: Subject = hearsay_yaml::deserialize(text, Default::default()).map_err(|error| {
         malformed(key_errors(file, text).unwrap_or_else(|| {
             let message = error.to_string();
             cut_lines(message.strip_prefix("error: ").unwrap_or(&message))
@@ -141,13 +141,12 @@ fn check_keys(node: &Node, name: &str, keys: &[KeySpec], reader: &mut Reader) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign;
-    use crate::internal::{Plan, make_plan};
+    use crate::{Plan, campaign, make_plan};
 
     #[test]
     fn every_shipped_subject_has_a_campaign_and_is_stored_in_its_plan() {
         for (name, _) in hearsay_workloads::subjects() {
-            let campaign = campaign::internal::load(name).unwrap_or_else(|error| panic!("{name}: {error}"));
+            let campaign = campaign::load(name).unwrap_or_else(|error| panic!("{name}: {error}"));
             assert!(!campaign.expect.is_empty(), "{name} promises nothing");
             let plan = make_plan(&campaign, 1);
             let read =
@@ -199,24 +198,24 @@ mod tests {
                     expect: {serializable: holds}\n";
         let file = directory.path().join("campaign.yaml");
         std::fs::write(&file, text).unwrap();
-        let campaign = campaign::internal::load(&file.display().to_string()).unwrap_or_else(|error| panic!("{error}"));
+        let campaign = campaign::load(&file.display().to_string()).unwrap_or_else(|error| panic!("{error}"));
         let subject = campaign.subject.expect("the campaign has a subject");
         assert_eq!((subject.start[2].as_str(), subject.folder.as_path()), ("7000", directory.path()));
         for (expect, expected) in
             [("", "nothing would be checked"), ("expect: {convergence: holds}", "is not applicable")]
         {
             std::fs::write(&file, text.replace("expect: {serializable: holds}", expect)).unwrap();
-            let refused = campaign::internal::load(&file.display().to_string()).unwrap_err().to_string();
+            let refused = campaign::load(&file.display().to_string()).unwrap_err().to_string();
             assert!(refused.contains(expected), "{refused}");
         }
         std::fs::write(&file, text.replace("mine.yaml", "other.yaml")).unwrap();
-        let missing = campaign::internal::load(&file.display().to_string()).unwrap_err().to_string();
+        let missing = campaign::load(&file.display().to_string()).unwrap_err().to_string();
         assert!(
             missing.contains("campaign.yaml:2:10") && missing.contains("cannot read the subject file"),
             "{missing}"
         );
         std::fs::write(&file, text.replace("subject: mine.yaml", "cluster: {nodes: 3}")).unwrap();
-        let own_node_error = campaign::internal::load(&file.display().to_string()).unwrap_err().to_string();
+        let own_node_error = campaign::load(&file.display().to_string()).unwrap_err().to_string();
         assert!(own_node_error.contains("does not support the `list-append` workload"), "{own_node_error}");
     }
 }

@@ -39,9 +39,7 @@ use serde::{Deserialize, Serialize};
 
 pub use behavior::{Deletes, SessionScope, WriteOrder};
 pub use client::{Client, ConfiguredClient, TransactionShapes};
-#[doc(hidden)]
-pub use custom_fault::Purpose;
-pub use custom_fault::{CustomFault, RunOn};
+pub use custom_fault::{CustomFault, Purpose, RunOn};
 pub use image::IN_IMAGE;
 pub use keys::SUBJECT_KEYS;
 pub use leader::LeaderQuery;

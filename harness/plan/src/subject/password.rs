@@ -8,7 +8,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -28,7 +28,6 @@ static IN_USE: Mutex<Vec<Password>> = Mutex::new(Vec::new());
 
 /// The reason why a subject's password cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum PasswordError {
     /// The variable that `password_env` names is not set.
     #[error("the environment variable {0} is not set\nhelp: set it to the client's password")]
@@ -294,7 +293,7 @@ fn read_password_from(file: &Path) -> Option<Password> {
         password: Password,
     }
     let text = crate::inputs::read(file, FILE_SIZE_MAX).ok()?;
-    let subject: SubjectFile = hearsay_yaml::internal::deserialize(&text, Default::default()).ok()?;
+    let subject: SubjectFile = hearsay_yaml::deserialize(&text, Default::default()).ok()?;
     Some(subject.client.password)
 }
 
@@ -320,8 +319,7 @@ pub(super) fn without_source_lines(message: &str, source: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::super::load;
-    use crate::campaign;
-    use crate::internal::{Plan, make_plan};
+    use crate::{Plan, campaign, make_plan};
 
     const SUBJECT: &str = "subject: mine\n\
                            start: [server, --requirepass, s3cret, 'echo ${password}']\n\
@@ -346,7 +344,7 @@ mod tests {
                         workload: {register: {keys: 1, clients: 1, rate: 1}}\n\
                         forbidden_logs: [auth s3cret]\nphases: {warmup: 1s}\nexpect: {linearizable: holds}\n";
         std::fs::write(&campaign_file, campaign).unwrap();
-        let plan = make_plan(&campaign::internal::load(campaign_file.to_str().unwrap()).unwrap(), 1);
+        let plan = make_plan(&campaign::load(campaign_file.to_str().unwrap()).unwrap(), 1);
         let stored = plan.to_yaml();
         assert!(!format!("{stored}{plan:?}").contains("s3cret"), "{stored}");
 

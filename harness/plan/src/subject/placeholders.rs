@@ -112,7 +112,6 @@ impl Subject {
     }
 
     /// Fills in the addresses of the nodes that precede and follow one node in a `replace` fault.
-    #[doc(hidden)]
     pub fn fill_in_replacement(&mut self, predecessor: &str, successor: &str) {
         self.replace_placeholders(|key, name| match name {
             // A file can be a program, in which these words are common names of variables.

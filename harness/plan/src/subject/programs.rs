@@ -4,8 +4,7 @@
 //! has a program as its setup therefore fills it in by the same rules.
 
 use hearsay_core::NodeId;
-use hearsay_workloads::CommandSpec;
-use hearsay_workloads::internal::{JUNIT_PARAMETER, WorkloadSpec};
+use hearsay_workloads::{CommandSpec, JUNIT_PARAMETER, WorkloadSpec};
 
 use super::{Command, IN_IMAGE, PasswordError, Place, Subject};
 
@@ -68,7 +67,6 @@ impl Subject {
     }
 
     /// Returns a node that has no readiness check.
-    #[doc(hidden)]
     pub fn unchecked_node(&self) -> Option<NodeId> {
         let has_health_check = |node| self.role_of(node).is_some_and(|(_, role)| role.health_check.is_some());
         (1..=self.nodes).map(NodeId).find(|&node| self.for_node(node).ready.is_empty() && !has_health_check(node))

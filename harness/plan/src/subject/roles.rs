@@ -17,7 +17,6 @@ use crate::bounds::{NAMES_ALLOWED, PROCESSES_MAX, is_campaign_name};
 /// A group of nodes. A setting that is `None` is taken from the top level of the subject.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Role {
     /// The number of nodes.
     #[serde(default = "one")]
@@ -102,27 +101,21 @@ pub struct Role {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub mounts: BTreeMap<String, String>,
     /// The volume, as `NAME` or `NAME/SUBDIRECTORY`, for each path in the image that shares its files.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub shared_volumes: BTreeMap<String, String>,
     /// The paths in `mounts` whose changes are shared with other nodes.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shared_mounts: Vec<String>,
     /// The directories of the image that are empty at every start.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tmpfs: Vec<String>,
     /// The paths of the volumes that do not receive the image's files.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub no_copy: Vec<String>,
     /// The paths of the volumes and mounts that the nodes cannot change.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub read_only: Vec<String>,
     /// Whether the standard input of the main process stays open.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stdin_open: bool,
     /// A readiness command that runs on the node.

@@ -1,8 +1,7 @@
 //! Derives the standard campaign of a subject from its promises.
 
 use hearsay_checkers::depends_on_sessions;
-use hearsay_workloads::COMMAND;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{COMMAND, WorkloadSpec};
 
 use super::behavior::{Storage, Survived};
 use super::load::has_key;

@@ -8,9 +8,8 @@ use hearsay_workloads::Expectation;
 
 use super::keys::ROLE_KEYS;
 use super::{Place, Role};
-use crate::campaign;
-use crate::campaign::internal::Campaign;
-use crate::internal::{Plan, make_plan};
+use crate::campaign::Campaign;
+use crate::{Plan, campaign, make_plan};
 
 const SUBJECT: &str = "\
 subject: mine
@@ -38,7 +37,7 @@ fn load(subject: &str, levels: &str, rest: &str) -> Result<Campaign, String> {
     let text = format!("campaign: c\nsubject: mine.yaml\nworkload: {workload}\nphases: {{{phases}}}\n{rest}\n");
     let file = directory.path().join("campaign.yaml");
     std::fs::write(&file, text).unwrap();
-    campaign::internal::load(file.to_str().unwrap()).map_err(|error| error.to_string())
+    campaign::load(file.to_str().unwrap()).map_err(|error| error.to_string())
 }
 
 /// Returns the plan of a campaign after storing and reading it.
@@ -169,7 +168,7 @@ fn named_levels_give_a_valid_plan_with_every_workload() {
             "campaign: c\nsubject: redis-cluster\nworkload: {{{workload}: {keys}}}\nphases: {{warmup: 1s}}\n\
              expect: {{restarts: any}}"
         );
-        let campaign = campaign::internal::parse("c.yaml", &text).unwrap_or_else(|error| panic!("{workload}: {error}"));
+        let campaign = campaign::parse("c.yaml", &text).unwrap_or_else(|error| panic!("{workload}: {error}"));
         assert_eq!(make_plan(&campaign, 1).validate(), [] as [String; 0], "{workload}");
     }
 }
@@ -181,7 +180,7 @@ fn standard(subject: &str) -> Campaign {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("mine.yaml");
     std::fs::write(&file, subject).unwrap();
-    campaign::internal::load(file.to_str().unwrap()).unwrap_or_else(|error| panic!("{error}"))
+    campaign::load(file.to_str().unwrap()).unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[test]
@@ -249,7 +248,7 @@ fn a_subject_may_retire_all_members_but_one() {
     let retire = |count| {
         load(EVENTUAL, "", &format!("faults: {{between: 1s, kinds: [retire: {{for: 1s, at_least: {count}}}]}}"))
     };
-    assert_eq!(crate::internal::members_at_end(&make_plan(&retire(2).unwrap(), 1)).len(), 1);
+    assert_eq!(crate::members_at_end(&make_plan(&retire(2).unwrap(), 1)).len(), 1);
     assert!(retire(3).unwrap_err().contains("leaves no member"));
 }
 

@@ -9,7 +9,6 @@ use super::{Command, Rejoin, Subject};
 /// The settings in which the new version differs from the original one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Upgrade {
     /// Replaces [`Subject::start`].
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_engine::internal::RunReport;
+use hearsay_engine::RunReport;
 use serde::{Deserialize, Serialize};
 
 /// The distinct causes of the violations of some runs.

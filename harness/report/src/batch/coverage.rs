@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_engine::internal::{Coverage, describe_opportunities};
+use hearsay_engine::{Coverage, describe_opportunities};
 use serde::{Deserialize, Serialize};
 
 use crate::counted;

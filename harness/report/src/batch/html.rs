@@ -5,7 +5,7 @@
 use std::cmp::Reverse;
 
 use hearsay_engine::exit::Outcome;
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use maud::{Markup, html};
 
 use super::Row;

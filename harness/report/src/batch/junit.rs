@@ -8,8 +8,7 @@
 use std::time::Duration;
 
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::FAULT_INJECTION;
-use hearsay_engine::internal::GOAL_PREFIX;
+use hearsay_engine::{FAULT_INJECTION, GOAL_PREFIX};
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::labels::label;

@@ -7,9 +7,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_engine::FAULT_INJECTION;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::FAULT_INJECTION;
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -86,7 +86,6 @@ impl KnownFinding {
 impl KnownFindings {
     /// Sets `known_since` on the batch's known findings, and adds a note that counts new and known
     /// ones.
-    #[doc(hidden)]
     pub fn mark_findings(&self, batch: &mut BatchTally) {
         let (mut new, mut known) = (0, 0);
         for tally in &mut batch.campaigns {
@@ -113,7 +112,6 @@ impl KnownFindings {
     }
 
     /// Records the findings of a batch that ran on `date`.
-    #[doc(hidden)]
     pub fn record(&mut self, batch: &BatchTally, date: &str) {
         for tally in &batch.campaigns {
             let campaign = &tally.campaign;

@@ -4,7 +4,7 @@
 
 use std::fmt::Write;
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::Row;
 use super::matrix::{Entry, Matrix, Table};

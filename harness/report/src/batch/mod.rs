@@ -17,9 +17,3 @@ pub(crate) mod tally;
 
 pub use known::{KnownFinding, KnownFindings};
 pub use tally::{Check, Example, Finding, RUNS, Retries, Row, problem_name};
-
-#[cfg(not(without_legacy))]
-pub use crate::legacy::batch::{
-    CampaignTally, Night, annotations, html, html_with_matrix, html_with_sites, junit, markdown, markdown_with_matrix,
-    unavailable_clause,
-};

@@ -5,7 +5,6 @@ use serde::Serialize;
 
 /// The status of every pair of a site and a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct SiteTable {
     /// The names of the faults.
     pub faults: Vec<String>,
@@ -15,7 +14,6 @@ pub struct SiteTable {
 
 /// One site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct SiteRow {
     /// The moment, such as "before the sync of `wal`".
     pub site: String,
@@ -28,7 +26,6 @@ pub struct SiteRow {
 /// The status of a fault at a site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum PairStatus {
     /// The fault was injected, and no failure was attributed to it.
     Tried,

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use hearsay_engine::GOAL_PREFIX;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::GOAL_PREFIX;
 use serde::{Deserialize, Serialize};
 
 use super::causes::Causes;

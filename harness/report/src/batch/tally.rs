@@ -8,10 +8,9 @@ use std::collections::BTreeMap;
 
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::{FAULT_INJECTION, RunReport};
-use hearsay_engine::internal::{GOAL_PREFIX, explains_each_kind, goals};
 use hearsay_engine::report::ProblemKind;
-use hearsay_support::internal::OrderBy;
+use hearsay_engine::{FAULT_INJECTION, GOAL_PREFIX, RunReport, explains_each_kind, goals};
+use hearsay_support::OrderBy;
 use serde::{Deserialize, Serialize};
 
 use super::causes::Causes;
@@ -623,7 +622,7 @@ pub(super) mod tests {
         tally.problems.entry(stored.to_owned()).or_default().record_finding(stored, Outcome::Unknown, example);
         let batch = BatchTally { campaigns: vec![tally], ..BatchTally::default() };
         assert_eq!(batch.rows()[0].title(), "small: a fault did not take effect");
-        let xml = crate::internal::junit(&batch);
+        let xml = crate::junit(&batch);
         assert!(xml.contains(r#"message="a fault did not take effect: seed 4" type="a fault never bit""#), "{xml}");
     }
 

@@ -4,19 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::{Judgement, Outcome as OperationOutcome, Phase, Verdict};
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::Expectation;
 use serde::Serialize;
 
-use super::PageOperation;
 use super::arrows::{Arrow, arrows};
-use super::resources;
 use super::series::{Chart, Samples, Series};
 use super::types::Page;
+use super::{PageOperation, resources};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::Curve;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::{FaultReport, JudgedVerdict};
+use hearsay_engine::{Curve, RunReport};
 
 /// The maximum number of operations on a page. For a longer history, the page keeps the operations
 /// around violations, then unsuccessful operations, then an even sample of the rest.

@@ -23,10 +23,8 @@ use crate::figures::{self, gossip_figures};
 use crate::logs::LogExcerpt;
 use crate::unavailable::unavailable_in_run;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::Curve;
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::{Coverage, describe_opportunities};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations};
+use hearsay_engine::{Coverage, Curve, RunReport, describe_opportunities};
 
 const SCRIPT: &str = concat!(include_str!("page.js"), include_str!("input.js"), include_str!("logs.js"));
 /// The size limit of an embedded diagram. A larger one has thousands of rows.

@@ -30,20 +30,10 @@ mod steps;
 mod types;
 mod versions;
 
-pub use data::OPERATIONS_MAX;
-pub use types::{Drawing, PageOperation, Sample, SmallerPlan};
-
-#[cfg(not(without_legacy))]
-pub use crate::legacy::page::{Page, is_allowed, render_page, render_page_with, render_page_with_logs, violations};
+pub use data::{OPERATIONS_MAX, is_allowed, violations};
+pub use html::render_page;
+pub use states::PolledStates;
+pub use types::{Drawing, Page, PageOperation, Sample, SmallerPlan};
 
 #[cfg(test)]
 mod tests;
-
-/// The current forms of released items, and the items that only Hearsay's own crates may use.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::data::{is_allowed, violations};
-    pub use super::html::render_page;
-    pub use super::states::PolledStates;
-    pub use super::types::Page;
-}

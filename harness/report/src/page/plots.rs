@@ -4,7 +4,7 @@
 //! in the dark theme. Series also differ in line style.
 
 use hearsay_engine::report::FaultReport;
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use plotters::coord::types::RangedCoordf64;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};

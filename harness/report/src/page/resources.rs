@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
-use hearsay_engine::internal::{Measure, ResourceSample, UsagePoint, usage};
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_engine::{Measure, ResourceSample, UsagePoint, usage};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::plots::{LINES_MAX, POINTS_MAX};
 use super::series::Chart;

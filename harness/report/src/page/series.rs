@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use hdrhistogram::Histogram;
 use hearsay_checkers::Outcome;
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 use serde::Serialize;
 
 use super::{PageOperation, Sample};

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use hearsay_checkers::{ReadCounts, Staleness, Visibility};
-use hearsay_engine::internal::RunReport;
+use hearsay_engine::RunReport;
 use maud::{Markup, html};
 
 use super::plots::{RIGHT, WIDTH};

@@ -1,7 +1,7 @@
 //! Draws the state of each node around the onset of a violation: its replica of a key, or its view of the members.
 
 use hearsay_checkers::Outcome;
-use hearsay_engine::internal::{Onset, Period, RunReport, Timeline, overdue_at};
+use hearsay_engine::{Onset, Period, RunReport, Timeline, overdue_at};
 use hearsay_support::svg::{px, shortened};
 use maud::{Markup, html};
 

@@ -10,8 +10,8 @@ use super::states::PolledStates;
 use super::types::Page;
 use super::{OPERATIONS_MAX, PageOperation, Sample, SmallerPlan};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::{Onset, Period, RunReport};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind};
+use hearsay_engine::{Onset, Period, RunReport};
 
 /// Text that would end a script, a comment or an attribute if it were not escaped.
 const HOSTILE: &str = "</script><script>alert(1)</script><!-- ]]> \" ' & \u{2028} 🦀 \\u003c";
@@ -360,7 +360,7 @@ fn names_in_plots_stay_text() {
 
 #[test]
 fn the_plots_of_resources_have_a_bounded_size() {
-    let sample = |number: u64| hearsay_engine::internal::ResourceSample {
+    let sample = |number: u64| hearsay_engine::ResourceSample {
         time: number / 100,
         node: format!("n{}", number % 100),
         memory_bytes: Some((number % 100) << 20),

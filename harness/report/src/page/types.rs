@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hearsay_checkers::Outcome;
 
-use hearsay_engine::internal::{ResourceSample, RunReport};
+use hearsay_engine::{ResourceSample, RunReport};
 
 /// The content of a page. Only the report is required, because a crashed run may have little else.
 #[derive(Clone, Debug)]

@@ -1,6 +1,6 @@
 //! Renders the version that each node ran over time.
 
-use hearsay_engine::internal::NodeRoles;
+use hearsay_engine::NodeRoles;
 use hearsay_engine::report::VersionSpan;
 use maud::{Markup, html};
 

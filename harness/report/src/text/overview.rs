@@ -5,10 +5,10 @@ use std::cmp::Reverse;
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::CrashLog;
-use hearsay_engine::internal::{RuleEffect, RunReport, explains_each_kind, shell_word};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind};
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_engine::{RuleEffect, RunReport, explains_each_kind, shell_word};
 use hearsay_support::svg::shortened;
+use hearsay_support::{OrderBy, SortedMap};
 use hearsay_workloads::{Expectation, RESTARTS};
 
 use super::{ReportWriter, explains_one_of_many, fault_window};
@@ -28,7 +28,6 @@ const LOG_LINES_MAX: usize = 8;
 
 impl Layout {
     /// Renders the report of a run on one screen, without its heading. [`Layout::details`] has the rest.
-    #[doc(hidden)]
     pub fn overview(self, report: &RunReport) -> String {
         let mut text = ReportWriter::new(self);
         let failures = failures(report);

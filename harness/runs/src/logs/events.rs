@@ -1,10 +1,10 @@
 //! Turns the faults and the operations of a run into entries of its merged log.
 
-use hearsay_engine::internal::NodeRoles;
+use hearsay_engine::NodeRoles;
 use hearsay_engine::report::FaultReport;
 use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_report::logs::{EntryKind, LogEntry};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -5,12 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::shell_word;
 use hearsay_engine::store::RunDirectory;
+use hearsay_engine::{RunReport, shell_word};
 use hearsay_report::logs::{EntryKind, LogEntry, LogExcerpt};
-use hearsay_report::page::internal::is_allowed;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_report::page::is_allowed;
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::merge::{LogFilter, MergedLog, list};
 use super::violation::{Finding, Violation};

@@ -6,11 +6,11 @@ use std::iter::{self, Peekable};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use hearsay_engine::internal::visible_text;
 use hearsay_engine::store::log_times::{LogClock, Stamp, times_path};
 use hearsay_engine::store::{RunDirectory, StoreError, plain_or_compressed};
+use hearsay_engine::visible_text;
 use hearsay_report::logs::{EntryKind, LogEntry};
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use crate::json_lines::{self, Stream, unreadable};
 

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fs, iter};
 
-use hearsay_engine::internal::non_members::all_nodes;
-use hearsay_engine::internal::{NodeRoles, RunReport};
+use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::report::FaultReport;
 use hearsay_engine::store::log_times::{LogClock, times_path};
 use hearsay_engine::store::{RunDirectory, StoreError, load_json, plain_or_compressed};
-use hearsay_plan::internal::Plan;
+use hearsay_engine::{NodeRoles, RunReport};
+use hearsay_plan::Plan;
 use hearsay_report::logs::LogEntry;
 use regex::Regex;
 
@@ -28,7 +28,6 @@ const NAMES_MAX: usize = 8;
 ///
 /// `nodes` and `pattern` apply neither to faults nor to the entries of the violation.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct LogFilter {
     /// The names of nodes, roles or logs. An empty list selects all.
     pub nodes: Vec<String>,

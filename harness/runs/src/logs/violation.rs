@@ -4,15 +4,14 @@ use std::ops::RangeInclusive;
 
 use hearsay_checkers::Verdict;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::{Onset, damaged_at, first_match_line, first_match_time, older_difference};
 use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::log_times::{OMISSION_NOTICE, ProcessEvent};
 use hearsay_engine::store::{RunDirectory, StoreError};
+use hearsay_engine::{Onset, RunReport, damaged_at, first_match_line, first_match_time, older_difference};
 use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_report::logs::{EntryKind, LogEntry};
-use hearsay_report::page::internal::violations;
-use hearsay_support::internal::{OrderBy, SortedSet};
+use hearsay_report::page::violations;
+use hearsay_support::{OrderBy, SortedSet};
 use hearsay_workloads::RESTARTS;
 
 use super::events::OperationEvent;
@@ -64,7 +63,6 @@ impl Violation {
     ///
     /// # Errors
     /// Returns an error if the run has no such violation, or if its files are damaged.
-    #[doc(hidden)]
     pub fn select(run: &RunDirectory, report: &RunReport, model: Option<&str>) -> Result<Violation, RunsError> {
         let Some(finding) = Finding::all(run, report).find(|it| model.is_none_or(|model| model == it.model())) else {
             let violated: Vec<&str> = Finding::all(run, report).map(Finding::model).collect();

@@ -5,7 +5,7 @@ use std::path::Path;
 use hearsay_checkers::{Event, EventType, Items, Outcome};
 use hearsay_engine::store::{RunDirectory, StoreError, load_json};
 use hearsay_report::page::{Drawing, PageOperation, SmallerPlan};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 

@@ -3,7 +3,7 @@
 
 use hearsay_checkers::record::{Datum, Process, RecordedOperation, Recording};
 use hearsay_report::page::PageOperation;
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use crate::RunsError;
 

@@ -11,20 +11,17 @@ use std::path::Path;
 use hearsay_analysis::trace;
 use hearsay_checkers::record::Recording;
 use hearsay_checkers::{Judgement, Phase, Verdict};
-use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::load::Load;
-use hearsay_engine::internal::load_observations;
-use hearsay_engine::internal::{Observation, Topic, timelines};
-use hearsay_engine::internal::{Request, RunRecord, judge, shell_word};
-use hearsay_engine::internal::{RunReport, curves, load_resources};
+use hearsay_engine::load::Load;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind};
 use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_case, load_json, write_atomically, write_json};
-use hearsay_plan::internal::Plan;
-use hearsay_report::escape;
-use hearsay_report::internal::render;
-use hearsay_report::page::internal::PolledStates;
-use hearsay_report::page::internal::{Page, render_page};
+use hearsay_engine::{
+    Observation, Request, RunOutcome, RunRecord, RunReport, Topic, curves, judge, load_observations, load_resources,
+    shell_word, timelines,
+};
+use hearsay_plan::Plan;
+use hearsay_report::page::{Page, PolledStates, render_page};
+use hearsay_report::{escape, render};
 use hearsay_workloads::Expectation;
 
 use crate::RunsError;

@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 
 use hearsay_checkers::{FinalEntry, FinalState};
-use hearsay_engine::internal::Curve;
+use hearsay_engine::Curve;
 use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_json};
 use hearsay_report::page::Sample;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 use serde::Deserialize;
 
 use super::evidence::each_line;

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use hearsay_engine::exit::Outcome;
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use crate::listing::{Stored, megabytes, read_store};

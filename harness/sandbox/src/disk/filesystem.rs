@@ -17,7 +17,7 @@ use fuser::{
     TimeOrNow, WriteFlags, XattrFlags,
 };
 use hearsay_faults::Operation;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use nix::errno::Errno;
 use nix::libc;
 

@@ -5,7 +5,7 @@ use std::panic::RefUnwindSafe;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hearsay_faults::{Event, FileOperation, Operation};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::tree::{Ino, ROOT};
 use super::volume::Result;

@@ -37,9 +37,6 @@ mod state;
 mod tree;
 mod volume;
 
-#[expect(deprecated, reason = "the old name stays available")]
-#[cfg(not(without_legacy))]
-pub use crate::legacy::disk::SyncTimes;
 pub(crate) use handle::Snapshot;
 pub use handle::{Cut, Disk, DiskError, DiskKind, unavailable};
 pub use options::DiskOptions;

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use hearsay_faults::kinds::FailureMode;
+use hearsay_plan::Plan;
 use hearsay_plan::disk::{DiskSettings, Semantics};
-use hearsay_plan::internal::Plan;
 
 /// The configuration of a [`Disk`](super::Disk).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DiskOptions {
     /// The capacity in bytes. Memory is allocated only as data is written.
     pub size: u64,
@@ -23,7 +22,6 @@ pub struct DiskOptions {
 
 impl DiskOptions {
     /// Returns the options for the nodes of a plan.
-    #[doc(hidden)]
     pub fn from_plan(plan: &Plan) -> DiskOptions {
         let default_mode = if plan.subject.is_some() { FailureMode::TransientReboot } else { FailureMode::Permanent };
         let mut settings = plan.disk;

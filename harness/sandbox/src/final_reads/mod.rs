@@ -16,12 +16,11 @@ use std::time::Duration;
 use futures::future::{LocalBoxFuture, select, try_join_all};
 use hearsay_checkers::{Case, EventType, Phase};
 use hearsay_engine::client::{ClientSettings, Next};
-use hearsay_engine::internal::final_reads::{PHASE, final_readers, needs_final_read, reads_in_order};
-use hearsay_engine::internal::load::Load;
-use hearsay_engine::internal::{Clock, Deadline, Pauses, checks_final_state, is_data_missing, needs_witnesses};
+use hearsay_engine::final_reads::{PHASE, final_readers, needs_final_read, reads_in_order};
+use hearsay_engine::load::Load;
 use hearsay_engine::store::{RunDirectory, load_case};
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
+use hearsay_engine::{Clock, Deadline, Pauses, checks_final_state, is_data_missing, needs_witnesses};
+use hearsay_plan::{Plan, PlannedOperation};
 use tokio::time::Instant;
 
 use crate::overload::{Monitor, nanoseconds};

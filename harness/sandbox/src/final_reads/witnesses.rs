@@ -9,12 +9,11 @@ use std::time::Duration;
 use hearsay_checkers::EventType;
 use hearsay_core::Level;
 use hearsay_engine::client::{ClientSettings, Next};
-use hearsay_engine::internal::final_reads::{ATTEMPTS_MAX, reads_in_order};
-use hearsay_engine::internal::load::Load;
-use hearsay_engine::internal::{Witness, reads_witnesses_at_one, witnesses};
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::SortedMap;
+use hearsay_engine::final_reads::{ATTEMPTS_MAX, reads_in_order};
+use hearsay_engine::load::Load;
+use hearsay_engine::{Witness, reads_witnesses_at_one, witnesses};
+use hearsay_plan::{Plan, PlannedOperation};
+use hearsay_support::SortedMap;
 
 use super::{Deadline, LiveHistory, ROUNDS_MAX};
 use crate::recorder::Line;

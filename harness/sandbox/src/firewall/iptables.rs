@@ -18,8 +18,8 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
-use hearsay_faults::internal::PacketFilter;
-use hearsay_support::internal::SortedSet;
+use hearsay_faults::PacketFilter;
+use hearsay_support::SortedSet;
 
 use super::{AddressPair, Firewall, FirewallError, PortField, rules_of};
 

@@ -30,7 +30,7 @@ mod filters;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use hearsay_faults::internal::PacketFilter;
+use hearsay_faults::PacketFilter;
 use nix::libc::NETLINK_NETFILTER;
 
 use super::{AddressPair, Firewall, FirewallError};

@@ -13,8 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_faults::Endpoint;
-use hearsay_faults::internal::LookupFailure;
+use hearsay_faults::{Endpoint, LookupFailure};
 use rand::seq::SliceRandom;
 use simple_dns::rdata::{OPT, PTR, RData};
 use simple_dns::{CLASS, Name, OPCODE, Packet, PacketFlag, QCLASS, QTYPE, Question, RCODE, ResourceRecord, TYPE};

@@ -16,7 +16,7 @@ use std::io;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 use nix::fcntl::OFlag;
 use nix::mount::{MsFlags, mount};
 

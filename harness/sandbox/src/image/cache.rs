@@ -29,7 +29,6 @@ const ERROR_LINES: usize = 5;
 
 /// The reason why an image is not available.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ImageError {
     /// skopeo or umoci is not installed.
     #[error(

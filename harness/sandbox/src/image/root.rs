@@ -4,11 +4,10 @@
 //! the scratch space, and the [launcher](crate::launcher) changes into it for each command. The shell
 //! that starts a node's sidecars therefore comes from the host, and the image needs no shell.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use nix::fcntl::OFlag;
 use nix::mount::{MsFlags, mount};
 
@@ -62,7 +61,6 @@ impl ImageRoot {
     }
 
     /// Returns a separate root that also shows the files which `node` shares with other nodes, if it shares any.
-    #[doc(hidden)]
     pub fn with_shared_files_of(&self, node: &ImageRoot) -> Option<ImageRoot> {
         let mut root = ImageRoot { storage: node.storage.join("for-programs"), keeps_owners: true, ..self.clone() };
         root.shared.extend(node.shared.iter().filter(|(_, target)| node.image.shared.contains(target)).cloned());

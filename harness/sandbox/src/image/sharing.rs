@@ -3,10 +3,9 @@
 //! They are in the sandbox's memory, like a file server that never fails. They cannot be on one node's
 //! disk, because a power cut of that node would disconnect the others.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{fs, io};
 
 use hearsay_plan::Subject;
 use hearsay_plan::subject::Role;
@@ -26,7 +25,6 @@ impl ImageRoot {
     ///
     /// # Errors
     /// Returns an error if a copy or a mount fails.
-    #[doc(hidden)]
     pub fn share_with_nodes(
         &mut self,
         sandbox: &Sandbox,

@@ -5,7 +5,7 @@
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddrV4};
 use std::{fs, io};
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 const ESTABLISHED: &str = "01";
 const LISTENING: &str = "0A";

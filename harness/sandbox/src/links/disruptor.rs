@@ -13,7 +13,7 @@
 use std::net::SocketAddrV4;
 
 use hearsay_faults::{Disruption, Evidence};
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
 

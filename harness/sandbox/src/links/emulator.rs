@@ -35,7 +35,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 use hearsay_workloads::stream;
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::time::TimeSpec;
@@ -48,10 +48,8 @@ use super::routes::Routes;
 use super::tun::Tun;
 use crate::addresses::AddressBook;
 use crate::firewall::AddressPair;
-use hearsay_faults::{
-    Disruption, Endpoint, Pair,
-    link::{Line, LinkConditions, Tally},
-};
+use hearsay_faults::link::{Line, LinkConditions, Tally};
+use hearsay_faults::{Disruption, Endpoint, Pair};
 
 /// The maximum number of queued packets, over all links.
 const QUEUED_MAX: usize = 32_768;

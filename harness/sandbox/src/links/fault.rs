@@ -17,8 +17,8 @@ use anyhow::{anyhow, ensure};
 use hearsay_core::NodeId;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{Disruption, Evidence, Pair};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::SortedMap;
+use hearsay_plan::Plan;
+use hearsay_support::SortedMap;
 
 use super::accepted::accepted_connections;
 use super::{Emulator, LinkError, Probes, mtu};

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use crate::Network;
 use hearsay_faults::Endpoint;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 /// The maximum number of pairs probed per fault.
 const PAIRS_MAX: usize = 4;

@@ -10,7 +10,7 @@
 
 use std::net::Ipv4Addr;
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 use nix::libc::NETLINK_ROUTE;
 use rtnetlink::packet_route::RouteNetlinkMessage as Change;
 use rtnetlink::packet_route::link::LinkAttribute;

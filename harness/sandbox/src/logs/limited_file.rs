@@ -11,7 +11,7 @@ use std::os::unix::fs::FileExt;
 
 use hearsay_engine::facts::{CRASH_MARKERS, FATAL_WORDS};
 use hearsay_engine::store::log_times::OMISSION_NOTICE;
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 use memchr::{memmem, memrchr};
 
 /// The size of the head of a log.

@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use hearsay_engine::store::log_times::ProcessEvent;
 use hearsay_plan::subject::Password;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
 use super::gate::{Gate, PendingWrite};

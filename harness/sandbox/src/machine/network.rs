@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::{LookupFailure, PacketFilter, Protocol};
-use hearsay_faults::{Endpoint, Evidence, HarnessError, HarnessResult, Pair};
+use hearsay_faults::{Endpoint, Evidence, HarnessError, HarnessResult, LookupFailure, PacketFilter, Pair, Protocol};
 use hearsay_plan::Subject;
 
 use super::{Machine, MachineTools, failed, harness_error};

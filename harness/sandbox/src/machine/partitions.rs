@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
-use hearsay_faults::internal::PacketFilter;
-use hearsay_faults::{Evidence, HarnessResult, Pair};
+use hearsay_faults::{Evidence, HarnessResult, PacketFilter, Pair};
 
 use super::harness_error;
 use crate::addresses::AddressBook;

@@ -78,7 +78,6 @@ impl Drop for HarnessRequest<'_> {
 
 impl Network {
     /// Starts to observe the packets between the clients' host and the nodes.
-    #[doc(hidden)]
     pub fn watch_clients(&self) -> io::Result<()> {
         let node_prefix = addresses::node(NodeId(1)).to_bits() >> 16;
         let from_node = Condition::equals(BPF_ABS | BPF_H, 12, node_prefix);
@@ -103,13 +102,11 @@ impl Network {
     }
 
     /// Returns the kinds of packets that were observed since the last call.
-    #[doc(hidden)]
     pub fn take_client_packets(&self) -> SeenPackets {
         std::mem::take(&mut self.traffic.updated().seen)
     }
 
     /// Announces that the harness itself is about to contact a node from the clients' host.
-    #[doc(hidden)]
     pub fn harness_request(&self) -> HarnessRequest<'_> {
         self.traffic.updated().harness_requests += 1;
         HarnessRequest(&self.traffic)

@@ -10,7 +10,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 /// A thread is starved if it waited during this share of an interval.
 const WAITED_PERCENT_MIN: u64 = 75;

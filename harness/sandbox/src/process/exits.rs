@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use hearsay_engine::facts::Exit;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};

@@ -119,7 +119,6 @@ pub(super) fn spawn_in(
 
 impl Nodes {
     /// Like [`Nodes::pid`], but returns the ID that the node's own processes see.
-    #[doc(hidden)]
     pub fn pid_on_node(&self, node: NodeId) -> Option<u32> {
         let slots = self.shared.lock();
         let running = slots.get(&node)?.running.as_ref()?;

@@ -3,11 +3,10 @@
 use std::time::Instant;
 
 use hearsay_core::NodeId;
-use hearsay_engine::RunOutcome;
 use hearsay_engine::facts::{CrashLog, Exit, Facts, Incident};
-use hearsay_engine::internal::Fact;
 use hearsay_engine::report::ProblemKind;
-use hearsay_support::internal::SortedSet;
+use hearsay_engine::{Fact, RunOutcome};
+use hearsay_support::SortedSet;
 
 use super::{NodeDied, Nodes};
 use crate::overload::nanoseconds;

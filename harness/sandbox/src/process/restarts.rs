@@ -21,7 +21,7 @@ use hearsay_core::NodeId;
 use hearsay_engine::facts::Exit;
 use hearsay_plan::Subject;
 use hearsay_plan::subject::{Ready, RestartPolicy};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use nix::sys::signal::Signal;
 
 use super::{NodeDied, Nodes, ProcessError, Slot, Standing};

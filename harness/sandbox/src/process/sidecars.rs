@@ -5,9 +5,8 @@
 //! harness reads that file before it changes the node's state, so it knows whether a failure came
 //! before or after a signal that it sent.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use hearsay_core::NodeId;
 use nix::sys::signal::Signal;
@@ -30,7 +29,6 @@ pub fn sidecar_script(command: &str, name: &str) -> String {
 
 /// A sidecar that exited with an error although the harness had not signaled it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SidecarFailure {
     /// Whether a fault was active that allows the node's processes to exit.
     pub is_allowed: bool,

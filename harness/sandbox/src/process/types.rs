@@ -23,7 +23,6 @@ pub trait Place: Send + Sync {
 
     /// Returns the network in which [`Place::spawn`] starts processes. Without it, a node that runs an image
     /// has no PID namespace of its own.
-    #[doc(hidden)]
     fn network(&self) -> Option<&Network> {
         None
     }

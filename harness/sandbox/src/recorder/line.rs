@@ -2,7 +2,7 @@
 
 use hearsay_checkers::record::{Datum, Process, Record};
 use hearsay_checkers::{Event, EventType, ReportedVersions, export};
-use hearsay_engine::internal::Completion;
+use hearsay_engine::Completion;
 
 /// A client's event, which becomes one line of the history.
 #[derive(Clone, Debug, PartialEq)]

@@ -5,12 +5,10 @@ use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use hearsay_engine::ClusterProbe;
-use hearsay_engine::internal::timeline::targets_in_zones;
-use hearsay_faults::internal::Fault;
-use hearsay_faults::{Evidence, Primitives, Requirements, Step};
-use hearsay_plan::Subject;
-use hearsay_plan::internal::{ManualFault, Plan, PlannedFault};
+use hearsay_engine::timeline::targets_in_zones;
+use hearsay_faults::{Evidence, Fault, Primitives, Requirements, Step};
 use hearsay_plan::subject::Password;
+use hearsay_plan::{ManualFault, Plan, PlannedFault, Subject};
 use tokio::time::timeout;
 
 use super::protocol::{Failure, FaultState, NodeState, Reply, Request};

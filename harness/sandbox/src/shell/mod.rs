@@ -19,7 +19,5 @@ pub(crate) mod server;
 mod supervisor;
 mod terminal;
 
-#[cfg(not(without_legacy))]
-pub use crate::legacy::plans::serve;
 pub use protocol::{Failure, FaultState, NodeState, Reply, Request, is_inside, send};
 pub use supervisor::supervise;

@@ -29,7 +29,6 @@ pub(super) struct Session {
 
 /// A request of `hearsay fault`. `wait` limits the wait for recovery, and `None` skips it.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 #[expect(missing_docs, reason = "the variants document their fields")]
 pub enum Request {
     /// Injects a fault of this `kind`. The `arguments` are its targets and parameters.
@@ -45,7 +44,6 @@ pub enum Request {
 /// The result of a request. After a failure, it still describes the steps that were taken.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Reply {
     /// The faults that were injected, healed or listed.
     pub faults: Vec<FaultState>,
@@ -62,7 +60,6 @@ pub struct Reply {
 
 /// A fault and the evidence of its latest step.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FaultState {
     /// The ID, such as `f1`.
     pub id: String,
@@ -80,12 +77,10 @@ pub struct FaultState {
 
 /// A node and its process.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct NodeState {
     /// The name, such as `n1`.
     pub name: String,
     /// The name of the node's role.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
     /// The IP address.
@@ -100,7 +95,6 @@ pub struct NodeState {
 
 /// The reason why a request failed.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Failure {
     /// `bad-usage`, `unknown` or `harness-failed`, as in the errors of other commands.
     pub outcome: String,

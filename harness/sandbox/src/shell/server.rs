@@ -1,17 +1,16 @@
 //! The harness of a shell. It waits until the cluster is ready, and then executes one request at a time.
 
 use std::convert::Infallible;
-use std::fs;
-use std::io;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
 use anyhow::{Context, anyhow, bail};
 use hearsay_engine::ClusterProbe;
 use hearsay_engine::store::{RunDirectory, write_json};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_plan::subject::Password;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};

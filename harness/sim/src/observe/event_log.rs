@@ -8,11 +8,10 @@ use std::fmt::Write;
 use std::ops::Range;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
-use hearsay_core::internal::{Input, PeerMessage};
 use hearsay_core::message::{RatelessReply, RatelessRequest, ReadAnswer, ScanAnswer, SyncMessage};
 use hearsay_core::{
-    ClientRequest, ClientResponse, Event as NodeEvent, Key, KeyRange, Lane, Link, NodeId, Value, Version, WriteBatch,
-    stored_key, stored_version,
+    ClientRequest, ClientResponse, Event as NodeEvent, Input, Key, KeyRange, Lane, Link, NodeId, PeerMessage, Value,
+    Version, WriteBatch, stored_key, stored_version,
 };
 
 /// The number of events that are sent together.

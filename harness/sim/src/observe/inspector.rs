@@ -3,8 +3,7 @@
 use std::fmt::Debug;
 use std::sync::{Arc, Mutex};
 
-use hearsay_core::internal::{Input, Output};
-use hearsay_core::{ClientRequest, ClientResponse, NodeId, Now, Replica};
+use hearsay_core::{ClientRequest, ClientResponse, Input, NodeId, Now, Output, Replica};
 use hearsay_engine::client::CallError;
 
 /// An observer with read-only access to a run. A *call* is one request of a client with its result.

@@ -8,8 +8,9 @@
 //! A *lane* is one of the prioritized streams of a connection. A *ticket* is the sequence number of
 //! a batch of disk writes.
 
-use hearsay_core::internal::{Input, PeerMessage, PeerProtocol};
-use hearsay_core::{ClientRequest, ClientResponse, Event, Lane, Link, NodeId, RequestId, WriteBatch};
+use hearsay_core::{
+    ClientRequest, ClientResponse, Event, Input, Lane, Link, NodeId, PeerMessage, PeerProtocol, RequestId, WriteBatch,
+};
 use serde::Serialize;
 use twox_hash::XxHash3_128;
 

@@ -13,13 +13,12 @@
 use std::collections::BTreeSet;
 
 use hearsay_checkers::Event as HistoryEvent;
-use hearsay_core::internal::{Input, PeerMessage};
 use hearsay_core::message::{OperationId, RatelessReply, RatelessRequest, ReadAnswer, ScanAnswer, SyncMessage};
 use hearsay_core::{
-    ClientRequest, ClientResponse, Event as NodeEvent, Key, Link, NodeId, RequestId, Version, WriteBatch, stored_key,
-    stored_version,
+    ClientRequest, ClientResponse, Event as NodeEvent, Input, Key, Link, NodeId, PeerMessage, RequestId, Version,
+    WriteBatch, stored_key, stored_version,
 };
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use crate::connection::Frame;
 use crate::disk::{CrashLoss, Ticket};

@@ -13,8 +13,8 @@ use hearsay_checkers::EventType;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 
 use hearsay_engine::client::{CallError, ClientProcess, ClientSettings, Failover, Next, Sessions};
-use hearsay_engine::internal::load::Load;
-use hearsay_engine::internal::{Pace, StepRequest, StepResponse};
+use hearsay_engine::load::Load;
+use hearsay_engine::{Pace, StepRequest, StepResponse};
 use hearsay_plan::PlannedOperation;
 
 use crate::connection::{ConnectionId, Party, Side};

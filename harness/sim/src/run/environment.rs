@@ -1,4 +1,4 @@
-//! The engine's [`Environment`](hearsay_engine::internal::Environment) for a simulated run, and an executor that runs on virtual time.
+//! The engine's [`Environment`](hearsay_engine::Environment) for a simulated run, and an executor that runs on virtual time.
 //!
 //! The run is a single future. It waits for timers, which are events in the world's queue, and for
 //! conditions, which are checked after a client event or a node's death. Wake-ups follow the order
@@ -21,7 +21,7 @@ use async_trait::async_trait;
 use futures::future::{Either, select};
 use hearsay_checkers::FinalState;
 use hearsay_core::{ClientRequest, NodeId};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::connection::{ConnectionId, Party, Side};
 use crate::observe::inspector::inspect;
@@ -31,15 +31,13 @@ use crate::settings::{MICROSECOND, MILLISECOND, SECOND};
 use crate::world::{ClientEvent, Event, Step, Wake, World};
 use hearsay_engine::client::Failover;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::Observation;
-use hearsay_engine::internal::final_reads::{FinalReader, final_readers, reads};
-use hearsay_engine::internal::load::{Load, operations_by_client};
-use hearsay_engine::internal::{Pace, StepRequest, StepResponse};
+use hearsay_engine::final_reads::{FinalReader, final_readers, reads};
+use hearsay_engine::load::{Load, operations_by_client};
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::store::Observed;
-use hearsay_engine::{FaultLine, UnstartedOperations, internal};
+use hearsay_engine::{FaultLine, Observation, Pace, StepRequest, StepResponse, UnstartedOperations};
 use hearsay_faults::{HarnessResult, Primitives};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 
 /// The timeout for all nodes to become ready at the start.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -374,7 +372,7 @@ impl Simulation<'_> {
 }
 
 #[async_trait(?Send)]
-impl internal::Cluster for Simulation<'_> {
+impl hearsay_engine::Cluster for Simulation<'_> {
     fn primitives(&self) -> &dyn Primitives {
         self
     }
@@ -395,7 +393,7 @@ impl internal::Cluster for Simulation<'_> {
 }
 
 #[async_trait(?Send)]
-impl internal::Workload for Simulation<'_> {
+impl hearsay_engine::Workload for Simulation<'_> {
     /// Starts the history and the run's clock at the current time.
     fn begin_load(&self) -> HarnessResult<()> {
         let mut state = self.state.borrow_mut();
@@ -476,7 +474,7 @@ impl internal::Workload for Simulation<'_> {
     }
 }
 
-impl internal::Inspection for Simulation<'_> {
+impl hearsay_engine::Inspection for Simulation<'_> {
     fn latest_log_line(&self, node: NodeId, pattern: &str) -> Option<(u64, String)> {
         let matcher = hearsay_faults::Event::Log(pattern.to_owned()).matcher().ok()?;
         let State { world, recording, .. } = &*self.state.borrow();
@@ -486,7 +484,7 @@ impl internal::Inspection for Simulation<'_> {
     }
 }
 
-impl internal::Recorder for Simulation<'_> {
+impl hearsay_engine::Recorder for Simulation<'_> {
     fn sample_interval(&self) -> Duration {
         Duration::from_nanos(SAMPLE_INTERVAL.max(SAMPLE_INTERVAL_PER_NODE * self.nodes()))
     }
@@ -530,4 +528,4 @@ impl internal::Recorder for Simulation<'_> {
     }
 }
 
-impl internal::Progress for Simulation<'_> {}
+impl hearsay_engine::Progress for Simulation<'_> {}

@@ -24,10 +24,10 @@ use crate::run::environment::{Condition, Simulation, Sleep};
 use crate::settings::{ClockSettings, MILLISECOND};
 use crate::world::node::Process;
 use crate::world::{World, node_index};
-use hearsay_faults::internal::{LookupFailure, PacketFilter};
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
-    ClockSkew, DiskMode, Evidence, HarnessResult, KillTime, Pair, PausedProcess, Primitives, Reading, Syncs,
+    ClockSkew, DiskMode, Evidence, HarnessResult, KillTime, LookupFailure, PacketFilter, Pair, PausedProcess,
+    Primitives, Reading, Syncs,
 };
 
 /// The longest time that a kill waits for the write acknowledgment that it should follow.

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::io::Write;
 
 use hearsay_checkers::{Event as HistoryEvent, EventType, HistoryBuilder, HistoryError, ReportedVersions};
-use hearsay_engine::internal::final_reads::needs_final_read;
+use hearsay_engine::final_reads::needs_final_read;
 
 use crate::world::World;
 

@@ -1,4 +1,4 @@
-//! Runs a plan in virtual time, using the same engine as real runs ([`hearsay_engine::internal::run`]).
+//! Runs a plan in virtual time, using the same engine as real runs ([`hearsay_engine::run`]).
 //!
 //! A *plan* lists the cluster, the client operations and the faults of one run. `simulate`
 //! creates the simulated nodes and network (the *world*), drives the engine until the run ends, and
@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use hearsay_checkers::{Case, FinalState, HistoryBuilder, ReportedVersions};
-use hearsay_core::internal::PeerProtocol;
-use hearsay_core::{Joining, NodeId};
+use hearsay_core::{Joining, NodeId, PeerProtocol};
 
 use crate::observe::inspector::SharedInspector;
 use crate::observe::run_hash::Watch;
@@ -19,9 +18,6 @@ use crate::settings::{SECOND, Settings};
 use crate::world::addresses::Addresses;
 use crate::world::{LogLine, World};
 use hearsay_engine::facts::{Exit, Facts};
-use hearsay_engine::internal::Observation;
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::{Request, RunRecord, judge};
 use hearsay_engine::metrics::sampled_counters;
 use hearsay_engine::report::marks::by_name;
 use hearsay_engine::report::{ProblemKind, Simulation as Summary};
@@ -29,9 +25,9 @@ use hearsay_engine::store::log_times::LogClock;
 use hearsay_engine::store::{
     Observed, RunDirectory, StoreError, needs_recording, recording_of, write_atomically, write_json,
 };
-use hearsay_engine::{Records, RunOutcome};
+use hearsay_engine::{Observation, Records, Request, RunOutcome, RunRecord, RunReport, judge};
 use hearsay_faults::RingChange;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 
 /// The result of a simulated run.
 #[derive(Debug)]
@@ -94,7 +90,6 @@ impl Simulated {
 
     /// Checks the history and returns the report. `directory` is the location of the run's files,
     /// and `replay` is the command that reproduces the run.
-    #[doc(hidden)]
     pub fn build_report(&self, plan: &Plan, directory: String, replay: String) -> RunReport {
         let case = self.case.as_ref().map(Result::as_ref);
         let records = self.records();
@@ -175,7 +170,7 @@ fn run_plan(
     }
 
     let simulation = Simulation::new(plan, world);
-    let ran = simulation.drive(hearsay_engine::internal::run(plan, &simulation));
+    let ran = simulation.drive(hearsay_engine::run(plan, &simulation));
     let mut simulated = collect_results(simulation.state.into_inner(), simulation.facts.into_inner(), ran);
     if !plan.limits.is_empty() {
         simulated.ran.counted = sampled_counters(simulated.metrics.as_slice());

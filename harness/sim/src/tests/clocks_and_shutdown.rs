@@ -2,21 +2,19 @@
 
 use super::*;
 use crate::connection::Frame;
-use crate::internal::simulate;
 use crate::settings::{ClockSettings, MILLISECOND};
+use crate::simulate;
 use crate::world::ClientEvent;
 use crate::world::node::Process;
 use crate::world::shutdown::ShutdownResult;
 use hearsay_core::{ClientErrorKind, Key, Level, Value, WallTime};
 use hearsay_engine::exit::Outcome;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::{Fault, make_plan};
-use hearsay_plan::{ClockSkew, Disk};
-use hearsay_report::internal::render;
+use hearsay_plan::{ClockSkew, Disk, Fault, campaign, make_plan};
+use hearsay_report::render;
 
 fn as_expected(campaign: &str, seeds: impl IntoIterator<Item = u64>) {
     for seed in seeds {
-        let plan = make_plan(&campaign::internal::load(campaign).unwrap(), seed);
+        let plan = make_plan(&campaign::load(campaign).unwrap(), seed);
         let report = simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new());
         assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
         assert!(report.faults.iter().all(|fault| fault.bit && fault.healed), "{}", render(&report));

@@ -1,11 +1,9 @@
 //! `convergence` and `acknowledged-writes` on simulated runs, as they ended and with edited results.
 
 use hearsay_checkers::{Case, FinalEntry, Function, Judgement, Outcome, Verdict};
-use hearsay_plan::campaign;
-use hearsay_plan::internal::{Plan, make_plan};
+use hearsay_plan::{Plan, campaign, make_plan};
 
-use crate::Settings;
-use crate::internal::simulate;
+use crate::{Settings, simulate};
 
 const PARTITION: &str = "kinds: [partition: {shapes: isolate-one, for: 2500ms}]";
 const MODELS: [&str; 2] = ["convergence", "acknowledged-writes"];
@@ -18,7 +16,7 @@ fn plan(cluster: &str, workload: &str, faults: &str) -> Plan {
          phases: {{warmup: 1s, faults: 6s, healed: 1s}}\nfaults: {{between: 200ms, {faults}}}\n\
          expect: {{convergence: holds, acknowledged-writes: holds}}"
     );
-    make_plan(&campaign::internal::parse("replicas.yaml", &text).unwrap_or_else(|error| panic!("{error}")), 1)
+    make_plan(&campaign::parse("replicas.yaml", &text).unwrap_or_else(|error| panic!("{error}")), 1)
 }
 
 fn verdicts(plan: &Plan, edit: impl Fn(&mut Case)) -> [Verdict; 2] {

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::internal::simulate;
+use crate::simulate;
 use hearsay_engine::report::marks::never_hit;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::make_plan;
+use hearsay_plan::{campaign, make_plan};
 
 fn marks(campaign: &str, seed: u64) -> BTreeMap<String, u64> {
-    simulate(&make_plan(&campaign::internal::load(campaign).unwrap(), seed), Settings::default()).ran.marks
+    simulate(&make_plan(&campaign::load(campaign).unwrap(), seed), Settings::default()).ran.marks
 }
 
 #[test]

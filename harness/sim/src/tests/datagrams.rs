@@ -1,16 +1,13 @@
 //! Tests of datagrams, of long frames that are sent in parts, and of time-keyed randomness.
 
-use hearsay_core::Lane;
-use hearsay_core::internal::PeerMessage;
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_core::{Lane, PeerMessage};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::links::{NUMBERS, received, send};
 use super::*;
-use crate::internal::simulate;
 use crate::settings::MILLISECOND;
-use hearsay_plan::LinkConditions;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::{Plan, make_plan};
+use crate::simulate;
+use hearsay_plan::{LinkConditions, Plan, campaign, make_plan};
 
 const NARROW: LinkConditions = LinkConditions {
     latency_ms: 0,
@@ -121,7 +118,7 @@ fn a_long_frame_yields_to_lanes_with_higher_priority() {
 /// requests.
 #[test]
 fn removing_an_operation_leaves_the_timing_of_most_others_unchanged() {
-    let mut plan = make_plan(&campaign::internal::load("quickstart").unwrap(), 5);
+    let mut plan = make_plan(&campaign::load("quickstart").unwrap(), 5);
     plan.faults.clear();
     plan.operations.retain(|operation| operation.at_ms < 12_000);
     let ended = |plan: &Plan| {

@@ -1,14 +1,12 @@
 //! Campaigns with default settings, at the sizes and with the churn that users choose.
 
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::{Fault, Plan, make_plan};
-use hearsay_report::internal::render;
-use hearsay_support::internal::OrderBy;
+use hearsay_plan::{Fault, Plan, campaign, make_plan};
+use hearsay_report::render;
+use hearsay_support::OrderBy;
 
-use crate::Settings;
-use crate::internal::simulate;
+use crate::{Settings, simulate};
 
 const REGISTER: &str = "register: {keys: 4, clients: 4, rate: 40}";
 
@@ -18,7 +16,7 @@ pub(super) fn plan(cluster: &str, workload: &str, (seconds, faults): (u32, &str)
         "campaign: defaults\ncluster: {{{cluster}}}\nworkload: {{{workload}}}\n\
          phases: {{warmup: 2s, faults: {seconds}s, healed: 1s}}\nfaults: {{between: 500ms, {faults}}}\n{expect}"
     );
-    make_plan(&campaign::internal::parse("defaults.yaml", &text).unwrap_or_else(|error| panic!("{error}")), seed)
+    make_plan(&campaign::parse("defaults.yaml", &text).unwrap_or_else(|error| panic!("{error}")), seed)
 }
 
 fn run(plan: &Plan) -> RunReport {
@@ -202,7 +200,7 @@ fn a_retirement_is_verified_after_the_nodes_have_restarted() {
     let mut plan = plan("nodes: 4", REGISTER, (8, "kinds: [retire: {for: 3s}]"), 1);
     let mut crash = plan.faults[0].clone();
     (crash.id, crash.at_ms) = ("f2".to_owned(), crash.at_ms + 2_000);
-    crash.fault = Fault::Crash { nodes: hearsay_plan::internal::members_at_end(&plan) };
+    crash.fault = Fault::Crash { nodes: hearsay_plan::members_at_end(&plan) };
     plan.faults.push(crash);
     passes(&plan);
 }

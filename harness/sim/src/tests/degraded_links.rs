@@ -5,8 +5,7 @@ use hearsay_core::Lane;
 use super::links::{NUMBERS, received, send};
 use super::*;
 use crate::settings::{IDLE_TIMEOUT, MILLISECOND};
-use hearsay_plan::internal::{Fault, PlannedFault};
-use hearsay_plan::{LinkConditions, LinkScope};
+use hearsay_plan::{Fault, LinkConditions, LinkScope, PlannedFault};
 
 fn link_fault(id: &str, impaired: &[Pair], conditions: LinkConditions) -> PlannedFault {
     let fault = Fault::Links { scope: LinkScope::Nodes, impaired: impaired.to_vec(), conditions };

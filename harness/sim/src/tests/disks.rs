@@ -4,7 +4,7 @@ use super::*;
 use crate::settings::MILLISECOND;
 use crate::world::node::Process;
 use hearsay_faults::DiskMode;
-use hearsay_plan::internal::Fault;
+use hearsay_plan::Fault;
 
 /// Sends a write for each key to node `to`, without waiting for the responses.
 fn write(world: &mut World, to: u16, keys: std::ops::Range<u16>) {

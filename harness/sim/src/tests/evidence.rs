@@ -1,16 +1,14 @@
 //! Runs that would pass without having tested their guarantee.
 
 use hearsay_checkers::Judgement;
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::{Plan, Speed, make_plan};
+use hearsay_plan::{Plan, Speed, campaign, make_plan};
 
-use crate::Settings;
-use crate::internal::simulate;
+use crate::{Settings, simulate};
 
 pub(super) fn plan(text: &str, seed: u64) -> Plan {
-    let campaign = campaign::internal::parse("test.yaml", &format!("campaign: test\n{text}"));
+    let campaign = campaign::parse("test.yaml", &format!("campaign: test\n{text}"));
     make_plan(&campaign.unwrap_or_else(|error| panic!("{error}")), seed)
 }
 

@@ -5,15 +5,14 @@ use std::collections::BTreeMap;
 use hearsay_checkers::{Case, Operation};
 use hearsay_core::Key;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::final_reads::PHASE;
-use hearsay_engine::internal::load::Load;
-use hearsay_plan::internal::{Plan, topology_at_end};
-use hearsay_report::internal::render;
-use hearsay_support::internal::SortedSet;
+use hearsay_engine::final_reads::PHASE;
+use hearsay_engine::load::Load;
+use hearsay_plan::{Plan, topology_at_end};
+use hearsay_report::render;
+use hearsay_support::SortedSet;
 
 use super::defaults::plan;
-use crate::Settings;
-use crate::internal::simulate;
+use crate::{Settings, simulate};
 
 const CRASH: (u32, &str) = (8, "kinds: [crash: {nodes: 4, for: 7s}]");
 const CHURN: (u32, &str) = (6, "spares: 1, kinds: [join: {for: 2s}, retire: {for: 2s}]");

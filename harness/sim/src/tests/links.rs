@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::Lane;
-use hearsay_core::internal::PeerMessage;
 use hearsay_core::links::limits::DIALS_MAX;
+use hearsay_core::{Lane, PeerMessage};
 
 use super::*;
 use crate::connection::{Frame, Packet};

@@ -21,13 +21,11 @@ mod zones;
 
 use hearsay_soak as soak;
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{ClientRequest, ClientResponse, CoverageProbe, Joining, NodeId, StatusReport};
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, CoverageProbe, Joining, NodeId, StatusReport};
 
 use hearsay_engine::settled::unsettled;
 use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Injector, Requirements, phases_after};
-use hearsay_plan::Endpoint;
-use hearsay_plan::internal::{Fault, Plan, PlannedFault, make_plan};
+use hearsay_plan::{Endpoint, Fault, Plan, PlannedFault, make_plan};
 
 use crate::connection::{ConnectionId, Party, Side};
 use crate::observe::run_hash::Watch;
@@ -134,7 +132,7 @@ fn empty_world() -> World {
 fn any_plan() -> Plan {
     let text = "campaign: any\ncluster: {nodes: 1}\nworkload: {register: {keys: 1, clients: 1, rate: 1, mix: {read: 1}, \
                 read_level: one, write_level: one}}\nphases: {warmup: 1s}\nexpect: {convergence: any}\n";
-    make_plan(&hearsay_plan::campaign::internal::parse("any", text).expect("a campaign"), 1)
+    make_plan(&hearsay_plan::campaign::parse("any", text).expect("a campaign"), 1)
 }
 
 fn fault(id: &str, fault: Fault) -> PlannedFault {

@@ -13,8 +13,7 @@ use crate::settings::MILLISECOND;
 use crate::world::ClientEvent;
 use crate::world::node::Process;
 use hearsay_engine::client::{ClientSettings, encode_value};
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Fault;
+use hearsay_plan::{Fault, PlannedOperation};
 
 #[test]
 fn heartbeats_go_out_at_their_interval() {

@@ -6,7 +6,7 @@ use std::pin::pin;
 use futures::future::{Either, select};
 use hearsay_core::{ClientRequest, Key, Level, NodeId};
 use hearsay_engine::client::encode_value;
-use hearsay_engine::internal::run;
+use hearsay_engine::run;
 use hearsay_faults::Primitives;
 
 use super::evidence::plan;

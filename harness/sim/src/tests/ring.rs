@@ -3,13 +3,12 @@
 use hearsay_core::ring::topology::Phase;
 
 use super::*;
-use crate::internal::simulate;
+use crate::simulate;
 use crate::world::node::Process;
 use hearsay_engine::exit::Outcome;
 use hearsay_faults::RingChange;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::{Fault, make_plan};
-use hearsay_report::internal::render;
+use hearsay_plan::{Fault, campaign, make_plan};
+use hearsay_report::render;
 
 /// Returns a world with four members that have run for two seconds, and one spare node.
 fn with_spare() -> World {
@@ -40,7 +39,7 @@ fn ring_changes_is_as_expected() {
     let mut completed = 0;
     let seeds = soak::seeds(6);
     for seed in 1..=seeds {
-        let plan = make_plan(&campaign::internal::load("ring-changes").unwrap(), seed);
+        let plan = make_plan(&campaign::load("ring-changes").unwrap(), seed);
         let report = simulate(&plan, Settings::default()).build_report(&plan, String::new(), String::new());
         assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
         let is_valid = |fault: &hearsay_engine::report::FaultReport| fault.left_out || (fault.bit && fault.healed);
@@ -54,7 +53,7 @@ fn ring_changes_is_as_expected() {
 /// The join's planned duration ends before any node can have learned of it.
 #[test]
 fn a_ring_change_takes_effect_if_nodes_learn_of_it_after_its_planned_end() {
-    let mut plan = make_plan(&campaign::internal::load("ring-changes").unwrap(), 1);
+    let mut plan = make_plan(&campaign::load("ring-changes").unwrap(), 1);
     plan.operations.clear();
     plan.faults.retain(|planned| planned.fault.kind() == "join");
     (plan.faults[0].at_ms, plan.faults[0].duration_ms) = (3_000, 1);

@@ -2,18 +2,16 @@
 //! bugs.
 
 use super::*;
-use crate::internal::{simulate, simulate_with};
 use crate::settings::MILLISECOND;
-use crate::{MessageRef, Simulated, Trace, What};
+use crate::{MessageRef, Simulated, Trace, What, simulate, simulate_with};
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::report::FaultReport;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::{Fault, Plan, make_plan};
-use hearsay_report::internal::render;
+use hearsay_plan::{Fault, Plan, campaign, make_plan};
+use hearsay_report::render;
 
 fn plan(campaign: &str, seed: u64) -> Plan {
-    make_plan(&campaign::internal::load(campaign).unwrap(), seed)
+    make_plan(&campaign::load(campaign).unwrap(), seed)
 }
 
 fn report(plan: &Plan, settings: Settings) -> RunReport {
@@ -39,8 +37,7 @@ fn quickstart_is_as_expected() {
 #[test]
 fn a_released_plan_keeps_its_events() {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released/run/plan.yaml");
-    let simulated =
-        crate::internal::simulate_version1(&Plan::load(&path).unwrap(), Settings::default(), crate::Watch::default());
+    let simulated = crate::simulate_version1(&Plan::load(&path).unwrap(), Settings::default(), crate::Watch::default());
     let simulation = simulated.ran.simulation.as_ref().unwrap();
     // The second term is the watch after the final reads, which the stored run lacks.
     assert_eq!(simulation.virtual_ns, 53_207_930_697 + 6_000_000_000);
@@ -60,7 +57,7 @@ fn reads_of_null_are_explained_under_clock_skew() {
 /// In this run, a coordinator still suspects the only replica of a key when the final reads begin.
 #[test]
 fn a_key_missing_from_a_fallback_replica_is_not_reported_as_lost() {
-    let plan = hearsay_plan::internal::make_swarm_plan(&campaign::internal::load("sibling-shapes").unwrap(), 291);
+    let plan = hearsay_plan::make_swarm_plan(&campaign::load("sibling-shapes").unwrap(), 291);
     assert!(plan.cluster.sloppy && plan.cluster.replication == 1);
     let report = report(&plan, Settings::default());
     assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
@@ -186,7 +183,7 @@ fn overlapping_probes(seed: u64) -> Plan {
         workload: {register: {keys: 1, clients: 2, rate: 20, mix: {read: 1, write: 1}, read_level: one, write_level: one}}\n\
         faults: {between: 100ms, at_once: 3, kinds: [partition: {shapes: [clients], for: [100ms, 300ms]}, \
         links: {between: clients, latency: 150ms, for: 4s}]}\n";
-    make_plan(&campaign::internal::parse("overlapping", text).unwrap_or_else(|errors| panic!("{errors}")), seed)
+    make_plan(&campaign::parse("overlapping", text).unwrap_or_else(|errors| panic!("{errors}")), seed)
 }
 
 #[test]

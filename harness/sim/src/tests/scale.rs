@@ -1,15 +1,14 @@
 //! Tests of large clusters. The cost of a node must not depend on the size of the cluster.
 
 use hearsay_core::{ClientResponse, Key, Level};
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::*;
-use crate::internal::simulate;
+use crate::simulate;
 use crate::world::ClientEvent;
 use hearsay_engine::exit::Outcome;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::make_plan;
-use hearsay_report::internal::render;
+use hearsay_plan::{campaign, make_plan};
+use hearsay_report::render;
 
 /// Returns a world of `nodes` nodes that have run for five seconds.
 fn large(nodes: u16) -> World {
@@ -106,7 +105,7 @@ fn a_small_cluster_keeps_a_full_mesh() {
 
 #[test]
 fn the_large_campaign_is_as_expected_at_a_size_for_tests() {
-    let mut campaign = campaign::internal::load("ten-thousand").unwrap();
+    let mut campaign = campaign::load("ten-thousand").unwrap();
     campaign.cluster.members = (1..=300).map(NodeId).collect();
     let mut plan = make_plan(&campaign, 3);
     // The final reads query every node, so use fewer keys.

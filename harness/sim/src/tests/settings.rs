@@ -1,15 +1,14 @@
 //! Tests that the settings of a campaign take effect in its nodes.
 
 use hearsay_checkers::Judgement;
-use hearsay_core::internal::Detection;
+use hearsay_core::Detection;
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
-use hearsay_plan::campaign::internal::{Campaign, expects_less, parse};
-use hearsay_plan::internal::make_plan;
-use hearsay_report::internal::render;
+use hearsay_plan::campaign::{Campaign, expects_less, parse};
+use hearsay_plan::make_plan;
+use hearsay_report::render;
 
-use crate::Settings;
-use crate::internal::simulate;
+use crate::{Settings, simulate};
 
 fn campaign(cluster: &str, workload: &str, fault: &str) -> Campaign {
     let text = format!(

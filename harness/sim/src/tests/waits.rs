@@ -1,7 +1,7 @@
 //! Schedules that have to wait for the cluster.
 
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 
 use super::evidence::{plan, report};
 use crate::settings::SECOND;

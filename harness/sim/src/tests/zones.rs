@@ -3,14 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::Judgement;
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::{Plan, make_plan};
-use hearsay_report::internal::render;
+use hearsay_plan::{Plan, campaign, make_plan};
+use hearsay_report::render;
 
-use crate::Settings;
-use crate::internal::simulate;
+use crate::{Settings, simulate};
 
 const LOCAL: &str = "read_level: local-quorum, write_level: local-quorum";
 const OUTAGE: &str = "kinds: [crash: {target: east, nodes: all, for: 6s}]";
@@ -24,7 +22,7 @@ fn text(nodes: u16, zones: &str, load: &str, faults: &str) -> String {
 }
 
 fn plan(nodes: u16, zones: &str, load: &str, faults: &str) -> Plan {
-    let campaign = campaign::internal::parse("zones.yaml", &text(nodes, zones, load, faults));
+    let campaign = campaign::parse("zones.yaml", &text(nodes, zones, load, faults));
     make_plan(&campaign.unwrap_or_else(|error| panic!("{error}")), 1)
 }
 
@@ -51,7 +49,7 @@ fn operations_take_the_round_trips_of_their_level_and_of_a_failover() {
 
 #[test]
 fn local_reads_go_back_in_time_only_after_a_failover() {
-    let mut plan = make_plan(&campaign::internal::load("zone-failover").unwrap(), 1);
+    let mut plan = make_plan(&campaign::load("zone-failover").unwrap(), 1);
     assert!(passes(&plan).notes.concat().contains("operations from east to west"));
 
     plan.zones.failover_ms = None;
@@ -126,7 +124,7 @@ fn a_campaign_with_invalid_zones_is_refused() {
         ("", "", "target: [zone, n1]", "part of a list"),
     ] {
         let text = text(6, zones, load, &format!("kinds: [partition: {{{fault}, for: 1s}}]"));
-        let error = campaign::internal::parse("zones.yaml", &text).expect_err(message).to_string();
+        let error = campaign::parse("zones.yaml", &text).expect_err(message).to_string();
         assert!(error.contains(message), "{error}");
     }
 }
@@ -134,6 +132,6 @@ fn a_campaign_with_invalid_zones_is_refused() {
 #[test]
 fn a_swarm_does_not_take_a_level_of_zones_for_a_count() {
     let text = text(6, "", "read_level: local-one", OUTAGE) + "swarm: {replication: [3, 5]}\n";
-    let error = campaign::internal::parse("zones.yaml", &text).unwrap_err().to_string();
+    let error = campaign::parse("zones.yaml", &text).unwrap_err().to_string();
     assert!(error.contains("needs `zones.replication`"), "{error}");
 }

@@ -5,8 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::NodeId;
-use hearsay_core::internal::{PeerAddresses, Planted};
+use hearsay_core::{NodeId, PeerAddresses, Planted};
 
 use crate::world::{World, node_index};
 

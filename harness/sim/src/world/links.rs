@@ -12,10 +12,9 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-use hearsay_core::internal::{Input, PeerProtocol};
 use hearsay_core::links::limits::{CLIENT_KEEP_ALIVE_MS, HANDSHAKE_TIMEOUT_MS, HELLO_TIMEOUT_MS};
 use hearsay_core::links::{Offer, Verdict, Wanted};
-use hearsay_core::{Lane, Link, NodeId, Time};
+use hearsay_core::{Input, Lane, Link, NodeId, PeerProtocol, Time};
 
 use crate::connection::{Connection, ConnectionId, Direction, End, Frame, LaneQueues, Packet, Party, Queued, Side};
 use crate::observe::trace::DropReason;

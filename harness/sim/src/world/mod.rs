@@ -25,12 +25,12 @@ pub(crate) mod wire;
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use hearsay_core::internal::{Cluster, ClusterConfig, Input, Output, PeerProtocol, Planted, Send};
 use hearsay_core::{
-    ClientRequest, ClientResponse, ConfigError, CoverageCounts, Joining, NodeId, Replica, RequestId, planted,
+    ClientRequest, ClientResponse, Cluster, ClusterConfig, ConfigError, CoverageCounts, Input, Joining, NodeId, Output,
+    PeerProtocol, Planted, Replica, RequestId, Send, planted,
 };
 use hearsay_plan::Zones;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::connection::{ConnectionId, Frame, Packet, Party, Side};
 use crate::observe::inspector::{SharedInspector, inspect};

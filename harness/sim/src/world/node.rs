@@ -14,9 +14,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hearsay_core::internal::PeerMessage;
 use hearsay_core::links::Links;
-use hearsay_core::{ClientResponse, Lane, NodeId, Replica, RequestId, SentTraffic};
+use hearsay_core::{ClientResponse, Lane, NodeId, PeerMessage, Replica, RequestId, SentTraffic};
 
 use crate::connection::{ConnectionId, LaneQueues};
 use crate::disk::{Disk, Ticket};

@@ -18,9 +18,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_core::Lane;
-use hearsay_core::internal::PeerMessage;
 use hearsay_core::links::limits::lane_index;
+use hearsay_core::{Lane, PeerMessage};
 use hearsay_plan::Zones;
 use rand::Rng;
 
@@ -549,7 +548,7 @@ impl World {
             (Frame::Hello, ..) => self.offer_dialled(id),
             (Frame::Message(number, message), Party::Node(node), Party::Node(from)) => {
                 if up {
-                    self.input(node, hearsay_core::internal::Input::Peer { from, message: *message }, number);
+                    self.input(node, hearsay_core::Input::Peer { from, message: *message }, number);
                 } else if to == Side::Dialler && connection.early.len() < EARLY_MAX {
                     // The frame overtook the acceptor's hello, so it waits until the link is up.
                     connection.early.push((lane, Frame::Message(number, message)));

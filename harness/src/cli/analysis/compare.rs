@@ -6,11 +6,10 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use hearsay_analysis::trace::internal::{run_both, words_at};
-use hearsay_analysis::trace::{Difference, EventFile, both_files};
+use hearsay_analysis::trace::{Difference, EventFile, both_files, run_both, words_at};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_sim::{LoggedEvent, Settings};
 
 use crate::cli::output::{failed, print, report_usage_error};

@@ -9,18 +9,19 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use hearsay_analysis::shrink::internal::{ScenarioResult, Search, Trial, as_executed, choose, render_with};
-use hearsay_analysis::shrink::{Anomaly, Budget, Choice, Ended, PlanSize, Shrunk, Simulator};
+use hearsay_analysis::shrink::{
+    Anomaly, Budget, Choice, Ended, PlanSize, ScenarioResult, Search, Shrunk, Simulator, Trial, as_executed, choose,
+    render_with,
+};
 use hearsay_batch::watch_signals;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::shell_word;
 use hearsay_engine::store::{RunDirectory, load_json, write_atomically, write_json};
+use hearsay_engine::{RunReport, shell_word};
 use hearsay_node::cli::parse_time;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_pool::Jobs;
 use hearsay_report::{counted, escape};
-use hearsay_sim::internal::simulate;
+use hearsay_sim::simulate;
 use hearsay_workloads::RESTARTS;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;

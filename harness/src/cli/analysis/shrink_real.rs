@@ -13,16 +13,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use hearsay_analysis::shrink::internal::{FailedRun, ScenarioResult, Search, Trial, anomalies_of, with_more_time};
-use hearsay_analysis::shrink::{Anomaly, Budget, RealProcesses, Simulator};
+use hearsay_analysis::shrink::{
+    Anomaly, Budget, FailedRun, RealProcesses, ScenarioResult, Search, Simulator, Trial, anomalies_of, with_more_time,
+};
 use hearsay_batch::watch_signals;
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::shell_word;
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::ScenarioFiles;
+use hearsay_engine::{RunReport, shell_word};
+use hearsay_plan::Plan;
+use hearsay_plan::steps::ScenarioFiles;
 use hearsay_pool::{Jobs, Workers};
 use hearsay_report::counted;
 

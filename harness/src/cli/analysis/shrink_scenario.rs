@@ -4,12 +4,11 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use hearsay_analysis::shrink::internal::{FailedRun, ScenarioResult, Search, Seeds};
-use hearsay_analysis::shrink::{Anomaly, Budget, Simulator};
-use hearsay_engine::internal::shell_word;
+use hearsay_analysis::shrink::{Anomaly, Budget, FailedRun, ScenarioResult, Search, Seeds, Simulator};
+use hearsay_engine::shell_word;
 use hearsay_engine::store::write_atomically;
-use hearsay_plan::internal::steps::{SUBJECT_FILE, ScenarioFiles};
-use hearsay_plan::internal::{Plan, make_plan};
+use hearsay_plan::steps::{SUBJECT_FILE, ScenarioFiles};
+use hearsay_plan::{Plan, make_plan};
 
 const SCENARIO_FILE: &str = "scenario.yaml";
 /// The number of seeds with which a simulated candidate runs.

@@ -7,18 +7,16 @@ use std::process::ExitCode;
 use clap::Args;
 use hearsay_checkers::{Case, Judgement, STALENESS, UnknownChecker};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::{
-    AppliedRule, Coverage, Expectations, KeyViolation, Request, Results, RunRecord, RunReport, judge, options_of,
-    reports_data_loss, validate, violating_keys,
-};
 use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::{RunDirectory, StoreError, load_case, load_json};
-use hearsay_engine::{Records, RunOutcome};
+use hearsay_engine::{
+    AppliedRule, Coverage, Expectations, KeyViolation, Records, Request, Results, RunOutcome, RunRecord, RunReport,
+    can_be_checked_again, judge, options_of, reports_data_loss, validate, violating_keys,
+};
 use hearsay_inputs::model_program;
-use hearsay_plan::internal::Plan;
-use hearsay_plan::{FORBIDDEN_LOGS, PlanError};
-use hearsay_report::internal::render_judgement_with_keys;
-use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
+use hearsay_plan::{Plan, PlanError};
+use hearsay_report::render_judgement_with_keys;
+use hearsay_workloads::{Expectation, RESTARTS};
 use serde::Serialize;
 
 use super::input::HistoryArgs;
@@ -172,7 +170,7 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, Ru
     let run = RunDirectory::open(path);
     let records = Records::load(&run)?;
     let needs_report =
-        (plan.is_some() && args.model.is_empty()) || args.model.iter().any(|model| !is_of_history(model));
+        (plan.is_some() && args.model.is_empty()) || args.model.iter().any(|model| !can_be_checked_again(model));
     let stored =
         load_json::<RunReport>(&run.verdict()).or_else(|error| if needs_report { Err(error) } else { Ok(None) })?;
 
@@ -193,7 +191,7 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, Ru
     if let Some(plan) =
         plan.as_ref().filter(|plan| models.as_ref().unwrap_or(&plan.expect).contains_key(model_program::NAME))
     {
-        record.given.extend(model_program::internal::check_run(&plan.workload, &run, &options(model_program::NAME)));
+        record.given.extend(model_program::check_run(&plan.workload, &run, &options(model_program::NAME)));
     }
     let reused = Vec::from_iter(record.given.iter().map(|verdict| Some(verdict.checker.clone())));
     let request = Request { models: models.as_ref(), options: Some(&options), omits_statistics: true };
@@ -215,7 +213,7 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, Ru
     if let Some(svg) = &args.models.svg {
         // Prefer an unexpected verdict for the diagram.
         let mut verdicts =
-            Vec::from_iter(report.verdicts.iter().filter(|judged| is_of_history(&judged.verdict.checker)));
+            Vec::from_iter(report.verdicts.iter().filter(|judged| can_be_checked_again(&judged.verdict.checker)));
         verdicts.sort_by_key(|judged| judged.outcome == Outcome::AsExpected);
         let verdicts = Vec::from_iter(verdicts.into_iter().map(|judged| judged.verdict.clone()));
         strongest::draw(svg, &case, &args.models.options(), &verdicts).map_err(RunError::Diagram)?;
@@ -239,12 +237,6 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, Ru
     })
 }
 
-/// Returns whether a model can be checked again. The stored logs cannot, because they have no times, may have been
-/// truncated, and have the password removed.
-fn is_of_history(model: &str) -> bool {
-    ![RESTARTS, LIMITS, FORBIDDEN_LOGS].contains(&model)
-}
-
 /// Takes from the stored report the parts of the record that have no file of their own. Checking again cannot make an
 /// ineffective fault take effect. A check of some `models` needs only the problems that concern them.
 fn restore_outcome(record: &mut RunRecord<'_>, stored: Option<&RunReport>, models: Option<&mut Expectations>) {
@@ -254,9 +246,9 @@ fn restore_outcome(record: &mut RunRecord<'_>, stored: Option<&RunReport>, model
         outcome.phases.clone_from(&stored.phases);
         outcome.faults.clone_from(&stored.faults);
         outcome.problems.clone_from(&stored.problems);
-        record
-            .given
-            .extend(stored.verdicts.iter().map(|it| it.verdict.clone()).filter(|it| !is_of_history(&it.checker)));
+        record.given.extend(
+            stored.verdicts.iter().map(|it| it.verdict.clone()).filter(|it| !can_be_checked_again(&it.checker)),
+        );
     } else {
         outcome.problem(ProblemKind::DidNotEnd, "the run did not finish: it has no verdict.json");
     }

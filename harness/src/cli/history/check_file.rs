@@ -18,8 +18,8 @@ use hearsay_checkers::{
     linearizations, strongest_by,
 };
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::shell_word;
 use hearsay_engine::report::{JudgedVerdict, Problem, required_outcome};
+use hearsay_engine::shell_word;
 use hearsay_engine::store::{RunDirectory, plain_or_compressed};
 use hearsay_inputs::model_program::{ProgramLimits, judge_by_program};
 use hearsay_report::{Layout, render_digest, render_verdicts, worst_of};
@@ -405,7 +405,7 @@ fn check_models(
     let (deciding, information): (Vec<_>, Vec<_>) =
         additional.into_iter().partition(|verdict| DefaultModels::decides(verdict, &verdicts));
     verdicts.extend(deciding);
-    verdicts.extend(hearsay_checkers::internal::doubt_fencing_tokens(case));
+    verdicts.extend(hearsay_checkers::doubt_fencing_tokens(case));
     Ok(Findings { verdicts, lattice: None, information, note })
 }
 

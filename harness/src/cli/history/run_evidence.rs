@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use std::io::BufRead;
 
 use hearsay_checkers::import::Format;
-use hearsay_checkers::internal::SIBLINGS_MARKER;
 use hearsay_checkers::stream::Request;
 use hearsay_checkers::{
-    Case, Judgement, Lattice, Reason, ReportedVersions, Semantics, Verdict, judge, judge_with_semantics, read_jsonl,
+    Case, Judgement, Lattice, Reason, ReportedVersions, SIBLINGS_MARKER, Semantics, Verdict, judge,
+    judge_with_semantics, read_jsonl,
 };
-use hearsay_engine::internal::{likely_sessions, needs_run_evidence};
 use hearsay_engine::store::{RunDirectory, plain_or_compressed};
+use hearsay_engine::{likely_sessions, needs_run_evidence};
 
 use super::check::{CheckArgs, RunError, check_run};
 use super::input::Input;

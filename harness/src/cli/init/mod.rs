@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use hearsay_engine::internal::shell_word;
+use hearsay_engine::shell_word;
 
 use super::output::{announce, failed, print, report_usage_error, warn};
 

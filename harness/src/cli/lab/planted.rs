@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use clap::Args;
 use hearsay_batch::watch_signals;
-use hearsay_core::internal::Bug;
-use hearsay_lab::planted::internal::{CASES, Case, case};
-use hearsay_lab::planted::{shrink_survey, survey};
+use hearsay_core::Bug;
+use hearsay_lab::planted::{CASES, Case, case, shrink_survey, survey};
 use hearsay_node::cli::parse_time;
 use indicatif::ProgressStyle;
 use serde::Serialize;
@@ -42,7 +41,7 @@ pub(crate) struct PlantedArgs {
 pub(crate) fn run(args: &PlantedArgs) -> ExitCode {
     let cases: Vec<Case> = match args.bugs.as_slice() {
         [] => CASES.to_vec(),
-        names => Bug::WITH_CAMPAIGN
+        names => Bug::ALL
             .iter()
             .copied()
             .filter(|bug| names.iter().any(|name| name == bug.name()))

@@ -17,7 +17,7 @@ pub(crate) fn require_sandbox(_task: &'static str) -> Result<(), Infallible> {
 
 /// The names and descriptions of the built-in clients.
 pub(crate) fn built_in_clients() -> impl Iterator<Item = (&'static str, &'static str)> {
-    hearsay_subjects::internal::CLIENTS.iter().map(|&(name, about, _)| (name, about))
+    hearsay_subjects::CLIENTS.iter().map(|&(name, about, _)| (name, about))
 }
 
 /// A command that starts this same executable, even if its file has since been replaced.

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
 
-use hearsay_faults::KindDoc;
-use hearsay_faults::internal::KINDS;
-use hearsay_plan::campaign::internal::parse;
+use hearsay_faults::{KINDS, KindDoc};
+use hearsay_plan::campaign::parse;
 use hearsay_plan::{LinkScope, PartitionShape, subject};
-use hearsay_support::internal::wrap_words;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_support::wrap_words;
+use hearsay_workloads::WorkloadSpec;
 use serde::Serialize;
 
 use crate::cli::output::{print, print_json};
@@ -83,7 +82,7 @@ impl Entry {
 fn listed() -> Catalog {
     let checkers = hearsay_checkers::checkers().iter();
     Catalog {
-        campaigns: hearsay_workloads::internal::all_campaigns()
+        campaigns: hearsay_workloads::all_campaigns()
             .iter()
             .map(|&(name, text)| Entry::new(name, about(name, text)))
             .collect(),
@@ -237,7 +236,7 @@ mod tests {
     #[test]
     fn the_overview_has_the_starter_campaigns_and_the_other_systems() {
         let overview = text(false);
-        let (mut shown, all) = (0, hearsay_workloads::internal::all_campaigns());
+        let (mut shown, all) = (0, hearsay_workloads::all_campaigns());
         for &(name, source) in all {
             let is_wanted = STARTER_CAMPAIGNS.contains(&name) || parse(name, source).unwrap().subject.is_some();
             assert_eq!(has_row(&overview, name), is_wanted, "{name} in:\n{overview}");
@@ -263,7 +262,7 @@ mod tests {
                 }
             }
         }
-        assert_eq!(listed["campaigns"].as_array().unwrap().len(), hearsay_workloads::internal::all_campaigns().len());
+        assert_eq!(listed["campaigns"].as_array().unwrap().len(), hearsay_workloads::all_campaigns().len());
         assert!(!listed["faults"][0]["keys"].as_object().unwrap().is_empty());
         assert!(!text.contains("help:"), "a built-in campaign or subject is invalid:\n{text}");
     }

@@ -11,8 +11,7 @@ use clap::{Args, ValueEnum};
 use hearsay_faults::reading::{KeySpec, Omitted, Shape};
 use hearsay_plan::campaign::CAMPAIGN_KEYS;
 use hearsay_plan::subject::SUBJECT_KEYS;
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{ASSERTIONS, COMMAND, MEMBERSHIP, MODEL_PROGRAM, RESTARTS};
+use hearsay_workloads::{ASSERTIONS, COMMAND, MEMBERSHIP, MODEL_PROGRAM, RESTARTS, WorkloadSpec};
 use serde_json::{Map, Value, json};
 
 use crate::cli::output::{failed, print_verbatim};
@@ -158,7 +157,6 @@ fn shape_schema(shape: &Shape) -> Value {
             None => json!({"type": "object", "additionalProperties": shape_schema(value)}),
         },
         Shape::Either(shapes) => json!({"anyOf": shapes.iter().map(shape_schema).collect::<Vec<_>>()}),
-        other => unreachable!("the shape {other:?} has no schema"),
     }
 }
 
@@ -179,16 +177,13 @@ fn registered_names(kind: &str) -> Option<Vec<(&'static str, &'static str)>> {
             let checkers = hearsay_checkers::checkers().iter().map(|checker| (checker.name, checker.meaning));
             let others = [
                 (RESTARTS, "Every node of a subject starts again after a fault."),
-                (
-                    hearsay_workloads::internal::RECOVERY,
-                    "After each fault, the cluster does again what it did in the warm-up.",
-                ),
+                (hearsay_workloads::RECOVERY, "After each fault, the cluster does again what it did in the warm-up."),
                 (MEMBERSHIP, "After all faults are healed, every node's view contains exactly the members."),
                 (MODEL_PROGRAM, "The history of a custom workload is linearizable for its model program."),
                 (COMMAND, "The drivers and checks of the command workload finish and report no violation."),
                 (ASSERTIONS, "No node, driver or check reports a failed assertion."),
-                (hearsay_plan::internal::PRELOAD, "Every replica ends with the right value of each preloaded key."),
-                (hearsay_plan::internal::steps::STEPS, "Every step of a scenario has its intended effect and result."),
+                (hearsay_plan::PRELOAD, "Every replica ends with the right value of each preloaded key."),
+                (hearsay_plan::steps::STEPS, "Every step of a scenario has its intended effect and result."),
                 (hearsay_plan::FORBIDDEN_LOGS, "No node logs a line that matches `forbidden_logs`."),
             ];
             Some(checkers.chain(others).collect())

@@ -4,17 +4,15 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, ValueEnum};
-use hearsay_batch::internal::Chosen;
 use hearsay_batch::reports::OutputPaths;
 use hearsay_batch::seeds::SeedLoop;
 use hearsay_batch::seeds::pool::Pool;
-use hearsay_batch::{Recorder, Seeds, Shard};
-use hearsay_engine::internal::shell_word;
+use hearsay_batch::{Chosen, Recorder, Seeds, Shard};
+use hearsay_engine::shell_word;
 use hearsay_node::cli::parse_time;
-use hearsay_plan::campaign::internal::Campaign;
-use hearsay_plan::campaign::internal::load_with;
 use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError};
-use hearsay_plan::internal::{Plan, make_plan, make_swarm_plan};
+use hearsay_plan::campaign::{Campaign, load_with};
+use hearsay_plan::{Plan, make_plan, make_swarm_plan};
 use hearsay_pool::Jobs;
 use hearsay_report::counted;
 

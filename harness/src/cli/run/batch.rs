@@ -9,17 +9,16 @@ use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 
-use hearsay_batch::BatchError;
-use hearsay_batch::internal::{
-    Chosen, Finished, Frontend, Variation, check_process_count, choose_all, is_collection, of_plan, run_in_sequence,
-};
 use hearsay_batch::reports::{Notice, OutputPaths, Outputs, ResultsFile};
+use hearsay_batch::{
+    BatchError, Chosen, Finished, Frontend, Variation, check_process_count, choose_all, is_collection, of_plan,
+    run_in_sequence,
+};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_pool::Jobs;
 use hearsay_report::batch::Row;
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::internal::{BatchTally, CampaignTally, unavailable_clause};
-use hearsay_report::{Layout, counted};
+use hearsay_report::{BatchTally, CampaignTally, Layout, counted, unavailable_clause};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -244,7 +243,6 @@ pub(super) fn show(notice: Notice<'_>) {
     match notice {
         Notice::Warning(error) => warn(error),
         Notice::Annotations(commands) => print_verbatim(commands),
-        _ => unreachable!("unexpected notice: {notice:?}"),
     }
 }
 

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use hearsay_batch::internal::Job;
+use hearsay_batch::Job;
 
 use super::args::RunArgs;
 use crate::cli::output::verbosity_flag;
@@ -93,7 +93,7 @@ impl RunArgs {
         match &self.plan {
             Some(plan) => {
                 let sim = if self.sim { " --sim" } else { "" };
-                format!("hearsay run{sim} --plan {}", hearsay_engine::internal::shell_word(Path::new(plan)))
+                format!("hearsay run{sim} --plan {}", hearsay_engine::shell_word(Path::new(plan)))
             }
             None => self.replay_prefix(campaign).trim_end_matches(" --seed").to_owned(),
         }

@@ -6,19 +6,18 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use hearsay_batch::explore::{Coverage, Explorer, Options, ReportedFinding, Search};
-use hearsay_batch::internal::{Chosen, Job, Processes, Variation, choose_all, is_collection};
-use hearsay_batch::internal::{SearchProgress, SearchSummary};
 use hearsay_batch::reports::{Outputs, ResultsFile};
-use hearsay_batch::{BatchError, Shard};
-use hearsay_engine::internal::shell_word;
+use hearsay_batch::{
+    BatchError, Chosen, Job, Processes, SearchProgress, SearchSummary, Shard, Variation, choose_all, is_collection,
+};
+use hearsay_engine::shell_word;
 use hearsay_node::cli::parse_time;
 use hearsay_plan::campaign::overrides::Override;
-use hearsay_plan::internal::make_plan;
+use hearsay_plan::make_plan;
 use hearsay_pool::Jobs;
 use hearsay_report::batch::Retries;
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::counted;
-use hearsay_report::internal::unavailable_clause;
+use hearsay_report::{counted, unavailable_clause};
 use serde::Serialize;
 
 use super::args::{OUTPUT, OutputArgs, STORE, describe_jobs, set_options};

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Parser;
-use hearsay_batch::internal::{Variation, choose_all};
+use hearsay_batch::{Variation, choose_all};
 use pulldown_cmark::{Event, Options, Tag, TagEnd};
 use walkdir::WalkDir;
 
@@ -101,7 +101,7 @@ fn every_complete_campaign_is_valid() {
             path = directory.path().join("campaign.yaml");
             fs::write(&path, text).unwrap();
         }
-        hearsay_plan::campaign::internal::load(path.to_str().unwrap())
+        hearsay_plan::campaign::load(path.to_str().unwrap())
             .unwrap_or_else(|error| panic!("{}: {error}", page.display()));
     }
 }

@@ -4,13 +4,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use hearsay_batch::SHARDS_MAX;
-use hearsay_batch::internal::merge;
 use hearsay_batch::reports::Outputs;
+use hearsay_batch::{SHARDS_MAX, merge};
 use hearsay_engine::exit::Outcome;
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::counted;
-use hearsay_report::internal::BatchTally;
+use hearsay_report::{BatchTally, counted};
 use serde::Serialize;
 
 use super::args::OutputArgs;

@@ -16,9 +16,9 @@ mod simulated;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::process::ExitCode;
 
-use hearsay_engine::internal::RunReport;
-use hearsay_plan::campaign::internal::{Campaign, expects_less};
-use hearsay_plan::internal::{Calibration, Plan};
+use hearsay_engine::RunReport;
+use hearsay_plan::campaign::{Campaign, expects_less};
+use hearsay_plan::{Calibration, Plan};
 
 use super::output::{Verbosity, exit_after, failed, print_json, print_report, report_usage_error, verbosity, warn};
 use super::paths;
@@ -124,7 +124,7 @@ fn load_plan(args: &RunArgs, is_outside_sandbox: bool) -> Result<Plan, String> {
         warn_about_unchecked_guarantees(name, &campaign);
     }
     let mut plan = args.plan_of(&campaign, args.seed.unwrap_or_else(random_seed));
-    hearsay_plan::internal::add_standard_preload(&mut plan, &campaign, name);
+    hearsay_plan::add_standard_preload(&mut plan, &campaign, name);
     plan.calibration = Calibration::of(name, &args.set).filter(|_| !args.swarm);
     Ok(plan)
 }

@@ -3,13 +3,10 @@
 
 use std::path::PathBuf;
 
-use hearsay_batch::BatchError;
-use hearsay_batch::internal::Chosen;
-use hearsay_batch::internal::{Entry, Finished, run_pooled};
-use hearsay_batch::internal::{Executor, Job, Processes, SimulatedJobs};
 use hearsay_batch::reports::Outputs;
-use hearsay_engine::internal::RunReport;
-use hearsay_plan::internal::Plan;
+use hearsay_batch::{BatchError, Chosen, Entry, Executor, Finished, Job, Processes, SimulatedJobs, run_pooled};
+use hearsay_engine::RunReport;
+use hearsay_plan::Plan;
 use hearsay_report::counted;
 use hearsay_sim::Simulated;
 

@@ -3,22 +3,19 @@
 use std::io::IsTerminal;
 use std::process::ExitCode;
 
-use hearsay_batch::internal::check_process_count;
-use hearsay_batch::internal::{Job, Processes, record_store_failure};
 use hearsay_batch::seeds::series::Series;
+use hearsay_batch::{Job, Processes, check_process_count, record_store_failure};
 use hearsay_checkers::CheckOptions;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::{Request, RunRecord, about, judge};
 use hearsay_engine::store::RunDirectory;
+use hearsay_engine::{Request, RunRecord, RunReport, about, judge};
 use hearsay_inputs::model_program;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_report::header;
-use hearsay_runs::internal::make_directory;
-use hearsay_sandbox::Sandbox;
+use hearsay_runs::make_directory;
 use hearsay_sandbox::doctor::{Check, examine_requirements};
-use hearsay_sandbox::internal::execute;
 use hearsay_sandbox::progress::Progress;
+use hearsay_sandbox::{Sandbox, execute};
 
 use super::args::{RunArgs, describe_jobs};
 use super::progress::Display;
@@ -40,8 +37,8 @@ pub(super) fn check_plan(plan: &Plan) -> Result<(), String> {
             .to_owned());
     }
     check_process_count(plan).map_err(|error| error.to_string())?;
-    model_program::internal::verify_model(&plan.workload).map_err(|error| error.to_string())?;
-    hearsay_subjects::internal::prepare(plan, |message| announce_wrapped(&format!("{message}\n")))
+    model_program::verify_model(&plan.workload).map_err(|error| error.to_string())?;
+    hearsay_subjects::prepare(plan, |message| announce_wrapped(&format!("{message}\n")))
         .map_err(|error| error.to_string())
 }
 
@@ -111,10 +108,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     let _heartbeat = args.single_run_heartbeat(&plan.campaign).inspect(|it| it.follow(move || followed.status()));
     let mut outcome = runtime.block_on(async {
         match plan.subject {
-            Some(_) => {
-                hearsay_subjects::internal::execute(plan, &directory, args.firewall, args.disks, sandbox, &progress)
-                    .await
-            }
+            Some(_) => hearsay_subjects::execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
             None => execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
         }
     });
@@ -129,7 +123,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     }
 
     progress.phase("checking", None);
-    let model = model_program::internal::check_run(&plan.workload, &directory, &CheckOptions::default());
+    let model = model_program::check_run(&plan.workload, &directory, &CheckOptions::default());
     let record = RunRecord::load(plan, &directory, &args.replay_options(), outcome);
     let mut report = judge(Some(plan), RunRecord { given: Vec::from_iter(model), ..record }, Request::default());
     report.about = args.with_settings(about(plan));

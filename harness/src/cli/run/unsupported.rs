@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 
 use super::args::RunArgs;
 use crate::cli::platform::Sandbox;

@@ -4,10 +4,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use hearsay_faults::KindDoc;
-use hearsay_faults::internal::KINDS;
+use hearsay_faults::{KINDS, KindDoc};
 use hearsay_node::cli::parse_time;
-use hearsay_plan::internal::ManualFault;
+use hearsay_plan::ManualFault;
 use hearsay_sandbox::shell::{self, Reply, Request};
 
 use crate::cli::output::{announce, failed, print, print_error, print_json, report_usage_error, warn};

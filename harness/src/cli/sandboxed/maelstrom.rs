@@ -478,12 +478,12 @@ mod tests {
             ] {
                 let line = format!("hearsay maelstrom test -w {name} --bin /bin/cat --store {store}{extra} -- -x");
                 let path = test(&line).write_campaign(true).unwrap();
-                let campaign = campaign::internal::load(&path.display().to_string())
-                    .unwrap_or_else(|error| panic!("{line}: {error}"));
+                let campaign =
+                    campaign::load(&path.display().to_string()).unwrap_or_else(|error| panic!("{line}: {error}"));
                 assert!(campaign.expect.contains_key(checkers[0]), "{line}");
                 assert_eq!(campaign.subject.as_ref().unwrap().start, ["/bin/cat", "-x"]);
                 assert_eq!(campaign.workload.name(), "maelstrom");
-                let plan = hearsay_plan::internal::make_plan(&campaign, 7);
+                let plan = hearsay_plan::make_plan(&campaign, 7);
                 assert_eq!(plan.faults.is_empty(), extra.is_empty(), "{workload:?}");
             }
         }
@@ -495,7 +495,7 @@ mod tests {
         let load = |names: &str| {
             let line =
                 format!("hearsay maelstrom test --bin /bin/cat --store {} --nodes {names}", store.path().display());
-            campaign::internal::load(&test(&line).write_campaign(true).unwrap().display().to_string())
+            campaign::load(&test(&line).write_campaign(true).unwrap().display().to_string())
         };
         assert_eq!(load("n0,n1").unwrap().subject.unwrap().node_names, ["n0", "n1"]);
         for (names, reason) in [("a,a", "twice"), ("a,c1", "client"), ("lin-kv", "service"), ("a,,b", "empty")] {

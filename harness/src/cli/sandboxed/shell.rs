@@ -11,14 +11,12 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use clap::Args;
-use hearsay_batch::internal::check_process_count;
+use hearsay_batch::check_process_count;
 use hearsay_engine::store::RunDirectory;
 use hearsay_node::cli::parse_time;
-use hearsay_plan::campaign::internal::Campaign;
-use hearsay_plan::campaign::internal::load_with;
 use hearsay_plan::campaign::overrides::Override;
-use hearsay_plan::internal::LookupFailure;
-use hearsay_plan::internal::{Fault, Plan, PlannedFault, make_plan};
+use hearsay_plan::campaign::{Campaign, load_with};
+use hearsay_plan::{Fault, LookupFailure, Plan, PlannedFault, make_plan};
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::doctor::examine_requirements;
 use hearsay_sandbox::{FirewallKind, Sandbox, shell};
@@ -147,7 +145,7 @@ fn prepare(plan: &Plan) -> Result<(), String> {
         return Err(missing);
     }
     check_process_count(plan).map_err(|error| error.to_string())?;
-    hearsay_subjects::internal::prepare(plan, inform).map_err(|error| error.to_string())
+    hearsay_subjects::prepare(plan, inform).map_err(|error| error.to_string())
 }
 
 /// Starts the cluster in the sandbox, and serves it until the sandbox ends.
@@ -159,12 +157,10 @@ fn serve(args: &ShellArgs, plan: &Plan, sandbox: &Sandbox) -> Result<Infallible,
     let served = tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
         if plan.subject.is_some() {
             let started = hearsay_subjects::Cluster::spawn(plan, &directory, sandbox, args.disks)?;
-            hearsay_sandbox::internal::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit)
-                .await
+            hearsay_sandbox::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit).await
         } else {
             let started = hearsay_sandbox::cluster::Cluster::spawn(plan, &directory, sandbox, args.disks)?;
-            hearsay_sandbox::internal::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit)
-                .await
+            hearsay_sandbox::serve(plan, &directory, started, args.firewall, args.wait, on_ready, on_exit).await
         }
     });
     served.map_err(|error| format!("{error:#}").into())

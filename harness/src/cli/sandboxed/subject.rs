@@ -9,11 +9,11 @@ use clap::{Args, Subcommand};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::store::RunDirectory;
 use hearsay_node::cli::parse_time;
-use hearsay_plan::campaign::internal::{each_promised_workload, load_with};
 use hearsay_plan::campaign::overrides::Override;
-use hearsay_plan::internal::{Plan, make_plan};
+use hearsay_plan::campaign::{each_promised_workload, load_with};
+use hearsay_plan::{Plan, make_plan};
 use hearsay_sandbox::Sandbox;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::WorkloadSpec;
 
 use crate::cli::output::{announce_wrapped, failed, print_error, print_result, report_usage_error};
 
@@ -63,8 +63,7 @@ pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
         return report_usage_error(&missing);
     }
     if inside.is_none()
-        && let Err(error) =
-            hearsay_subjects::internal::prepare(&plan, |message| announce_wrapped(&format!("{message}\n")))
+        && let Err(error) = hearsay_subjects::prepare(&plan, |message| announce_wrapped(&format!("{message}\n")))
     {
         return report_usage_error(&error);
     }
@@ -100,7 +99,7 @@ fn check(name: &Path, (plan, others): (&Plan, &[Plan]), sandbox: &Sandbox, wait:
         Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
     };
 
-    match runtime.block_on(hearsay_subjects::internal::check_workloads((plan, others), &directory, sandbox, wait)) {
+    match runtime.block_on(hearsay_subjects::check_workloads((plan, others), &directory, sandbox, wait)) {
         Ok(startup_time) => {
             let version =
                 hearsay_subjects::version(subject).map_or_else(String::new, |version| format!(" ({version})"));

@@ -8,8 +8,7 @@ use hearsay_engine::store::RunDirectory;
 use hearsay_node::cli::parse_time;
 use hearsay_report::escape;
 use hearsay_report::logs::EntryKind;
-use hearsay_runs::internal::stored_report;
-use hearsay_runs::{LogFilter, MergedLog, RunsError, Violation};
+use hearsay_runs::{LogFilter, MergedLog, RunsError, Violation, stored_report};
 use regex::Regex;
 
 use crate::cli::output::{Verbosity, check_printed, report_usage_error, verbosity, warn};

@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use hearsay_engine::internal::RunReport;
+use hearsay_engine::RunReport;
 use hearsay_engine::store::{RunDirectory, StoreError, write_atomically};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_runs::{RunsError, page_of};
 
 use crate::cli::output::{failed, print, report_usage_error, warn};
@@ -54,7 +54,7 @@ pub(crate) fn run(args: &ReportArgs) -> ExitCode {
 /// Writes the reports of a run and compresses its large files. A failed compression is only a
 /// warning.
 pub(crate) fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Result<(), StoreError> {
-    let written = hearsay_runs::internal::write_reports(run, plan, report);
+    let written = hearsay_runs::write_reports(run, plan, report);
     if let Err(error) = run.pack()
         && written.is_ok()
     {

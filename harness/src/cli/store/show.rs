@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_report::{header, simulated_header};
-use hearsay_runs::internal::stored_report;
+use hearsay_runs::stored_report;
 
 use crate::cli::output::{announce_wrapped, print_json, print_report, report_usage_error};
 use crate::cli::paths::RunLookup;

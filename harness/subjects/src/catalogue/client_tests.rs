@@ -7,9 +7,8 @@ use futures::future::BoxFuture;
 use hearsay_checkers::{Case, Outcome};
 use hearsay_core::NodeId;
 use hearsay_engine::client::Next;
-use hearsay_engine::internal::load::{Load, operations_by_client};
-use hearsay_plan::internal::{Plan, make_plan};
-use hearsay_plan::subject;
+use hearsay_engine::load::{Load, operations_by_client};
+use hearsay_plan::{Plan, make_plan, subject};
 use hearsay_sandbox::{Client, LiveHistory};
 use serde_json::{Value, json};
 

@@ -6,16 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hearsay_checkers::{Case, Phase};
-use hearsay_engine::RunOutcome;
 use hearsay_engine::client::Next;
-use hearsay_engine::internal::RunReport;
-use hearsay_engine::internal::load::{Load, operations_by_client};
-use hearsay_engine::internal::{Request, RunRecord, judge};
-use hearsay_plan::campaign;
-use hearsay_plan::campaign::internal::Campaign;
-use hearsay_plan::internal::{Plan, make_plan};
-use hearsay_sandbox::internal::read_final_state;
-use hearsay_sandbox::{Client, LiveHistory};
+use hearsay_engine::load::{Load, operations_by_client};
+use hearsay_engine::{Request, RunOutcome, RunRecord, RunReport, judge};
+use hearsay_plan::campaign::Campaign;
+use hearsay_plan::{Plan, campaign, make_plan};
+use hearsay_sandbox::{Client, LiveHistory, read_final_state};
 use tokio::task::JoinSet;
 
 use super::history::History;
@@ -53,7 +49,7 @@ pub(super) fn campaign(workload: &str, model: &str, subject_keys: &str) -> Campa
     fs::write(directory.path().join("subject.yaml"), subject).unwrap();
     fs::write(&path, campaign).unwrap();
 
-    campaign::internal::load(path.to_str().unwrap()).unwrap_or_else(|error| panic!("{error}"))
+    campaign::load(path.to_str().unwrap()).unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// Runs a campaign with the seeds from 1 to `count`.

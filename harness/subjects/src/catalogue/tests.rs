@@ -1,8 +1,8 @@
 //! Tests that the workloads catch broken stores, pass correct ones, and never pass without evidence.
 
 use hearsay_checkers::Judgement;
+use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::RunReport;
 
 use super::entries::SUITES;
 use super::run::{LONG_MS, SEEDS, campaign, run, run_seeds};

@@ -8,10 +8,9 @@
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_plan::subject::Deletes;
-use hearsay_workloads::Action;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::{Action, WorkloadSpec};
 use serde_json::Value;
 use tokio::time::Instant;
 

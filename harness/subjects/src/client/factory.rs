@@ -8,15 +8,13 @@ use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_engine::client::{ClientSettings, Next, Schedule};
-use hearsay_engine::internal::load::Load;
-use hearsay_engine::internal::recovery_limit;
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::Plan;
+use hearsay_engine::load::Load;
+use hearsay_engine::recovery_limit;
 use hearsay_plan::subject::{Client, TransactionShapes};
+use hearsay_plan::{Plan, PlannedOperation};
 use hearsay_sandbox::recorder::Line;
-use hearsay_support::internal::SortedMap;
-use hearsay_workloads::internal::WorkloadSpec;
-use hearsay_workloads::{Action, DataType};
+use hearsay_support::SortedMap;
+use hearsay_workloads::{Action, DataType, WorkloadSpec};
 
 use super::deletes;
 use super::log::{FinalPoller, LogSession, Logs};

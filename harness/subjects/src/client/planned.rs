@@ -7,12 +7,11 @@ use std::time::Duration;
 use hearsay_checkers::record::{Datum, Process, Record};
 use hearsay_checkers::{EventType, ProcessId, ReportedVersions};
 use hearsay_core::NodeId;
+use hearsay_engine::ReplyError;
 use hearsay_engine::client::{Due, Next, Schedule};
-use hearsay_engine::internal::ReplyError;
 use hearsay_plan::PlannedOperation;
 use hearsay_sandbox::recorder::Line;
-use hearsay_workloads::internal::{Level, Setting, WorkloadSpec};
-use hearsay_workloads::{Action, single_append_steps};
+use hearsay_workloads::{Action, Level, Setting, WorkloadSpec, single_append_steps};
 use serde_json::Value;
 use tokio::time::Instant;
 

@@ -5,11 +5,11 @@ use std::time::Duration;
 use async_trait::async_trait;
 use hearsay_core::NodeId;
 use hearsay_engine::client::{CallError, FOREIGN_VALUE};
-use hearsay_engine::internal::{Access, Held, PreloadClient};
-use hearsay_plan::internal::{Plan, Preload};
+use hearsay_engine::{Access, Held, PreloadClient};
 use hearsay_plan::subject::Deletes;
+use hearsay_plan::{Plan, Preload};
 use hearsay_sandbox::Network;
-use hearsay_workloads::internal::{Level, WorkloadSpec};
+use hearsay_workloads::{Level, WorkloadSpec};
 use serde_json::Value;
 
 use super::padding::padded;

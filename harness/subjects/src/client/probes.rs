@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use hearsay_checkers::EventType;
 use hearsay_checkers::record::{Datum, Process, Record};
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_sandbox::recorder::Line;
 
 use super::padding::padded;

@@ -5,13 +5,11 @@ use std::collections::BTreeSet;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use hearsay_checkers::EventType;
-use hearsay_checkers::internal::encode_siblings;
 use hearsay_checkers::record::{Datum, Record};
+use hearsay_checkers::{EventType, encode_siblings};
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Plan;
-use hearsay_workloads::internal::{DataSpec, WorkloadSpec};
-use hearsay_workloads::{DataType, MaelstromWorkload};
+use hearsay_plan::Plan;
+use hearsay_workloads::{DataSpec, DataType, MaelstromWorkload, WorkloadSpec};
 use serde_json::{Value, json};
 
 use crate::Answer;

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::WorkloadSpec;
 use serde_json::{Value, json};
 
 use crate::Answer;

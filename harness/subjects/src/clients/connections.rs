@@ -13,7 +13,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_checkers::record::Refusal;
 use hearsay_core::NodeId;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use serde_json::Value;
 
 use super::Session;
@@ -154,6 +154,6 @@ pub(super) mod mock {
     }
 
     pub(crate) fn request(f: &'static str, data: &'static str, value: Value) -> Request {
-        Request::new(f, data, "k1".to_owned(), value, hearsay_workloads::internal::Level::Quorum)
+        Request::new(f, data, "k1".to_owned(), value, hearsay_workloads::Level::Quorum)
     }
 }

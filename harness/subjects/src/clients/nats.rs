@@ -21,7 +21,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt;
 use hearsay_core::NodeId;
-use hearsay_engine::internal::ReplyError;
+use hearsay_engine::ReplyError;
 use serde_json::{Map, Value, json};
 use tokio::sync::watch;
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::process::Child;
 
-use hearsay_engine::internal::ReplyError;
+use hearsay_engine::ReplyError;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{ChildStdin, ChildStdout};

@@ -12,7 +12,7 @@
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use zookeeper_client::{Acls, Client, CreateMode, Error, SessionState};

@@ -7,8 +7,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_checkers::record::Refusal;
 use hearsay_core::NodeId;
-use hearsay_workloads::internal::{DataSpec, WorkloadSpec};
-use hearsay_workloads::{Action, DataType, MaelstromWorkload};
+use hearsay_workloads::{Action, DataSpec, DataType, MaelstromWorkload, WorkloadSpec};
 use serde_json::{Value, json};
 
 use super::kafka;

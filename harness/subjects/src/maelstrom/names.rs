@@ -4,7 +4,7 @@
 //! can give the nodes other names for use in messages, such as Maelstrom's `n0` to `n4`.
 
 use hearsay_core::NodeId;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 /// The mapping between node IDs and the names in messages.
 #[derive(Clone, Debug)]

@@ -16,7 +16,7 @@ use hearsay_faults::Endpoint;
 use hearsay_plan::subject::{LatencyDistribution, MaelstromNetwork};
 use hearsay_sandbox::addresses;
 use hearsay_sandbox::firewall::AddressPair;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use hearsay_workloads::stream;
 use rand::{Rng, RngExt};
 use serde_json::{Value, json};

@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use rand::{Rng, RngExt};
 use serde_json::{Map, Value, json};
 

@@ -1,6 +1,6 @@
 //! Message counts and protocol errors, for the report.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::message::Message;
 

@@ -9,20 +9,19 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures::FutureExt;
-use futures::future::BoxFuture;
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::client::ClientSettings;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::RunDirectory;
-use hearsay_plan::internal::Plan;
-use hearsay_plan::{PlannedOperation, subject};
+use hearsay_plan::{Plan, PlannedOperation, subject};
 use hearsay_sandbox::firewall::{Firewall, FirewallKind};
-use hearsay_sandbox::internal::execute_on;
 use hearsay_sandbox::progress::Progress;
-use hearsay_sandbox::{DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Place, Sandbox, System};
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_sandbox::{
+    DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Place, Sandbox, System, execute_on,
+};
+use hearsay_workloads::WorkloadSpec;
 use serde_json::Value;
 use tokio::sync::mpsc;
 

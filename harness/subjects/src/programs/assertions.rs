@@ -13,8 +13,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Instant;
 
 use hearsay_engine::facts::Assertions;
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::SortedMap;
+use hearsay_plan::Plan;
+use hearsay_support::SortedMap;
 use hearsay_workloads::ASSERTIONS;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, WatchDescriptor};

@@ -9,8 +9,7 @@ use hearsay_core::NodeId;
 use hearsay_engine::facts::{Ending, ProgramExit};
 use hearsay_plan::Subject;
 use hearsay_plan::subject::{Command, IN_IMAGE, Place, RestartPolicy};
-use hearsay_workloads::internal::{JUNIT_PARAMETER, ResultSource};
-use hearsay_workloads::{CommandSpec, DriverStop};
+use hearsay_workloads::{CommandSpec, DriverStop, JUNIT_PARAMETER, ResultSource};
 use nix::sys::prctl::set_child_subreaper;
 use tokio::sync::watch;
 

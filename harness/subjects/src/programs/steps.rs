@@ -9,10 +9,10 @@ use std::time::Instant;
 
 use hearsay_core::NodeId;
 use hearsay_engine::facts::Ending;
-use hearsay_engine::internal::{CommandEnd, escape_controls};
-use hearsay_plan::internal::steps::Command;
+use hearsay_engine::{CommandEnd, escape_controls};
+use hearsay_plan::steps::Command;
 use hearsay_plan::subject::{IN_IMAGE, RunOn};
-use hearsay_workloads::internal::ResultSource;
+use hearsay_workloads::ResultSource;
 
 use super::runners::{Collector, Directories, Ended, install_hooks, without_colors};
 use crate::custom_faults::{FAILURE_CHARACTERS_MAX, SUCCESS_CHARACTERS_MAX, quote};

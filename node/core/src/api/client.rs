@@ -258,7 +258,6 @@ pub enum ClientRequest {
 
 impl ClientRequest {
     /// Returns whether this is a read or a write of one key, which waits for the key's replicas.
-    #[doc(hidden)]
     pub fn is_coordinated(&self) -> bool {
         use ClientRequest::{Delete, Get, GetWith, Put, PutWith, Write};
         matches!(self, Put { .. } | Get { .. } | Delete { .. } | PutWith { .. } | GetWith { .. } | Write { .. })

@@ -59,7 +59,6 @@ pub enum Detection {
 /// The method by which anti-entropy finds the keys on which two replicas differ.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Reconciliation {
     /// Compare Merkle trees, level by level.
     #[default]

@@ -14,7 +14,6 @@ use crate::common::types::NodeId;
 
 /// The replication factor and the nodes of each zone. The default has no zones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ZoneReplication {
     names: Vec<String>,
     factors: Vec<u8>,
@@ -60,7 +59,6 @@ impl ZoneReplication {
     ///
     /// # Errors
     /// Returns an error that describes the first mismatch and how to fix it.
-    #[doc(hidden)]
     pub fn check_against(&self, config: &ClusterConfig) -> Result<(), ConfigError> {
         if self.is_empty() {
             return Ok(());

@@ -24,7 +24,7 @@
 mod admin;
 mod departure;
 pub(crate) mod failure_detector;
-pub(crate) mod links;
+pub mod links;
 pub(crate) mod moves;
 mod processes;
 mod removal;

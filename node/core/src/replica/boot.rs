@@ -41,7 +41,6 @@ impl Replica {
     /// # Errors
     /// Returns an error if the node is not a member, or if the store is unreadable or belongs to
     /// another node.
-    #[doc(hidden)]
     #[allow(clippy::too_many_arguments)] // Each argument has its own type.
     pub fn start(
         cluster: &Cluster,

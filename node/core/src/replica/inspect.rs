@@ -5,7 +5,6 @@ use crate::common::types::{Key, NodeId, Version, WallTime};
 use crate::ring::topology::{Phase, Topology};
 use crate::storage::causal::Container;
 
-#[doc(hidden)]
 impl Replica {
     /// Returns the stored version of `key` under `lww`.
     pub fn stored_version(&self, key: &Key) -> Option<&Version> {

@@ -81,7 +81,6 @@ pub struct Replica {
 
 impl Replica {
     /// Handles one input. The caller must execute the returned output.
-    #[doc(hidden)]
     pub fn step(&mut self, now: Now, input: Input) -> Output {
         self.take_input(now, input);
         core::mem::take(&mut self.node.output)
@@ -89,7 +88,6 @@ impl Replica {
 
     /// Works like [`Replica::step`], but fills the caller's empty `output`, so that its
     /// allocations are reused.
-    #[doc(hidden)]
     pub fn step_into(&mut self, now: Now, input: Input, output: &mut Box<Output>) {
         core::mem::swap(&mut self.node.output, output);
         self.take_input(now, input);
@@ -97,7 +95,6 @@ impl Replica {
     }
 
     /// Returns the planted bug, if any.
-    #[doc(hidden)]
     pub fn planted_bug(&self) -> Planted {
         self.node.planted
     }

@@ -14,14 +14,12 @@ use crate::ring::topology::Phase;
 impl Replica {
     /// Names the process at the other end of a new link. A driver calls this before it reports that the link is up.
     /// Otherwise the peer is treated as a node of an earlier release.
-    #[doc(hidden)]
     pub fn on_hello(&mut self, peer: NodeId, incarnation: u64, protocol: PeerProtocol) {
         self.membership.on_hello(peer, incarnation, protocol);
     }
 
     /// Numbers the marks of the dot log as earlier releases do, so that their simulated runs replay. This is
     /// unsafe after a restore, so a real node never calls it.
-    #[doc(hidden)]
     pub fn use_consecutive_marks(&mut self) {
         if self.storage.is_dcc() {
             self.storage.causal_mut().use_consecutive_marks();

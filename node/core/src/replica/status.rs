@@ -78,7 +78,6 @@ impl Replica {
 
     /// Works like [`Replica::sampled_status`], but does not scan a large store. The digest of such a store is
     /// comparable only with that of another quick status.
-    #[doc(hidden)]
     pub fn quick_status(&mut self, now: Now) -> StatusReport {
         let state_digest = match self.causal_store() {
             None => self.storage.lww().table.quick_digest(),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_subjects::internal::Request;
+use hearsay_subjects::Request;
 use serde_json::Value;
 
 /// The number of a key, in the order of first use.

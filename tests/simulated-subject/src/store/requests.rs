@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
-use hearsay_plan::internal::Preload;
-use hearsay_subjects::Answer;
-use hearsay_subjects::internal::Request;
+use hearsay_plan::Preload;
+use hearsay_subjects::{Answer, Request};
 use serde_json::Value;
 
 use super::Store;

@@ -1,7 +1,7 @@
 //! Scans and range deletes, which visit each key of their range like a single operation.
 
 use hearsay_core::NodeId;
-use hearsay_subjects::internal::Request;
+use hearsay_subjects::Request;
 use serde_json::{Value, json};
 
 use super::Store;

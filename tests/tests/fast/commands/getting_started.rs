@@ -43,7 +43,7 @@ fn list_is_short_by_default_and_complete_on_request() {
     assert!(has_row(&overview, "quickstart") && has_row(&overview, "etcd-power"), "{overview:?}");
     assert!(!has_row(&overview, "crossing-prunes"), "{overview:?}");
     let listed = workdir.run(&["list", "--json"]).json();
-    for (name, _) in hearsay_workloads::internal::all_campaigns() {
+    for (name, _) in hearsay_workloads::all_campaigns() {
         assert!(has_row(&all, name), "{name}");
         assert!(
             listed["campaigns"].as_array().expect("the value is an array").iter().any(|entry| entry["name"] == *name),

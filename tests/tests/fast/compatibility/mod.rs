@@ -1,4 +1,3 @@
 //! The files and the Rust API of earlier releases.
 
-mod legacy;
 mod released;

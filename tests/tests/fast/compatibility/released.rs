@@ -15,19 +15,6 @@ fn released_directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released")
 }
 
-fn read(path: &Path) -> String {
-    fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
-}
-
-#[test]
-fn a_campaign_and_a_seed_give_the_released_plan() {
-    let workdir = TestDirectory::new();
-    let campaign = released_directory().join("every-fault.yaml").display().to_string();
-    workdir.run(&["run", &campaign, "--sim", "--seed", "2", "--set", "cold_keys=0"]).expect_code(0);
-    let plan = read(&workdir.latest().join("plan.yaml")).replace("    settings:\n      cold_keys: 0\n", "");
-    assert_eq!(plan, read(&released_directory().join("run/plan.yaml")));
-}
-
 #[test]
 fn a_released_run_can_be_checked_and_replayed() {
     let workdir = TestDirectory::new();
@@ -106,56 +93,8 @@ fn nodes_start_from_released_data_directories() {
     assert_eq!(found, expected);
 }
 
-/// Programs written for earlier releases use these names, so they must keep compiling.
-#[expect(deprecated, reason = "tests the deprecated names")]
 #[test]
-fn released_names_still_compile() {
-    use hearsay::faults::{FaultError, Firewall, FirewallKind};
-    use hearsay::links::{BadLinks, LinkError};
-    use hearsay::run::execute::{Ran, execute};
-    use hearsay::sim::{Hindrance, Parcel, Settings, Tape, Watch, simulate_with};
-    use hearsay::{faults, run};
-
-    fn is_named<T: ?Sized>() {}
-    is_named::<dyn Firewall>();
-    is_named::<(FaultError, FirewallKind, BadLinks, LinkError, Ran)>();
-    is_named::<(Hindrance, Parcel, Tape)>();
-    is_named::<(hearsay_core::Mark, hearsay_core::Marks, hearsay_core::Reach)>();
-    is_named::<(faults::iptables::Iptables, faults::nftables::Nftables, faults::firewall::Pair, faults::evidence::Step)>(
-    );
-    is_named::<(run::ring::Outside, run::timeline::Turn, run::proof::InForce, run::load::Undone, run::clocks::Reading)>(
-    );
-    is_named::<(run::cluster::Cluster, run::observer::Observer, hearsay::campaign::LinkRanges)>();
-    let _ = (execute, hearsay::input::read_text, run::evidence_text::bit_text, run::timeline::proof_of_healing);
-    is_named::<(run::client::Connections, run::stop::Stop, hearsay::disk::SyncTimes, faults::injector::FaultError)>();
-    let _ =
-        (run::stop::ended_early, run::clocks::show_the_skew, run::clocks::FOLLOWED_WITHIN, hearsay::disk::Disk::heal);
-    let _: faults::Pair = (std::net::Ipv4Addr::LOCALHOST, std::net::Ipv4Addr::LOCALHOST);
-    let campaign = hearsay::campaign::load("quickstart").expect("the campaign is built in");
-    let plan = hearsay::plan::make_plan(&campaign, 5);
-    assert!(plan.faults.iter().any(|planned| planned.fault.is_beside()));
-    let watch = Watch { tape: Some(Tape::of(["k0".to_owned()])), events: None };
-    let simulated = simulate_with(&plan, Settings::default(), watch);
-    assert_eq!(simulated.report(&plan, String::new(), String::new()).exit_code, 0);
-    assert!(simulated.tape.is_some());
-}
-
-#[expect(deprecated, reason = "tests the deprecated names")]
-#[test]
-fn released_ring_change_functions_still_work() {
-    use hearsay::plan::Fault;
-    use hearsay::run::ring::{phases_after, told_to_leave};
-    use hearsay_core::NodeId;
-
-    let (node, by) = (NodeId(1), NodeId(2));
-    let faults = [Fault::Join { node }, Fault::Retire { node }, Fault::Replace { node, by }];
-    let asked = faults.map(|fault| (phases_after(&fault).len(), told_to_leave(&fault)));
-    assert_eq!(asked, [(1, None), (1, Some(node)), (2, None)]);
-}
-
-/// This test also compiles against the released crates.
-#[test]
-fn faults_are_built_and_matched_by_their_fields() {
+fn the_faults_of_a_released_plan_keep_their_fields() {
     use hearsay::plan::{ClockSkew, Disk, Fault, LinkScope, PartitionShape, Plan};
     use hearsay_core::NodeId;
 
@@ -188,33 +127,4 @@ fn faults_are_built_and_matched_by_their_fields() {
     let touched =
         [1, 2, 3, 4, 8, 11, 13].map(|number| (fault(number).processes().len(), fault(number).empties().len()));
     assert_eq!(touched, [(0, 0), (1, 1), (1, 0), (0, 0), (1, 0), (0, 0), (1, 1)]);
-}
-
-/// This test also compiles against the released crates.
-#[test]
-fn fault_variants_keep_their_released_shapes() {
-    use hearsay::campaign::{Size, Span, Variant, parse};
-    use hearsay::plan::{Disk, LinkScope, PartitionShape};
-
-    let campaign = parse("every-fault.yaml", &read(&released_directory().join("every-fault.yaml")))
-        .expect("the released campaign parses");
-    let kinds = campaign.faults.expect("the campaign has faults").kinds;
-    let mut first: Vec<Variant> = kinds.iter().map(|kind| kind.variants[0]).collect();
-    assert!(matches!(first.remove(7), Variant::Links(LinkScope::Nodes, ranges) if ranges.jitter.max_ms == 10));
-    let one = Size::Count(1);
-    let expected = [
-        Variant::Partition(PartitionShape::Halves),
-        Variant::Crash(one),
-        Variant::Pause(one),
-        Variant::Wipe,
-        Variant::PowerCut(Size::All),
-        Variant::SlowDisk(one, Span { min_ms: 5, max_ms: 50 }),
-        Variant::FailingDisk(one),
-        Variant::Clock { size: one, offset_ns: (-50_000_000, 50_000_000), drift_ppb: (-100_000, 100_000) },
-        Variant::Leave(one, Disk::Kept),
-        Variant::Join,
-        Variant::Retire,
-        Variant::Replace,
-    ];
-    assert_eq!(first, expected);
 }

@@ -232,17 +232,6 @@ fn contains(path: &Path, part: &str) -> bool {
     fs::read_to_string(path).is_ok_and(|text| text.contains(part))
 }
 
-/// `.ci/run` also builds the libraries and the program without their `legacy` modules.
-#[test]
-fn only_legacy_code_names_the_released_successors() {
-    for path in files(&top(), ".rs").iter().filter(|path| !relative(path).contains("/legacy/")) {
-        let text = read(path);
-        let uses_successor =
-            [concat!("v2", "::"), concat!("::", "v2"), concat!("mod ", "v2")].iter().any(|part| text.contains(part));
-        assert!(!uses_successor, "{}: import the current form from the module `internal`", relative(path));
-    }
-}
-
 #[test]
 fn unsafe_code_stays_forbidden() {
     let workspace = read(&top().join("Cargo.toml"));

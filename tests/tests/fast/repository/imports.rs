@@ -5,7 +5,7 @@
 //! module that defines the item. It compares siblings at every level, and a directory stands for all
 //! the files in it. A cycle is allowed if it consists only of files in one directory.
 //!
-//! Test code is ignored. So are the modules `legacy` and `paths`, which keep released paths working.
+//! Test code is ignored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -137,14 +137,10 @@ fn resolve(modules: &Modules, from: &[String], path: &[String], reexports_left: 
     current
 }
 
-fn keeps_released_paths(module: &[String]) -> bool {
-    module.first().is_some_and(|name| name == "legacy" || name == "paths")
-}
-
 /// Returns the imports between sibling modules. Each module stands for itself and its descendants.
 fn sibling_imports(modules: &Modules) -> BTreeSet<(Segments, Segments)> {
     let mut imports = BTreeSet::new();
-    for (importer, module) in modules.iter().filter(|(name, _)| !keeps_released_paths(name)) {
+    for (importer, module) in modules {
         for path in &module.paths {
             let imported = resolve(modules, importer, path, REEXPORTS_MAX);
             if let Some(level) = importer.iter().zip(&imported).position(|(left, right)| left != right) {

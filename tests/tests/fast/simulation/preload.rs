@@ -1,6 +1,6 @@
 //! Simulated runs that start with data.
 
-use hearsay::plan::internal::Plan;
+use hearsay::plan::Plan;
 use hearsay_tests::TestDirectory;
 use hearsay_tests::reports::preload_facts;
 

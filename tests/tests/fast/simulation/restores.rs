@@ -31,17 +31,16 @@ fn successive_restores_destroy_one_copy_of_a_write_but_not_two() {
 #[test]
 fn a_wipe_that_a_failed_repair_prevents_is_untested() {
     hearsay_tests::run_as_computation();
-    use plan::internal::{Fault, PlannedFault};
+    use plan::{Fault, PlannedFault};
 
-    let mut plan = plan::internal::make_plan(&campaign::internal::parse("c", UNREPAIRED).unwrap(), 1);
+    let mut plan = plan::make_plan(&campaign::parse("c", UNREPAIRED).unwrap(), 1);
     let [restored, absent, wiped] = [1, 2, 3].map(hearsay_core::NodeId);
     plan.faults = vec![
         PlannedFault::new("f1".to_owned(), 2_000, 200, Fault::Restore { node: restored, age_ms: 1_000 }),
         PlannedFault::new("f2".to_owned(), 3_000, 1_000, Fault::Crash { nodes: vec![absent] }),
         PlannedFault::new("f3".to_owned(), 3_500, 200, Fault::Wipe { node: wiped }),
     ];
-    let report =
-        sim::internal::simulate(&plan, sim::Settings::default()).build_report(&plan, String::new(), String::new());
+    let report = sim::simulate(&plan, sim::Settings::default()).build_report(&plan, String::new(), String::new());
 
     let [problem] = &report.problems[..] else { panic!("{:?}", report.problems) };
     assert_eq!((report.exit_code, report.faults[2].left_out), (2, true));
@@ -69,7 +68,7 @@ fn a_stale_read_shrinks_to_the_restore_and_one_other_fault() {
 
     let (run, small) = (place.latest(), place.path().join("small"));
     place.run(&["shrink", run.to_str().unwrap(), "--budget=10m", "--out", small.to_str().unwrap()]).expect_code(0);
-    let shrunk = plan::internal::Plan::load(&small.join("plan.yaml")).unwrap();
+    let shrunk = plan::Plan::load(&small.join("plan.yaml")).unwrap();
     assert!(shrunk.faults.iter().any(|planned| planned.fault.kind() == "restore"), "{}", shrunk.to_yaml());
     assert!(shrunk.faults.len() <= 2 && shrunk.operations.len() <= 20, "{}", shrunk.to_yaml());
 }

@@ -101,6 +101,6 @@ fn tutorial_commands_work() {
     // The shrunk plan must still contain the cause of the failure.
     let runs = fs::read_dir(workdir.path().join("store/my-campaign")).expect("the tutorial ran its campaign");
     let shrunk = runs.map(|run| run.unwrap().path().join("shrunk/plan.yaml")).find(|plan| plan.exists());
-    let plan = hearsay::plan::internal::Plan::load(&shrunk.expect("the tutorial shrank a run")).unwrap();
+    let plan = hearsay::plan::Plan::load(&shrunk.expect("the tutorial shrank a run")).unwrap();
     assert!(plan.faults.iter().any(|planned| planned.fault.kind() == "power-cut"));
 }

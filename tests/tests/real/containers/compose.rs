@@ -3,10 +3,10 @@
 use std::fs;
 use std::process::Command;
 
-use hearsay::campaign::internal::load;
-use hearsay::engine::internal::NodeRoles;
-use hearsay::engine::internal::timeline::targets;
-use hearsay::plan::internal::make_plan;
+use hearsay::campaign::load;
+use hearsay::engine::NodeRoles;
+use hearsay::engine::timeline::targets;
+use hearsay::plan::make_plan;
 use hearsay_tests::{ProcessOutput, TestDirectory, require, require_tool};
 
 const COMPOSE: &str = r#"

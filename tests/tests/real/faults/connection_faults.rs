@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use hearsay::campaign::internal::load;
-use hearsay::plan::internal::{Plan, make_plan};
+use hearsay::campaign::load;
+use hearsay::plan::{Plan, make_plan};
 use hearsay_tests::{TestDirectory, require, small_campaign};
 
 const ROLES: &str = "leader: [echo, n1]\nroles: {db: {nodes: 2, clients: false}, app: {nodes: 2}}";
@@ -34,7 +34,7 @@ fn planned_targets(keys: &str, kinds: &str) -> Result<String, String> {
     let mut targets = BTreeSet::new();
     for plan in (0..20).map(|seed| make_plan(&campaign, seed)) {
         assert_eq!(Plan::from_yaml("plan.yaml".as_ref(), &plan.to_yaml()).expect("the plan loads").faults, plan.faults);
-        targets.extend(plan.faults.iter().map(|planned| hearsay::engine::internal::timeline::targets(&planned.fault)));
+        targets.extend(plan.faults.iter().map(|planned| hearsay::engine::timeline::targets(&planned.fault)));
     }
     Ok(Vec::from_iter(targets).join("; "))
 }

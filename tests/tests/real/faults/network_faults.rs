@@ -1,7 +1,7 @@
 //! Silent machines and connections, new addresses, failed lookups, and partitions of some packets.
 
-use hearsay::campaign::internal::load;
-use hearsay::plan::internal::{Plan, make_plan};
+use hearsay::campaign::load;
+use hearsay::plan::{Plan, make_plan};
 use hearsay_tests::{TestDirectory, require};
 
 const SUBJECT: &str = "\

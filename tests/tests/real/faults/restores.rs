@@ -47,9 +47,8 @@ fn a_backup_from_before_an_upgrade_is_converted_again() {
          phases: {warmup: 1s, faults: 12s, healed: 2s}\nexpect: {linearizable: any, restarts: holds}\n\
          faults: {between: 2s, kinds: [upgrade: {for: 2s}, restore: {age: 1m, for: 500ms, quiet: 0s, weight: 0}]}\n",
     );
-    let campaign = campaign::internal::load(place.path().join("c.yaml").to_str().unwrap()).unwrap();
-    let seed =
-        (1..50).find(|seed| plan::internal::make_plan(&campaign, *seed).faults[0].fault.kind() == "upgrade").unwrap();
+    let campaign = campaign::load(place.path().join("c.yaml").to_str().unwrap()).unwrap();
+    let seed = (1..50).find(|seed| plan::make_plan(&campaign, *seed).faults[0].fault.kind() == "upgrade").unwrap();
     place
         .run(&["run", "c.yaml", "--seed", &seed.to_string()])
         .expect_code(0)

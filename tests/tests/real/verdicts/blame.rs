@@ -4,11 +4,10 @@ use std::fs;
 use std::process::Stdio;
 use std::time::Duration;
 
+use hearsay::engine::RunReport;
 use hearsay::engine::facts::Facts;
-use hearsay::engine::internal::RunReport;
-use hearsay::plan::internal::Plan;
-use hearsay::shrink::RealProcesses;
-use hearsay::shrink::internal::{Trial, choose};
+use hearsay::plan::Plan;
+use hearsay::shrink::{RealProcesses, Trial, choose};
 use hearsay::store::{RunDirectory, load_json};
 use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, require, wait_for};
 

@@ -1,6 +1,6 @@
 //! The simulated subject and the Python store in `tests/eventual` get the same verdicts from the same plans.
 
-use hearsay::engine::internal::RunReport;
+use hearsay::engine::RunReport;
 use hearsay::store::{RunDirectory, load_json};
 use hearsay_checkers::Judgement;
 use hearsay_simulated_subject::{Bug, Case, load_plan};

@@ -16,7 +16,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::{Change, Changes, NEVER, Violation};
 use crate::checker::per_key::operation_label;

@@ -4,7 +4,7 @@
 //! withheld. The events then look complete, and only the timeouts show the fault. A timeout cannot
 //! prove that an event would never have arrived, so the verdict becomes unknown, not violated.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::is_watch;
 use crate::checker::case::Case;

@@ -3,7 +3,7 @@
 //! Only times order such operations. The order of the rows means nothing, so operations with equal
 //! times overlap.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::sort::{Event, permute, resolve_ties};
 use crate::history::event::EventType;

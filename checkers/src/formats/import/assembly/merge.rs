@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::history::recording::clients::is_nemesis;
 use crate::history::recording::datum::Text;

@@ -13,7 +13,7 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use crate::formats::import::fields::time::date;
 use crate::history::event::EventType;

@@ -7,7 +7,7 @@
 
 use std::ops::Range;
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use crate::formats::import::fields::functions::{is_read, returns_value};
 use crate::formats::import::fields::roles::Role;

@@ -5,7 +5,7 @@
 //! values are then equal exactly when their texts are equal, whether or not the file quoted them.
 //! [`settle`] makes the exceptions that depend on the complete history.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::functions::{base, is_read, returns_value};
 use super::marks::Mark;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use thiserror::Error;
@@ -33,7 +33,6 @@ use crate::history::recording::format::Format;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Reading {
     pub(crate) format: Option<Format>,
     pub(crate) time_unit: Option<TimeUnit>,
@@ -55,7 +54,6 @@ pub struct Reading {
 
 /// An invalid entry of a [`Reading`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum ReadingError {
     /// A reading has no entry with this name.
     #[error(

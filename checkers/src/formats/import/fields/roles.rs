@@ -264,7 +264,6 @@ pub(crate) fn is_same_field(mapped: &str, field: &str) -> bool {
 /// A `--map` value that cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{0}")]
-#[non_exhaustive]
 pub struct FieldMapError(String);
 
 impl FromStr for FieldMap {

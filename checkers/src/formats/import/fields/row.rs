@@ -1,7 +1,7 @@
 //! One record of a file as named cells, before the cells have a meaning. CSV, JSON and EDN readers
 //! all produce rows.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::roles::{FieldMap, Role, normalize, suggested_role};
 use crate::formats::import::source::{Parsed, syntax_error};

@@ -1,6 +1,6 @@
 //! Interprets operations that found nothing to read or to change.
 
-use hearsay_support::internal::{OrderBy, SortedSet};
+use hearsay_support::{OrderBy, SortedSet};
 
 use super::edits::{Edits, by_key};
 use crate::formats::import::fields::marks::Mark;

@@ -1,6 +1,6 @@
 //! Detects requests for several keys or elements at once, which the models would take for one.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::absence::observed;
 use super::edits::Edits;

@@ -2,7 +2,7 @@
 //!
 //! A step lists the meanings that the form of the log allows. It never consults a verdict.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::ignored::Ignored;
 use crate::formats::import::fields::reading::Reading;

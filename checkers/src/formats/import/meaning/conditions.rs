@@ -1,6 +1,6 @@
 //! Turns the expected values, expected versions and row counts of a log into conditions of writes.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::absence::{RunningMax, observed, register_name, stored};
 use super::edits::{Edits, by_key};

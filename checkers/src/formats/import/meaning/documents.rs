@@ -1,6 +1,6 @@
 //! Accounts for reads that return more fields of a document than a write stored.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::absence::{observed, stored};
 use super::edits::{Edits, by_key};

@@ -1,6 +1,6 @@
 //! Changes to a recording that are planned from its operations and then applied to its records.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::choices::{Choices, Source};
 use crate::history::event::EventType;

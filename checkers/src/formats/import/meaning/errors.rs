@@ -3,7 +3,7 @@
 //! An error that is not recognized may be the system's way to report an absent key or a false
 //! condition. Both meanings stay plausible, unless the rest of the log rules one out.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::absence::{observed, register_name, stored};
 use super::edits::Edits;

@@ -3,7 +3,7 @@
 //! A key may vanish once its time to live has passed since the write began, unless the write was
 //! certainly overwritten. Some systems expire keys lazily, so a read long after that time has two readings.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::absence::{RunningMax, observed, register_name, stored};
 use super::edits::{Edits, by_key};

@@ -1,6 +1,6 @@
 //! Interprets the values of increments, which can be amounts or totals.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::edits::{Edits, by_key};
 use crate::datatypes::counters::counter::change;

@@ -1,7 +1,7 @@
 //! Decides the state of registers and counters at the start of a history. An initial value becomes
 //! a write that precedes every operation, so that all models take it into account.
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::absence::{observed, register_name, stored};
 use super::edits::{Edits, by_key};

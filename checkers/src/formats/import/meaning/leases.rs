@@ -3,7 +3,7 @@
 //! A lease begins no earlier than the acquire or renewal that requested it. If its owner has not
 //! begun to release the lock when the lease ends, a release is inserted at that time.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::edits::Edits;
 use super::expiry::{doubt_after_expiry, unit_caveat};

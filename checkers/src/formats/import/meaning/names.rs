@@ -3,7 +3,7 @@
 //! Names are translated only if no model understands the history as it is, and only if one data type
 //! accounts for all of its functions.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::choices::Source;
 use super::edits::Edits;

@@ -1,7 +1,7 @@
 //! Moves offsets from their own field into the results of sends and polls, where the `log` model
 //! expects them.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::edits::Edits;
 use crate::formats::import::fields::marks::Mark;

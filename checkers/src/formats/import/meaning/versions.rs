@@ -1,6 +1,6 @@
 //! Decides what the versions of a log mean, and removes those that identify no write.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::absence::{observed, register_name, stored};
 use super::edits::{Edits, by_key};

@@ -4,7 +4,7 @@
 //! and without the outcome, a timeout looks like a success. The error names the fields and the
 //! `--map` option that settles the question.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::mapping::{Layout, Mapping, Use, names_failure};
 use super::profile::{Profile, Sample};

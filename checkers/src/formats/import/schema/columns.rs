@@ -1,6 +1,6 @@
 //! Keeps the cells of the fields that have no role, so that their contents can be examined.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::formats::import::fields::marks::Mark;
 use crate::formats::import::fields::numbers;

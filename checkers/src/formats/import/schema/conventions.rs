@@ -1,6 +1,6 @@
 //! How an application log reports outcomes, as far as its first rows show.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::expectations::is_filled;
 use super::mapping::{Mapping, Style, Use};

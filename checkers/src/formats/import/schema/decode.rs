@@ -2,7 +2,7 @@
 
 mod status;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::audit::Audit;
 use super::clock::Clock;

@@ -1,7 +1,7 @@
 //! Finds the field in which a write states its condition, whatever that field is called. Without it,
 //! a write that ignored its condition would pass.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::audit::{is_metadata, names_status};
 use super::flatten;

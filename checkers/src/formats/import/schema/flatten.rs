@@ -1,7 +1,7 @@
 //! Expands objects that wrap the fields of an operation, such as Porcupine's `Input` and `Output`,
 //! into dotted fields.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::formats::import::fields::roles::{FieldMap, Role, normalize, suggested_role};
 use crate::formats::import::fields::row::{Cell, Field, Fields, Row};

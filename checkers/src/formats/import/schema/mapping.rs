@@ -4,7 +4,7 @@
 //! A field without a role is left over. [`crate::formats::import::schema::audit`] checks that no
 //! leftover field could change the verdict.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::profile::Sample;
 use crate::datatypes::locks;

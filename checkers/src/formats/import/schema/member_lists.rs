@@ -1,6 +1,6 @@
 //! Recognizes a log in which nodes report their member lists, whatever its fields and functions are called.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::mapping::{Layout, Mapping, Style, Use};
 use super::profile::Sample;

@@ -1,7 +1,7 @@
 //! Statistics about the values of a field. They settle names with several meanings and show which
 //! roles a field could fill.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::outcome::{self, Signal};

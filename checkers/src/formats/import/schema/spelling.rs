@@ -2,7 +2,7 @@
 //! and `v1`. Every read of such a log would look like a violation.
 
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::formats::import::fields::synonyms::{IN_QUEUES, IN_REGISTERS, standard_name};
 use crate::formats::import::fields::{functions, numbers};

@@ -1,7 +1,7 @@
 //! Finds the fields with the amounts and the totals of increments, whatever they are called. Without
 //! the totals, two increments that returned the same total would pass.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::audit::{is_metadata, names_status};
 use super::mapping::{Mapping, Use};

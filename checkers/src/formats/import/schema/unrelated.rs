@@ -3,7 +3,7 @@
 //! A skipped operation could hide a violation or cause one. A line is therefore skipped only if
 //! neither its fields nor its text resemble an operation.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use crate::formats::import::fields::roles::{FieldMap, Role, normalize, suggested_role};
 use crate::formats::import::fields::row::{Cell, Fields, Row};

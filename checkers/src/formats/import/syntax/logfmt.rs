@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::cell;
 use crate::formats::import::error::ImportError;

@@ -12,7 +12,7 @@
 //! an unwritten 0 is a read of the initial state. The binary logs of Cobra and PolySI, and DBCop's
 //! bincode, are not supported.
 
-use hearsay_support::internal::{OrderBy, SortedMap, SortedSet};
+use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::edn::Cursor;
 use super::json;

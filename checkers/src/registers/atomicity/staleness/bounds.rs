@@ -3,7 +3,7 @@
 //! A bound is violated only by reads that are certainly stale, and it holds only if the unclassified
 //! reads cannot exceed it.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::delta;
 use super::measurement::Measurement;

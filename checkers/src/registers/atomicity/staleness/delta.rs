@@ -3,7 +3,7 @@
 //! The zone test gives Delta if every read identifies its version. A read of `null` from a key with
 //! deletes does not, so the result is then a lower bound, and a check of linearizability has to confirm it.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::measurement::Measurement;
 use super::order::Key;

@@ -18,7 +18,6 @@ const AGE_MAX: &str = "age_us_max";
 
 /// How often and for how long the reads of a history were stale.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Staleness {
     /// The reads with no fault, and no recovery from one, since the latest acknowledged write began.
     pub without_faults: Visibility,
@@ -35,7 +34,6 @@ pub struct Visibility(BTreeMap<u64, ReadCounts>);
 
 /// The number of reads in each class.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ReadCounts {
     /// The reads of a value that had not been overwritten.
     pub fresh: u64,

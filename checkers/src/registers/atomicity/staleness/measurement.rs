@@ -1,6 +1,6 @@
 //! Measures the staleness of a case, and describes the result.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::CHECKER;
 use super::figures::{ReadCounts, Staleness};

@@ -3,7 +3,7 @@
 //! An operation *precedes* another if it ended before the other began, or if it completed earlier in
 //! the same session. Positions in this module are those of [`Registers::ops`].
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use crate::history::registers::{OPEN, RegisterOp, Registers};
 

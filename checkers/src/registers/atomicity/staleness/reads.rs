@@ -10,7 +10,7 @@
 //! first read of that value. Otherwise, a read that is fresh only if such a change took effect late is
 //! unclassified.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::order::Key;
 use crate::history::event::OpIndex;

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::CHECKER;
 use super::order::Span;

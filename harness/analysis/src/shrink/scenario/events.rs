@@ -3,11 +3,11 @@
 use hearsay_checkers::record::{Process, RecordedOperation};
 use hearsay_checkers::{Function, OpIndex, Operation as Recorded, Outcome, export};
 use hearsay_core::NodeId;
-use hearsay_engine::internal::final_reads;
-use hearsay_engine::internal::load::Load;
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::{IntendedOutcome, NodeChoice, Operation, Task, action, ends_at_once};
-use hearsay_support::internal::{NS_PER_MS, SortedSet};
+use hearsay_engine::final_reads;
+use hearsay_engine::load::Load;
+use hearsay_plan::Plan;
+use hearsay_plan::steps::{IntendedOutcome, NodeChoice, Operation, Task, action, ends_at_once};
+use hearsay_support::{NS_PER_MS, SortedSet};
 use hearsay_workloads::Action;
 use serde_json::Value;
 

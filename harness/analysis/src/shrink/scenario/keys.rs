@@ -2,11 +2,10 @@
 //! scenario runs in a fraction of the time of its campaign.
 
 use hearsay_checkers::gossip::CONVERGENCE;
-use hearsay_engine::internal::violating_keys;
-use hearsay_engine::internal::{RunRecord, options_of};
-use hearsay_plan::internal::steps::{EXTRA_CLIENT, MAIN_CLIENT, Task, is_read};
-use hearsay_plan::internal::{PRELOAD, Plan};
-use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
+use hearsay_engine::{RunRecord, options_of, violating_keys};
+use hearsay_plan::steps::{EXTRA_CLIENT, MAIN_CLIENT, Task, is_read};
+use hearsay_plan::{PRELOAD, Plan};
+use hearsay_support::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
 
 use super::events::{self, Event};
 use super::steps::{Timing, scenario};

@@ -21,11 +21,10 @@ use std::path::Path;
 use std::time::Instant;
 
 use hearsay_checkers::Case;
-use hearsay_engine::Records;
-use hearsay_engine::internal::RunReport;
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
-use hearsay_plan::internal::Plan;
-use hearsay_sim::internal::simulate;
+use hearsay_engine::{Records, RunReport};
+use hearsay_plan::Plan;
+use hearsay_sim::simulate;
 
 use super::trial::Trial;
 use super::{Anomaly, Simulator, Witness};

@@ -2,10 +2,10 @@
 //! the moments at which that key was last right and first wrong.
 
 use hearsay_checkers::gossip::CONVERGENCE;
-use hearsay_engine::internal::Onset;
-use hearsay_plan::internal::steps::{Task, is_read};
-use hearsay_plan::internal::{Fault, PRELOAD, Plan};
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_engine::Onset;
+use hearsay_plan::steps::{Task, is_read};
+use hearsay_plan::{Fault, PRELOAD, Plan};
+use hearsay_support::NS_PER_MS;
 
 use super::FailedRun;
 use super::events::{self, Event};

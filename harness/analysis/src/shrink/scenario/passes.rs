@@ -4,8 +4,8 @@
 //! may fail without them. For the same reason, the changes remain if the anomaly is a wrong result of a step, and
 //! so does a read that may repair a key before its state is checked.
 
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::{STEPS, Step, Task, is_read};
+use hearsay_plan::Plan;
+use hearsay_plan::steps::{STEPS, Step, Task, is_read};
 
 use super::keys::{OF_FINAL_STATE, share_clients};
 use crate::shrink::Anomaly;

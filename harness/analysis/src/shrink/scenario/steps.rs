@@ -1,9 +1,9 @@
 //! Turns events into the steps of a plan.
 
 use hearsay_checkers::gossip::CONVERGENCE;
-use hearsay_plan::internal::steps::{Condition, IntendedOutcome, NodeChoice, STEPS, Step, Task};
-use hearsay_plan::internal::{PRELOAD, Plan, Preload};
-use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedSet};
+use hearsay_plan::steps::{Condition, IntendedOutcome, NodeChoice, STEPS, Step, Task};
+use hearsay_plan::{PRELOAD, Plan, Preload};
+use hearsay_support::{NS_PER_MS, OrderBy, SortedSet};
 use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 
 use super::FailedRun;
@@ -173,7 +173,7 @@ impl FailedRun {
         self.plan.cluster.members.iter().copied().find(|node| {
             let mut fault = planned.fault.clone();
             fault.exchange(target, *node);
-            hearsay_engine::internal::timeline::targets_in_zones(&fault, &self.plan.zones) == *reported
+            hearsay_engine::timeline::targets_in_zones(&fault, &self.plan.zones) == *reported
         })
     }
 }

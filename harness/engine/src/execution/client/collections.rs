@@ -21,7 +21,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::{ClientRequest, Key, Level, Value};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use hearsay_workloads::DataKind;
 
 use super::values::{FOREIGN_NUMBER, describe_corrupt_value};

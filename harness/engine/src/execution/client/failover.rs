@@ -9,15 +9,12 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Endpoint};
-use hearsay_plan::internal::Plan;
-use hearsay_plan::{PlannedOperation, Zone, Zones};
-use hearsay_support::counted;
-use hearsay_support::internal::{NS_PER_MS, SortedMap};
+use hearsay_plan::{Plan, PlannedOperation, Zone, Zones};
+use hearsay_support::{NS_PER_MS, SortedMap, counted};
 
 /// The routes of the clients of one run. Clones share their state. Times are in nanoseconds since the start
 /// of the run.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Failover(Arc<Mutex<Routes>>);
 
 #[derive(Debug)]
@@ -49,7 +46,6 @@ impl Health {
 
 impl Failover {
     /// Returns the routes of a plan whose clients can fail over.
-    #[doc(hidden)]
     pub fn from_plan(plan: &Plan) -> Option<Failover> {
         let (delay_ns, mut zones) = (plan.zones.failover_ms?.saturating_mul(NS_PER_MS), plan.zones.clone());
         zones.list.iter_mut().for_each(|zone| zone.nodes.retain(|node| plan.serves_clients(*node)));

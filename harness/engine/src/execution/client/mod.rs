@@ -12,8 +12,6 @@ mod sessions;
 pub(crate) mod steps;
 mod values;
 
-#[cfg(not(without_legacy))]
-pub use crate::legacy::marks::*;
 pub use crate::schedule::load::ClientSettings;
 pub use failover::Failover;
 pub use process::{Call, CallError, ClientProcess, Next};

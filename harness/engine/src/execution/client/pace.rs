@@ -12,9 +12,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hearsay_core::NodeId;
-use hearsay_plan::PlannedOperation;
-use hearsay_plan::internal::{Continuation, Coordinators, Plan};
-use hearsay_support::internal::{NS_PER_MS, SortedMap};
+use hearsay_plan::{Continuation, Coordinators, Plan, PlannedOperation};
+use hearsay_support::{NS_PER_MS, SortedMap};
 
 use super::schedule::Due;
 use crate::record::Service;

@@ -15,11 +15,10 @@
 
 use std::collections::VecDeque;
 
-use hearsay_checkers::internal::encode_siblings;
-use hearsay_checkers::{Event, EventType, Function, Items};
+use hearsay_checkers::{Event, EventType, Function, Items, encode_siblings};
 use hearsay_core::{ClientRequest, ClientResponse, Key, KeyRange, NodeId, ReadOptions, Value, WriteOptions};
 use hearsay_plan::PlannedOperation;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use hearsay_workloads::{Action, DataKind};
 
 use super::collections::{Collections, Content};

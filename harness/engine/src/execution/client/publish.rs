@@ -8,7 +8,7 @@
 
 use hearsay_checkers::{Event, Items};
 use hearsay_core::{ClientRequest, ClientResponse, Key, KnownMember, LocalEntry, NodeId, Value, WallTime};
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 use hearsay_workloads::{DataKind, NEWS};
 
 use super::values::{FOREIGN_NUMBER, decode_value, encode_value};

@@ -38,13 +38,15 @@ pub struct Schedule {
 }
 
 /// The end of an operation.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Completion<'a> {
     /// The function, or `read` for a transaction that only reads.
     pub kind: &'a str,
+    /// The key of the operation.
     pub key: &'a str,
+    /// The outcome.
     pub result: EventType,
+    /// The reason, unless the operation succeeded.
     pub error: Option<&'a str>,
 }
 
@@ -117,13 +119,11 @@ impl Schedule {
     }
 
     /// Makes the operations of `client` follow the pace of the run. They then last until the client is stopped.
-    #[doc(hidden)]
     pub fn follow(&mut self, pace: &Pace, client: u32) {
         self.pace = Some((pace.clone(), client));
     }
 
     /// Makes the operation of a step due at once.
-    #[doc(hidden)]
     pub fn give(&mut self, request: StepRequest) {
         let node = request.node;
         let action = request.action.clone();
@@ -132,14 +132,12 @@ impl Schedule {
     }
 
     /// Returns the latest operation of a step, if the client belongs to a scenario.
-    #[doc(hidden)]
     pub fn step(&self) -> Option<&StepRequest> {
         self.step.as_ref()
     }
 
     /// Tells the pace the result of the latest operation, which shows whether the cluster serves. Only the first call
     /// for an operation counts.
-    #[doc(hidden)]
     pub fn report_result(&mut self, completion: Completion<'_>, now: u64) {
         let Some((node, started)) = self.latest.filter(|_| self.is_open) else { return };
         self.close();

@@ -14,7 +14,6 @@ const STALL_NS: u64 = 100_000_000;
 
 /// The sessions of one client. Times are in nanoseconds since the start of the run.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Sessions {
     /// The start of each session's open operation.
     open_since: Vec<Option<u64>>,

@@ -1,10 +1,9 @@
 //! The requests and results that pass between the steps of a scenario and an environment.
 
-use hearsay_checkers::internal::SIBLINGS_MARKER;
 use hearsay_checkers::record::Record;
-use hearsay_checkers::{Event, EventType, Items, export};
+use hearsay_checkers::{Event, EventType, Items, SIBLINGS_MARKER, export};
 use hearsay_core::NodeId;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use hearsay_workloads::Action;
 use serde_json::{Value, json};
 

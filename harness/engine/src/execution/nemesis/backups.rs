@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
-use hearsay_faults::HarnessResult;
-use hearsay_faults::internal::Fault;
-use hearsay_plan::internal::{Plan, PlannedFault};
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_faults::{Fault, HarnessResult};
+use hearsay_plan::{Plan, PlannedFault};
+use hearsay_support::NS_PER_MS;
 
 use super::ledger::Obstacle;
 use super::waits::Wait;
@@ -131,7 +130,7 @@ pub(super) async fn repair(environment: &dyn Environment, node: NodeId, excused:
 
 #[cfg(test)]
 mod tests {
-    use hearsay_faults::internal::Fault;
+    use hearsay_faults::Fault;
 
     use super::*;
 

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_faults::Evidence;
-use hearsay_faults::internal::Fault;
+use hearsay_faults::{Evidence, Fault};
 use hearsay_plan::subject::Purpose;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::Nemesis;
 use crate::record::{FaultReport, ProblemKind, RunOutcome, seconds};

@@ -7,10 +7,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::Fault;
-use hearsay_faults::{ActiveFaults, Endpoint, HarnessResult};
-use hearsay_plan::internal::lost_nodes;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_faults::{ActiveFaults, Endpoint, Fault, HarnessResult};
+use hearsay_plan::lost_nodes;
+use hearsay_support::NS_PER_MS;
 
 use super::Nemesis;
 use crate::facts::RecoveryFacts;

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::Fault;
-use hearsay_faults::{Evidence, HarnessResult};
+use hearsay_faults::{Evidence, Fault, HarnessResult};
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::{LIMIT_HELP, Nemesis};
 use crate::execution::operator::RepairError;

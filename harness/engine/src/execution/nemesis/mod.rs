@@ -37,8 +37,8 @@ use std::time::Duration;
 use futures::future::LocalBoxFuture;
 use futures::stream::FuturesUnordered;
 use hearsay_faults::{Evidence, HarnessResult};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_plan::Plan;
+use hearsay_support::NS_PER_MS;
 
 use super::{ClusterProbe, Context, Environment, Observer, Preloader, Proof, unless_ended};
 use crate::record::RunOutcome;

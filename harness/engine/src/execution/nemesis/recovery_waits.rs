@@ -4,9 +4,8 @@
 //! These waits rely on the operations of the workload and on the polls, so they need a workload that continues.
 
 use hearsay_faults::ActiveFaults;
-use hearsay_support::internal::NS_PER_MS;
-use hearsay_workloads::internal::RECOVERY;
-use hearsay_workloads::{Action, Expectation};
+use hearsay_support::NS_PER_MS;
+use hearsay_workloads::{Action, Expectation, RECOVERY};
 
 use super::Nemesis;
 use super::waits::{DELIBERATE_GAP_MS, TICK, TOLERANCE_MAX};

@@ -4,7 +4,7 @@
 //! planned fault, so that a link which is never used delays no other fault.
 
 use hearsay_faults::{Endpoint, HarnessResult};
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_support::NS_PER_MS;
 
 use super::Nemesis;
 use super::gaps::are_alike;

@@ -3,7 +3,7 @@
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use hearsay_faults::{Evidence, RingChange};
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_support::NS_PER_MS;
 
 use super::Nemesis;
 use crate::execution::ClusterProbe;

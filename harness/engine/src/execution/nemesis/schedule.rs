@@ -1,8 +1,7 @@
 //! Takes the steps of the faults at their planned times.
 
-use hearsay_faults::HarnessResult;
-use hearsay_faults::internal::Fault;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_faults::{Fault, HarnessResult};
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::stream;
 use rand::Rng;
 

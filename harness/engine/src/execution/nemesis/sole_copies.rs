@@ -12,7 +12,7 @@ use futures::future::join_all;
 use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
 use hearsay_faults::HarnessResult;
-use hearsay_support::internal::{NS_PER_MS, SortedSet};
+use hearsay_support::{NS_PER_MS, SortedSet};
 
 use super::Nemesis;
 use super::waits::Wait;

@@ -8,9 +8,8 @@ use std::time::Duration;
 use futures::future::{join, join_all};
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
-use hearsay_plan::Subject;
-use hearsay_plan::internal::Preload;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_plan::{Preload, Subject};
+use hearsay_support::NS_PER_MS;
 
 use super::Nemesis;
 use super::waits::{TOLERANCE_MIN, Wait};

@@ -15,8 +15,8 @@ use std::time::Duration;
 use hearsay_core::NodeId;
 use hearsay_faults::{Event, HarnessResult, PartitionShape, Step, Trigger};
 
-use hearsay_plan::internal::{Fault, Plan};
-use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
+use hearsay_plan::{Fault, Plan};
+use hearsay_support::{NS_PER_MS, SortedMap, SortedSet};
 
 use super::ledger::Obstacle;
 use super::waits::TICK;

@@ -20,10 +20,9 @@
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::Fault;
-use hearsay_faults::{ActiveFaults, HarnessResult, Requirements};
-use hearsay_plan::internal::{Plan, separates_nodes};
-use hearsay_support::internal::{NS_PER_MS, SortedMap};
+use hearsay_faults::{ActiveFaults, Fault, HarnessResult, Requirements};
+use hearsay_plan::{Plan, separates_nodes};
+use hearsay_support::{NS_PER_MS, SortedMap};
 
 use super::ledger::Obstacle;
 use super::{Nemesis, PlannedStep};

@@ -20,8 +20,8 @@ mod writes;
 use std::cell::{Cell, RefCell, RefMut};
 
 use hearsay_core::NodeId;
-use hearsay_plan::internal::{Plan, Preload};
 use hearsay_plan::subject::WriteOrder;
+use hearsay_plan::{Plan, Preload};
 
 use super::{ClusterProbe, Context, Deadline, Environment, NodeClient, PreloadClient};
 use crate::record::PreloadFacts;

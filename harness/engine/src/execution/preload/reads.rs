@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use hearsay_core::ring::Ring;
 use hearsay_core::{Key, LocalEntry, NodeId};
-use hearsay_plan::internal::{Preload, topology_at_end};
+use hearsay_plan::{Preload, topology_at_end};
 
 use super::writes::FillError;
 use super::{Preloader, Survey};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Preload;
+use hearsay_plan::Preload;
 
 use super::Data;
 use crate::execution::FOREIGN_VALUE;

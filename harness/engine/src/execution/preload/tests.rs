@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hearsay_checkers::Judgement;
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Preload;
+use hearsay_plan::Preload;
 
 use super::data::{Change, Data};
 use super::survey::Survey;

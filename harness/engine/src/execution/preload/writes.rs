@@ -6,8 +6,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use hearsay_core::NodeId;
 use hearsay_faults::HarnessError;
-use hearsay_plan::internal::{Fault, Plan, Preload};
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_plan::{Fault, Plan, Preload};
+use hearsay_support::NS_PER_MS;
 
 use super::{Change, Data, Preloader};
 use crate::execution::{Access, CallError, Deadline, PreloadClient};

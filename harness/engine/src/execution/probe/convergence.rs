@@ -4,21 +4,15 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_checkers::FinalEntry;
-use hearsay_checkers::internal::encode_siblings;
+use hearsay_checkers::{FinalEntry, encode_siblings};
 use hearsay_core::{Key, LocalEntry, NodeId, StatusReport, Value};
-use hearsay_plan::internal::Plan;
-use hearsay_support::counted;
-use hearsay_support::internal::SortedMap;
+use hearsay_plan::Plan;
+use hearsay_support::{SortedMap, counted};
 use hearsay_workloads::DataKind;
 
 use super::Statuses;
 use super::proof::list;
 use crate::execution::{FOREIGN_VALUE, decode_value};
-
-#[allow(deprecated)]
-#[cfg(not(without_legacy))]
-pub use crate::legacy::{names::keeps, names::kept, queries::stores_hints};
 
 /// The local entries of each node, or the reason why the scan failed.
 pub type Scans = BTreeMap<NodeId, Result<Vec<LocalEntry>, String>>;

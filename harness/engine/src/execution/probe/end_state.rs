@@ -11,10 +11,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hearsay_checkers::internal::Needs;
-use hearsay_checkers::{DotLog, FinalNode, Gossip, SecondExchange, find};
+use hearsay_checkers::{DotLog, FinalNode, Gossip, Needs, SecondExchange, find};
 use hearsay_core::{ClientResponse, Conflict, NodeId, StatusReport};
-use hearsay_plan::internal::{Plan, members_at_end};
+use hearsay_plan::{Plan, members_at_end};
 
 use super::Statuses;
 
@@ -46,7 +45,6 @@ pub struct Pruning {
 
 impl Pruning {
     /// Creates a waiter that does not wait unless the plan checks `dot-log-bounded`.
-    #[doc(hidden)]
     pub fn from_plan(plan: &Plan) -> Pruning {
         let checks_dot_log = plan.expect.contains_key("dot-log-bounded");
         let nodes = u64::try_from(members_at_end(plan).len()).expect("the node count is in range");

@@ -16,9 +16,8 @@ use futures::future::{AbortHandle, FutureExt, abortable, join_all};
 use futures::lock::Mutex;
 use hearsay_core::ring::Ring;
 use hearsay_core::{ClientRequest, ClientResponse, Key, LocalEntry, NodeId, StatusReport};
-use hearsay_faults::internal::Fault;
-use hearsay_faults::{ActiveFaults, Evidence, Injector, Primitives, Requirements, Rings, still_off};
-use hearsay_plan::internal::{Plan, Preload};
+use hearsay_faults::{ActiveFaults, Evidence, Fault, Injector, Primitives, Requirements, Rings, still_off};
+use hearsay_plan::{Plan, Preload};
 use hearsay_workloads::DataKind;
 
 use super::{Clock, Deadline, entries_of_node, looks_at_node};
@@ -92,7 +91,6 @@ pub(crate) type Proof = Result<Duration, String>;
 
 impl<'a> ClusterProbe<'a> {
     /// Creates a probe for a started cluster with no active faults.
-    #[doc(hidden)]
     pub fn from_plan(plan: &Plan, primitives: &'a dyn Primitives, poll_interval: Duration) -> ClusterProbe<'a> {
         ClusterProbe {
             primitives,

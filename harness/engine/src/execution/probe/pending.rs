@@ -7,13 +7,11 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_core::internal::ClusterConfig;
 use hearsay_core::ring::Ring;
-use hearsay_core::{Key, LocalEntry, NodeId, StatusReport};
+use hearsay_core::{ClusterConfig, Key, LocalEntry, NodeId, StatusReport};
 use hearsay_faults::{ActiveFaults, Requirements};
-use hearsay_plan::internal::{Plan, topology_at_end};
-use hearsay_support::counted;
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_plan::{Plan, topology_at_end};
+use hearsay_support::{OrderBy, SortedMap, counted};
 
 use super::convergence::{differing, undelivered_hints};
 use super::{Neighbourhood, Scans, Statuses, missing};

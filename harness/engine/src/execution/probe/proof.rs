@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_core::ring::Ring;
 use hearsay_core::{NodeId, StatusReport};
 use hearsay_faults::{ActiveFaults, Endpoint, Requirements, RingChange};
-use hearsay_plan::internal::{Plan, topology_at_end};
+use hearsay_plan::{Plan, topology_at_end};
 
 use crate::schedule::all_nodes;
 
@@ -29,7 +29,6 @@ pub struct Neighbourhood {
 impl Neighbourhood {
     /// Returns the pairs for a plan. If the ring changes, these are the pairs that share a range
     /// whenever both nodes are members. Other pairs connect only to serve a request.
-    #[doc(hidden)]
     pub fn from_plan(plan: &Plan) -> Neighbourhood {
         if plan.spares == 0 && !plan.faults.iter().any(|planned| planned.fault.changes_ring()) {
             return Neighbourhood::on(&plan.ring_of(&plan.cluster.members));

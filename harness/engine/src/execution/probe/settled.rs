@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use hearsay_core::NodeId;
 use hearsay_core::ring::topology::Phase;
 use hearsay_faults::{ActiveFaults, Requirements, Rings};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 /// Returns the nodes whose ring must be requested, or none if no requirement concerns the ring.
 pub fn to_ask(required: &Requirements, active: &ActiveFaults, members: &BTreeSet<NodeId>) -> Vec<NodeId> {
@@ -71,10 +71,6 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
     }
     missing
 }
-
-/// The former name of `expected_exits`.
-#[cfg(not(without_legacy))]
-pub use self::expected_exits as to_have_ended;
 
 #[cfg(test)]
 mod tests {

@@ -4,10 +4,9 @@
 
 use std::ops::Range;
 
-use hearsay_plan::internal::{Measure, Plan};
-use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
-use hearsay_workloads::DataType;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_plan::{Measure, Plan};
+use hearsay_support::{NS_PER_MS, SortedMap, SortedSet};
+use hearsay_workloads::{DataType, WorkloadSpec};
 
 use super::Run;
 use crate::record::{SECOND, Span, UsagePoint, is_write, load_end, seconds, usage};

@@ -8,14 +8,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hearsay_checkers::internal::Properties;
-use hearsay_checkers::{Judgement, Reason, Verdict};
+use hearsay_checkers::{Judgement, Properties, Reason, Verdict};
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Plan;
 use hearsay_plan::subject::Password;
-use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher};
-use hearsay_support::counted;
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher, Plan};
+use hearsay_support::{OrderBy, SortedMap, counted};
 
 use crate::judgment::Run;
 use crate::record::escape_controls;
@@ -83,7 +80,6 @@ impl LogChecker {
     ///
     /// # Errors
     /// Returns an error if a pattern is invalid or the subject's password cannot be found.
-    #[doc(hidden)]
     pub fn from_plan(plan: &Plan, first_line: u64) -> Result<LogChecker, String> {
         let password = plan.subject.as_ref().map(|subject| subject.password()).transpose();
         let password = password.map_err(|error| error.to_string())?.flatten();
@@ -298,8 +294,7 @@ fn excerpt(line: &str, offset: usize, password: Option<&Password>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use hearsay_plan::campaign;
-    use hearsay_plan::internal::make_plan;
+    use hearsay_plan::{campaign, make_plan};
 
     use super::*;
 
@@ -307,7 +302,7 @@ mod tests {
     const N2: NodeId = NodeId(2);
 
     fn checker() -> LogChecker {
-        let mut plan = make_plan(&campaign::internal::load("quickstart").unwrap(), 1);
+        let mut plan = make_plan(&campaign::load("quickstart").unwrap(), 1);
         plan.log_patterns.forbidden = vec!["^panic".to_owned(), r"\bFATAL\b".to_owned(), "lost$".to_owned()];
         plan.log_patterns.allowed = vec!["starting up".to_owned()];
         LogChecker::from_plan(&plan, 1).unwrap()

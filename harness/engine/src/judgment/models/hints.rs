@@ -1,7 +1,7 @@
 //! Checks `hints-drained` on the pending work that a subject's nodes have reported.
 
 use hearsay_checkers::{Case, CheckOptions, FinalNode, FinalState, Reason, Verdict, judge};
-use hearsay_plan::internal::members_at_end;
+use hearsay_plan::members_at_end;
 
 use crate::judgment::Run;
 use crate::record::final_reads_from;

@@ -1,12 +1,11 @@
 //! Checks the models of the checkers' registry.
 
 use hearsay_checkers::gossip::{Facts, check_acknowledged_writes, check_final_state};
-use hearsay_checkers::internal::check_availability;
 use hearsay_checkers::{
-    Case, CheckOptions, Judgement, Reason, STALENESS, Semantics, Verdict, check_staleness, checkers, find, implies,
-    judge, judge_with_semantics, opportunities,
+    Case, CheckOptions, Judgement, Reason, STALENESS, Semantics, Verdict, check_availability, check_staleness,
+    checkers, find, implies, judge, judge_with_semantics, opportunities,
 };
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 
 use super::properties;
 use super::repairs::count_repairs;

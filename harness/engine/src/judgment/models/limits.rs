@@ -4,8 +4,8 @@
 //! mechanism masks.
 
 use hearsay_checkers::{Judgement, Verdict};
-use hearsay_plan::internal::Measure;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_plan::Measure;
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::LIMITS;
 
 use super::recovery;

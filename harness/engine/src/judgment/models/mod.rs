@@ -13,14 +13,11 @@ pub(crate) mod recovery;
 pub(crate) mod repairs;
 pub(crate) mod steps;
 
-use hearsay_checkers::internal::{Needs, OrderOfWrites, Properties, Timing};
-use hearsay_checkers::{Reason, Semantics, UnknownChecker, Verdict, find};
-use hearsay_plan::FORBIDDEN_LOGS;
-use hearsay_plan::internal::steps::STEPS;
-use hearsay_plan::internal::{PRELOAD, Plan};
-use hearsay_support::internal::OrderBy;
-use hearsay_workloads::internal::RECOVERY;
-use hearsay_workloads::{ASSERTIONS, COMMAND, Expectation, LIMITS, MEMBERSHIP, MODEL_PROGRAM, RESTARTS};
+use hearsay_checkers::{Needs, OrderOfWrites, Properties, Reason, Semantics, Timing, UnknownChecker, Verdict, find};
+use hearsay_plan::steps::STEPS;
+use hearsay_plan::{FORBIDDEN_LOGS, PRELOAD, Plan};
+use hearsay_support::OrderBy;
+use hearsay_workloads::{ASSERTIONS, COMMAND, Expectation, LIMITS, MEMBERSHIP, MODEL_PROGRAM, RECOVERY, RESTARTS};
 
 use super::{Expectations, Run};
 use crate::record::{ProblemKind, Records, RunRecord};
@@ -83,6 +80,12 @@ pub(crate) fn properties(model: &str) -> Properties {
 pub fn validate(expect: &Expectations) -> Result<(), UnknownChecker> {
     let unknown = expect.keys().find(|name| run_model(name).is_none() && find(name).is_none());
     unknown.map_or(Ok(()), |name| Err(UnknownChecker { name: name.clone() }))
+}
+
+/// Returns whether a model of a stored run can be checked again. The stored logs cannot, because they have no times, may
+/// have been truncated, and have the password removed.
+pub fn can_be_checked_again(model: &str) -> bool {
+    ![RESTARTS, LIMITS, FORBIDDEN_LOGS].contains(&model)
 }
 
 /// Returns the models that the judgment of an entire run checks.

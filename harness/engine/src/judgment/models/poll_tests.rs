@@ -1,8 +1,7 @@
 //! Tests that a plan, its stored observations and its delays reach the gossip checkers.
 
 use hearsay_checkers::Judgement;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::make_plan;
+use hearsay_plan::{campaign, make_plan};
 
 use super::*;
 use crate::record::delays::Delays;
@@ -11,11 +10,11 @@ use crate::record::reply_error::ReplyError;
 use crate::report::curves::{self, Curve};
 use hearsay_checkers::Case;
 use hearsay_core::NodeId;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_support::NS_PER_MS;
 
 fn plan() -> Plan {
     let text = "campaign: c\ncluster: {nodes: 2}\nworkload: {membership: {detect_within: 2s}}\nphases: {warmup: 1s}";
-    make_plan(&campaign::internal::parse("c.yaml", text).unwrap(), 1)
+    make_plan(&campaign::parse("c.yaml", text).unwrap(), 1)
 }
 
 fn judgement(observations: &[Observation], delays: &Delays) -> Judgement {

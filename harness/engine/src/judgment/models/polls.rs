@@ -1,9 +1,8 @@
 //! Checks the models that rest on the polls of the nodes.
 
 use hearsay_checkers::gossip::{CONVERGENCE, Changes, Setup, State, broadcast, membership, replicas};
-use hearsay_checkers::internal::Properties;
-use hearsay_checkers::{Case, Semantics, Verdict};
-use hearsay_plan::internal::Plan;
+use hearsay_checkers::{Case, Properties, Semantics, Verdict};
+use hearsay_plan::Plan;
 
 use crate::judgment::Run;
 use crate::record::{Observation, Records, facts_of};

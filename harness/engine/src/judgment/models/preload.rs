@@ -1,8 +1,7 @@
 //! Turns the facts of a preload into the verdict `preload`.
 
-use hearsay_checkers::internal::{Properties, Timing};
-use hearsay_checkers::{Judgement, Reason, Verdict};
-use hearsay_plan::internal::PRELOAD;
+use hearsay_checkers::{Judgement, Properties, Reason, Timing, Verdict};
+use hearsay_plan::PRELOAD;
 use hearsay_support::counted;
 
 use crate::record::{Defect, PreloadFacts};

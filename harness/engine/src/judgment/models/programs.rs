@@ -2,8 +2,7 @@
 //! violation only with a failed test or with one of the campaign's exit codes.
 
 use hearsay_checkers::{Judgement, Reason, Verdict};
-use hearsay_support::counted;
-use hearsay_support::internal::OrderBy;
+use hearsay_support::{OrderBy, counted};
 use hearsay_workloads::{COMMAND, CommandSpec, RESTARTS};
 
 use super::forbidden_logs::MATCH_TIMES;

@@ -9,9 +9,9 @@ use hearsay_checkers::record::{Datum, RecordedOperation};
 use hearsay_checkers::{Case, FaultWindow, Judgement, Outcome, Verdict};
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
-use hearsay_plan::internal::{Fault, Plan, separates_nodes};
-use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap};
-use hearsay_workloads::internal::{Level, Setting, WorkloadSpec};
+use hearsay_plan::{Fault, Plan, separates_nodes};
+use hearsay_support::{NS_PER_MS, OrderBy, SortedMap};
+use hearsay_workloads::{Level, Setting, WorkloadSpec};
 
 use crate::record::final_reads_from;
 use crate::schedule::final_reads::ATTEMPTS_MAX;

@@ -1,8 +1,7 @@
 //! Tests that a plan and its subject's declarations reach the session checkers.
 
 use hearsay_checkers::{Case, Judgement, ReportedVersions, dsl};
-use hearsay_plan::campaign;
-use hearsay_plan::internal::make_plan;
+use hearsay_plan::{campaign, make_plan};
 use hearsay_workloads::Expectation;
 
 use super::*;
@@ -11,7 +10,7 @@ use crate::judgment::{Request, judge};
 /// Returns a plan with 7 clients and 3 final readers, so that process 11 continues process 1.
 fn plan(faults: &str) -> Plan {
     let start = "campaign: c\ncluster: {nodes: 3}\nworkload: {register: {clients: 7, rate: 1}}\n";
-    make_plan(&campaign::internal::parse("c.yaml", &format!("{start}{faults}")).unwrap(), 1)
+    make_plan(&campaign::parse("c.yaml", &format!("{start}{faults}")).unwrap(), 1)
 }
 
 fn subject_plan(client: &str, keys: &str) -> Plan {

@@ -1,7 +1,7 @@
 //! Turns the results of the steps of a scenario into the verdict `steps`.
 
 use hearsay_checkers::{Judgement, Reason, Verdict};
-use hearsay_plan::internal::steps::STEPS;
+use hearsay_plan::steps::STEPS;
 use hearsay_support::counted;
 use hearsay_workloads::{Expectation, RESTARTS};
 

@@ -12,8 +12,8 @@ mod views;
 
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::{Judgement, Verdict};
-use hearsay_plan::internal::{PRELOAD, Plan};
-use hearsay_support::internal::SortedSet;
+use hearsay_plan::{PRELOAD, Plan};
+use hearsay_support::SortedSet;
 use hearsay_workloads::{Expectation, MEMBERSHIP, RESTARTS};
 
 use super::models::forbidden_logs::first_match_time;

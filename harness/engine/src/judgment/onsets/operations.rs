@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::record::Datum;
 use hearsay_checkers::{Outcome, Verdict};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::{OrderBy, SortedSet};
+use hearsay_plan::Plan;
+use hearsay_support::{OrderBy, SortedSet};
 
 use super::{Located, moment};
 use crate::judgment::Run;

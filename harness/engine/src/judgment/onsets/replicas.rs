@@ -5,8 +5,8 @@
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::{KindCount, Verdict};
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::OrderBy;
+use hearsay_plan::Plan;
+use hearsay_support::OrderBy;
 
 use super::operations::{Access, accesses};
 use super::{Located, moment};

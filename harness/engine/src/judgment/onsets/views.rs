@@ -3,7 +3,7 @@
 use hearsay_checkers::Verdict;
 use hearsay_checkers::gossip::{Difference, Differences, State, membership};
 use hearsay_core::NodeId;
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 
 use super::{Located, moment};
 use crate::judgment::Run;

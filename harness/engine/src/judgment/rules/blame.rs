@@ -6,9 +6,8 @@
 //!   remains.
 
 use hearsay_checkers::{Judgement, Reason, Verdict};
-use hearsay_plan::internal::steps::STEPS;
-use hearsay_workloads::internal::RECOVERY;
-use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
+use hearsay_plan::steps::STEPS;
+use hearsay_workloads::{Expectation, LIMITS, RECOVERY, RESTARTS};
 
 use super::delays::{delays_explain, undelayed_violation};
 use super::failure::Failure;

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use hearsay_checkers::{Case, Judgement, KindCount, OpIndex, Phase, Verdict};
 use hearsay_core::NodeId;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::{Plan, make_plan};
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_plan::{Plan, campaign, make_plan};
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::Expectation;
 
 use super::fixture::stall;
@@ -59,7 +58,7 @@ fn assign_blame(plan: Option<&Plan>, records: Records, verdicts: &mut Vec<Judged
     record.outcome.problems.clone_from(problems);
     let run = Run::new(plan, &record);
     let mut findings = Findings::new(&run, std::mem::take(verdicts), problems);
-    apply(&run, &mut findings, Rule::assigns_blame);
+    apply(&run, &mut findings, |rule| matches!(rule.action, Action::Blame(_)));
     *verdicts = findings.verdicts;
     *problems = findings.problems;
 }
@@ -75,7 +74,7 @@ fn exit(status: &str) -> Problem {
 
 /// Returns the outcome of an old run. A new run must have the same outcome, whatever its messages say.
 fn outcome(subject: &str, delays: &Delays, verdict: Option<JudgedVerdict>, mut problems: Vec<Problem>) -> Outcome {
-    let plan = make_plan(&campaign::internal::load(subject).unwrap(), 1);
+    let plan = make_plan(&campaign::load(subject).unwrap(), 1);
     let judge = |facts: Option<&Facts>, mut verdicts: Vec<JudgedVerdict>, mut problems: Vec<Problem>| {
         let records = Records { facts: facts.cloned(), delays: delays.clone(), ..Records::default() };
         assign_blame(Some(&plan), records.clone(), &mut verdicts, &mut problems);
@@ -145,7 +144,9 @@ fn a_stall_explains_a_failure_only_if_it_is_near_and_long_enough() {
 fn a_deadline_that_was_fully_extended_counts() {
     let mut exhausted = stall(10_000, 9_000);
     exhausted.extension_exhausted = true;
-    let all = [stall(10_000, 9_000), exhausted, Delays::summarized(Overload::default())];
+    let mut untimed = Delays::default();
+    untimed.overload = Some(Overload::default());
+    let all = [stall(10_000, 9_000), exhausted, untimed];
 
     for (checker, kind, expected) in [
         ("convergence", "not-equal", [NotConverged, Unknown, Unknown]),

@@ -3,10 +3,9 @@
 use std::ops::Range;
 
 use hearsay_checkers::{CheckOptions, Judgement, OpIndex, Outcome, Verdict};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
-use hearsay_workloads::internal::Setting;
-use hearsay_workloads::{DataType, LIMITS};
+use hearsay_plan::Plan;
+use hearsay_support::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
+use hearsay_workloads::{DataType, LIMITS, Setting};
 
 use super::failure::Failure;
 use super::parts::{check_again, early_excess, record_without};

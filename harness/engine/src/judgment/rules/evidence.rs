@@ -2,16 +2,14 @@
 
 use std::cell::LazyCell;
 
-use hearsay_checkers::internal::{Needs, OrderOfWrites};
 use hearsay_checkers::{
-    Case, CheckOptions, Function, Judgement, Opportunity, Reason, Verdict, depends_on_sessions, judge,
-    judge_with_semantics, opportunities,
+    Case, CheckOptions, Function, Judgement, Needs, Opportunity, OrderOfWrites, Reason, Verdict, depends_on_sessions,
+    judge, judge_with_semantics, opportunities,
 };
-use hearsay_plan::internal::PRELOAD;
-use hearsay_plan::internal::steps::STEPS;
+use hearsay_plan::PRELOAD;
+use hearsay_plan::steps::STEPS;
 use hearsay_plan::subject::WriteOrder;
-use hearsay_workloads::Expectation;
-use hearsay_workloads::internal::Setting;
+use hearsay_workloads::{Expectation, Setting};
 
 use super::cleared;
 use crate::exit::Outcome;

@@ -1,12 +1,10 @@
 //! Classifies the failures of a run by what they depend on.
 
 use hearsay_checkers::gossip::CORRUPT_KIND;
-use hearsay_checkers::internal::{Properties, Timing};
-use hearsay_checkers::{Judgement, Verdict};
-use hearsay_plan::internal::Plan;
+use hearsay_checkers::{Judgement, Properties, Timing, Verdict};
+use hearsay_plan::Plan;
 use hearsay_plan::subject::Client;
-use hearsay_workloads::internal::Setting;
-use hearsay_workloads::{Expectation, RESTARTS};
+use hearsay_workloads::{Expectation, RESTARTS, Setting};
 
 use super::final_reads::only_lacks_data;
 use crate::judgment::Run;

@@ -5,12 +5,13 @@
 
 use std::cell::LazyCell;
 
-use hearsay_checkers::internal::{LOSS_KINDS, Needs, Properties, Timing};
-use hearsay_checkers::{Case, CheckOptions, Judgement, Reason, Verdict, has_complete_final_polls, judge, lost_writes};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::{SortedMap, SortedSet};
-use hearsay_workloads::DataType;
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_checkers::{
+    Case, CheckOptions, Judgement, LOSS_KINDS, Needs, Properties, Reason, Timing, Verdict, has_complete_final_polls,
+    judge, lost_writes,
+};
+use hearsay_plan::Plan;
+use hearsay_support::{SortedMap, SortedSet};
+use hearsay_workloads::{DataType, WorkloadSpec};
 
 use crate::judgment::Run;
 use crate::judgment::models::properties;

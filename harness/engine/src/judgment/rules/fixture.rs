@@ -3,11 +3,10 @@
 use std::borrow::Cow;
 
 use hearsay_checkers::{Case, FaultWindow, Judgement, KindCount, Verdict, dsl};
-use hearsay_plan::campaign::internal::parse;
-use hearsay_plan::internal::{Plan, make_plan};
-use hearsay_support::internal::NS_PER_MS;
-use hearsay_workloads::internal::{CommandWorkload, WorkloadSpec};
-use hearsay_workloads::{CommandSpec, Expectation};
+use hearsay_plan::campaign::parse;
+use hearsay_plan::{Plan, make_plan};
+use hearsay_support::NS_PER_MS;
+use hearsay_workloads::{CommandSpec, CommandWorkload, Expectation, WorkloadSpec};
 use serde_json::{Value, json};
 
 use crate::facts::{Ending, Facts, Incident, ProgramExit, StepReport, StepStatus};

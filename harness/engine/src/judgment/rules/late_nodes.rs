@@ -5,8 +5,8 @@
 
 use hearsay_checkers::record::{Datum, Process, Record};
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Verdict, judge};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::OrderBy;
+use hearsay_plan::Plan;
+use hearsay_support::OrderBy;
 use hearsay_workloads::DataKind;
 
 use crate::judgment::Run;

@@ -11,12 +11,11 @@
 use std::collections::BTreeSet;
 
 use hearsay_checkers::gossip::CONVERGENCE;
-use hearsay_checkers::internal::READ_DIFFERS;
 use hearsay_checkers::record::{Datum, RecordedOperation};
-use hearsay_checkers::{Case, EventType, Judgement, Reason, Verdict, judge, lost_writes};
+use hearsay_checkers::{Case, EventType, Judgement, READ_DIFFERS, Reason, Verdict, judge, lost_writes};
 use hearsay_core::NodeId;
-use hearsay_plan::internal::{PRELOAD, Preload};
-use hearsay_support::internal::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
+use hearsay_plan::{PRELOAD, Preload};
+use hearsay_support::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
 
 use super::final_reads::{checks_commits, only_lacks_data, require_every_node};
 use crate::facts::{Defect, Findings, RecoveryFacts};

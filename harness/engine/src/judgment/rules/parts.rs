@@ -2,10 +2,9 @@
 
 use std::borrow::Cow;
 
-use hearsay_checkers::internal::Needs;
-use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, OpIndex, Operation, Outcome, Verdict};
-use hearsay_plan::internal::Measure;
-use hearsay_support::internal::SortedSet;
+use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Needs, OpIndex, Operation, Outcome, Verdict};
+use hearsay_plan::Measure;
+use hearsay_support::SortedSet;
 use hearsay_workloads::Expectation;
 
 use super::Rule;

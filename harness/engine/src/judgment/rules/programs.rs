@@ -3,10 +3,9 @@
 //! A failure that is not a violation means that the test did not finish. A pass needs load during and after the
 //! faults, and a program that examined the result.
 
-use hearsay_checkers::internal::{Needs, Properties, RefutedBy};
-use hearsay_checkers::{Judgement, Verdict};
-use hearsay_plan::internal::Plan;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_checkers::{Judgement, Needs, Properties, RefutedBy, Verdict};
+use hearsay_plan::Plan;
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::{ASSERTIONS, COMMAND, CommandSpec, Expectation};
 
 use crate::judgment::Run;

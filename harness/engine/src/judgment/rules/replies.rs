@@ -7,7 +7,7 @@
 
 use hearsay_checkers::gossip::CORRUPT_KIND;
 use hearsay_checkers::{Judgement, OpIndex, Reason, Verdict};
-use hearsay_plan::internal::steps::STEPS;
+use hearsay_plan::steps::STEPS;
 use hearsay_workloads::Expectation;
 
 use crate::judgment::Run;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use hearsay_checkers::gossip::Item;
 use hearsay_checkers::{Judgement, ReportedVersions};
 use hearsay_core::NodeId;
-use hearsay_faults::internal::Fault;
-use hearsay_plan::internal::PlannedFault;
+use hearsay_faults::Fault;
+use hearsay_plan::PlannedFault;
 use hearsay_workloads::Expectation::{Holds, Violated};
 
 use super::RULES;

@@ -7,11 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use hearsay_checkers::FaultWindow;
-use hearsay_faults::internal::Fault;
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::STEPS;
-use hearsay_workloads::Expectation;
-use hearsay_workloads::internal::{RECOVERY, Setting};
+use hearsay_faults::Fault;
+use hearsay_plan::Plan;
+use hearsay_plan::steps::STEPS;
+use hearsay_workloads::{Expectation, RECOVERY, Setting};
 
 use crate::judgment::models::recovery::LastingOutage;
 use crate::judgment::{Findings, Run};

@@ -14,7 +14,6 @@ const TEXT_CHARS_MAX: usize = 500;
 
 /// The assertions that the processes of a run reported.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Assertions {
     pub(crate) by_message: BTreeMap<String, Assertion>,
     /// The nodes and programs that evaluated an invariant.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::markers::{CRASH_MARKERS, FATAL_WORDS, PYTHON_TRACEBACK};
 
@@ -82,7 +82,6 @@ impl<'a> CrashLog<'a> {
     }
 
     /// Returns `count` consecutive lines that include the cause, or else the last lines.
-    #[doc(hidden)]
     pub fn around_cause(&self, count: usize) -> &[&'a str] {
         let latest = self.lines.len().saturating_sub(count);
         let first = self.cause_index().map_or(latest, |index| index.saturating_sub(count / 2).min(latest));

@@ -9,7 +9,6 @@ use super::runtimes::{Severity, crash_location, crash_message, root_cause};
 
 /// An unexpected exit of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Exit {
     /// The node. Only an old run may not name it.
     pub node: Option<NodeId>,

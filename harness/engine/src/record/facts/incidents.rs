@@ -9,7 +9,6 @@ use crate::record::{Problem, ProblemKind};
 
 /// An event for which the system under test is not responsible.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Fact {
     /// A fault asked this node of a subject to shut down, and Hearsay killed it after this timeout.
     KilledAtStop(NodeId, Duration),
@@ -22,7 +21,6 @@ pub enum Fact {
     /// A node's `sync` or `syncfs` calls may have had no effect. The text says why.
     SyncNotHonored(String),
     /// The disk of this node refused a write whose bytes were already readable.
-    #[doc(hidden)]
     RefusedWriteExposed(NodeId),
 }
 
@@ -59,11 +57,9 @@ impl Cause {
 
 /// The stored form of a [`Fact`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Incident {
     pub(crate) cause: Cause,
     /// The nanoseconds from the start of the workload to the incident, if they are known.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<u64>,
     /// The problem that reports the incident.

@@ -42,22 +42,17 @@ pub use exits::Exit;
 pub use incidents::Incident;
 pub use markers::{CRASH_MARKERS, FATAL_WORDS};
 pub(crate) use pending_work::HINTS;
-pub use program_exits::{Ending, ProgramExit};
-#[doc(hidden)]
-pub use {
-    pending_work::PendingWork,
-    preload::{Defect, Findings, PreloadCheck, PreloadFacts},
-    program_exits::{FailedTest, TestResults},
-    recovery::RecoveryFacts,
-    steps::{StepReport, StepStatus},
-    traffic::{DriverTraffic, Periods},
-};
+pub use pending_work::PendingWork;
+pub use preload::{Defect, Findings, PreloadCheck, PreloadFacts};
+pub use program_exits::{Ending, FailedTest, ProgramExit, TestResults};
+pub use recovery::RecoveryFacts;
+pub use steps::{StepReport, StepStatus};
+pub use traffic::{DriverTraffic, Periods};
 
 const FILE: &str = "facts.json";
 /// The contents of `facts.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Facts {
     /// The unexpected exits in the order in which they were noticed, whoever is to blame.
     pub exits: Vec<Exit>,
@@ -72,31 +67,24 @@ pub struct Facts {
     #[serde(skip_serializing_if = "Assertions::is_empty")]
     pub assertions: Assertions,
     /// The packets of the drivers. Earlier releases did not record them.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub driver_traffic: Option<DriverTraffic>,
     /// The results of the preload.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preload: Option<PreloadFacts>,
     /// The results of the steps of a scenario.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<StepReport>,
     /// The nodes at which each injected fault aimed, by its id. A trigger or a leader can change the planned nodes.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub targets: BTreeMap<String, Vec<NodeId>>,
     /// The period in which the backup of each `restore` was made, by the id of that fault.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub backups: BTreeMap<String, Range<u64>>,
     /// The conditions of the waits for a recovery. Earlier releases did not record them.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<RecoveryFacts>,
     /// The reports of each node of a subject with `pending_work`.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub pending_work: BTreeMap<NodeId, PendingWork>,
 }

@@ -14,7 +14,6 @@ const FATAL_REPORT_BYTES: usize = 64 << 10;
 /// The way in which a program ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Ending {
     /// It exited with this code.
     Exited(i32),
@@ -33,7 +32,6 @@ pub enum Ending {
 impl Ending {
     /// Turns exit code 1 into an error if the output ends with a runtime's report of an uncaught exception,
     /// unless that exception is a failed assertion.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_crash_report(self, output: &str) -> Ending {
         let tail = &output[output.floor_char_boundary(output.len().saturating_sub(FATAL_REPORT_BYTES))..];
@@ -44,14 +42,12 @@ impl Ending {
     }
 
     /// Applies the reports in which Java or Python announces that an exception ended a thread.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_thread_reports(self, output: &str) -> Ending {
         self.with_dead_workers(&thread_exceptions(output))
     }
 
     /// Turns a success into a failure if workers died. Each exception comes with whether it is a failed assertion.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_dead_workers(self, exceptions: &[(String, bool)]) -> Ending {
         let decisive = exceptions.iter().find(|(_, is_assertion)| *is_assertion).or(exceptions.first());
@@ -100,7 +96,6 @@ fn storable(text: &str) -> String {
 
 /// The last process of a driver or a check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ProgramExit {
     /// The name of the program's log, such as `driver-1` or `check`.
     pub name: String,
@@ -117,7 +112,6 @@ pub struct ProgramExit {
     /// The end of the output.
     pub output: String,
     /// The results of all processes, if the program is a test runner.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tests: Option<TestResults>,
 }
@@ -135,7 +129,6 @@ impl ProgramExit {
     }
 
     /// Records the classified end of a process, and the results of its tests.
-    #[doc(hidden)]
     pub fn record_results(&mut self, ending: Ending, tests: Option<TestResults>, time: u64, output: &str) {
         let mut lines = Vec::from_iter(output.trim_end().lines().rev().take(QUOTED_LINES).map(storable));
         lines.reverse();
@@ -160,13 +153,11 @@ impl ProgramExit {
     }
 
     /// Returns the tests that failed.
-    #[doc(hidden)]
     pub fn failed_tests(&self) -> &[FailedTest] {
         self.tests.as_ref().map_or(&[], |tests| &tests.failed)
     }
 
     /// Returns the kind of a violation that the program reports without the name of a test.
-    #[doc(hidden)]
     pub fn failure_kind(&self) -> String {
         format!("{}-failed", if self.is_check { &self.name } else { "driver" })
     }

@@ -4,9 +4,10 @@ pub(crate) mod replicas;
 pub(crate) mod sessions;
 pub(crate) mod write_order;
 
-use hearsay_checkers::internal::OrderOfWrites;
-use hearsay_checkers::{Case, CheckOptions, Judgement, Semantics, checkers, implies, judge_with_semantics};
-use hearsay_plan::internal::Plan;
+use hearsay_checkers::{
+    Case, CheckOptions, Judgement, OrderOfWrites, Semantics, checkers, implies, judge_with_semantics,
+};
+use hearsay_plan::Plan;
 use hearsay_plan::subject::WriteOrder;
 
 use super::Records;

@@ -5,12 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_checkers::gossip::{Facts, Outage};
 use hearsay_checkers::{Case, Semantics};
 use hearsay_core::Key;
-use hearsay_faults::internal::Fault;
-use hearsay_faults::{ActiveFaults, Endpoint};
-use hearsay_plan::Subject;
-use hearsay_plan::internal::{Plan, separates_nodes, topology_at_end};
+use hearsay_faults::{ActiveFaults, Endpoint, Fault};
 use hearsay_plan::subject::Deletes;
-use hearsay_support::internal::{NS_PER_MS, SortedMap};
+use hearsay_plan::{Plan, Subject, separates_nodes, topology_at_end};
+use hearsay_support::{NS_PER_MS, SortedMap};
 
 use super::write_order::clocks_by_node;
 use crate::record::Records;

@@ -7,9 +7,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use hearsay_checkers::{Case, OpIndex, Outcome, ProcessId};
-use hearsay_plan::internal::Plan;
+use hearsay_plan::Plan;
 use hearsay_plan::subject::{Client, SessionScope};
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use crate::record::{NO_RESPONSE, PROGRAM_ENDED, ReplyError, Span, spans};
 use crate::schedule::Load;

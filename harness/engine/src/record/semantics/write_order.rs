@@ -5,11 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_checkers::gossip::Item;
 use hearsay_checkers::{Case, ClockFault, Function, OpIndex, Operation, Outcome, Semantics, implies};
 use hearsay_core::Conflict;
-use hearsay_faults::ActiveFaults;
-use hearsay_faults::internal::Fault;
-use hearsay_plan::internal::{Plan, PlannedFault};
+use hearsay_faults::{ActiveFaults, Fault};
 use hearsay_plan::subject::WriteOrder;
-use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
+use hearsay_plan::{Plan, PlannedFault};
+use hearsay_support::{NS_PER_MS, SortedMap, SortedSet};
 use hearsay_workloads::DataKind;
 
 use crate::record::{Observation, final_reads_from};

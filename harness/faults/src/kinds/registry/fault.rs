@@ -22,7 +22,7 @@ use crate::{
 
 /// Defines [`Fault`] from its variants, with the conversions to and from the struct of each kind.
 macro_rules! faults {
-    ($($(#[$attribute:meta])? $Kind:ident $fields:tt => $variants:tt,)* ; $($Derived:ident $derived:tt,)*) => {
+    ($($Kind:ident $fields:tt => $variants:tt,)* ; $($Derived:ident $derived:tt,)*) => {
         /// All kinds, in the order in which the documentation lists them.
         pub const KINDS: &[KindDoc] = &[$(KindDoc { name: $Kind::NAME, about: $Kind::ABOUT, keys: $Kind::KEYS },)*];
         /// The name and description of every kind.
@@ -30,18 +30,16 @@ macro_rules! faults {
         /// All kinds with the types and defaults of their parameters.
         pub const FAULT_SPECS: &[KeySpec] = &[$(KeySpec::alternative($Kind::NAME, $Kind::PARAMETERS, $Kind::ABOUT),)*];
 
-        faults! { @all $($(#[$attribute])? $Kind $fields,)* $(#[doc(hidden)] $Derived $derived,)* }
+        faults! { @all $($Kind $fields,)* $($Derived $derived,)* }
     };
-    (@all $($(#[$attribute:meta])? $Kind:ident { $targets:ident: $Targets:ty $(, $field:ident: $Field:ty)* },)*) => {
+    (@all $($Kind:ident { $targets:ident: $Targets:ty $(, $field:ident: $Field:ty)* },)*) => {
         /// A fault in a plan.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[serde(from = "Stored", into = "Stored")]
         #[expect(missing_docs, reason = "the struct of each kind documents its fields")]
-        #[non_exhaustive]
         pub enum Fault {
             $(
                 #[doc = concat!("A `", stringify!($Kind), "`.")]
-                $(#[$attribute])?
                 $Kind { $targets: $Targets $(, $field: $Field)* },
             )*
         }
@@ -113,7 +111,6 @@ impl Fault {
     }
 
     /// Limits a partition or degraded links to the chosen packets.
-    #[doc(hidden)]
     #[must_use]
     pub fn limited_to(self, packets: PacketChoice) -> Fault {
         match (self, packets) {
@@ -128,13 +125,11 @@ impl Fault {
     }
 
     /// Whether the fault changes the results of name lookups.
-    #[doc(hidden)]
     pub fn affects_names(&self) -> bool {
         matches!(self, Fault::AddressChange { .. } | Fault::Dns { .. })
     }
 
     /// Whether the fault separates nodes only if they depend on certain names, ports or sizes of packets.
-    #[doc(hidden)]
     pub fn may_separate_nodes(&self) -> bool {
         match self {
             Fault::FilteredPartition { filter, .. } => !filter.blocks_all(),
@@ -159,13 +154,11 @@ impl Fault {
     }
 
     /// Whether the targets certainly have no process from the injection to the heal.
-    #[doc(hidden)]
     pub fn is_down_throughout(&self) -> bool {
         self.constants().is_down_throughout
     }
 
     /// The nodes whose disks are certainly empty when the fault is healed.
-    #[doc(hidden)]
     pub fn erased_nodes(&self) -> &[NodeId] {
         if self.constants().erases_disk { self.empties() } else { &[] }
     }

@@ -4,28 +4,25 @@ use rand::Rng;
 
 use super::dynamic::Constants;
 use super::fault::Fault;
-use crate::Target;
 use crate::kind::{FAULT_MIN_MS, Kind};
 use crate::kinds::*;
 use crate::link::LinkScope;
 use crate::lookups::LookupFailure;
 use crate::packets::PacketChoice;
 use crate::reading::{Node, Reader, Span};
-use crate::{Disk, FaultName, PartitionShape, Size, When};
+use crate::{Disk, FaultName, PartitionShape, Size, Target, When};
 
 /// Defines [`Variant`], and the functions that convert it to and from the [`Kind::Variant`] of each kind.
 macro_rules! variants {
     ($($(#[$of_kind:meta])? $Kind:ident $fields:tt => [
-        $($(#[$attribute:meta])? $Name:ident $(($($item:ident: $Item:ty),*))? $({ $($field:ident: $Field:ty),* })? = $value:tt),+
+        $($Name:ident $(($($item:ident: $Item:ty),*))? $({ $($field:ident: $Field:ty),* })? = $value:tt),+
     ],)* ; $($derived:tt)*) => {
         /// The parameters of a fault, before its targets are chosen.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[expect(missing_docs, reason = "the `Kind::Variant` of each kind documents its fields")]
-        #[non_exhaustive]
         pub enum Variant {
             $($(
                 #[doc = concat!("A `", stringify!($Kind), "` with the variant `", stringify!($value), "`.")]
-                $(#[$attribute])?
                 $Name $(($($Item),*))? $({ $($field: $Field),* })?,
             )+)*
         }
@@ -85,7 +82,6 @@ impl Variant {
 
 /// One entry in a campaign's list of faults, with its variants and scheduling parameters.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FaultKind {
     /// The variants to choose from. They are all of the same kind.
     pub variants: Vec<Variant>,
@@ -107,7 +103,6 @@ pub struct FaultKind {
     /// Whether the entry is a partition without `shapes`, which separates its entire target from the other nodes.
     pub separates_target: bool,
     /// The packets that a partition or degraded links affect.
-    #[doc(hidden)]
     pub packets: PacketChoice,
 }
 

@@ -2,7 +2,7 @@
 //! compares the latency of broadcasts (metadata) and writes (data) to a node that is being
 //! repaired. `FEW` is the size limit of a small cluster.
 
-use hearsay_core::internal::ClusterConfig;
+use hearsay_core::ClusterConfig;
 use hearsay_sim::lanes::{BANDWIDTH, FEW, Latencies, dissemination, latencies};
 
 use super::broadcasts::real_nodes;
@@ -21,7 +21,7 @@ const FRAME_BYTES_MAX: u64 = 260 * 1024;
 
 /// Measures real processes on loopback, configured by this claim's campaign.
 fn real(nodes: u16) -> Result<Section, String> {
-    let campaign = hearsay_plan::campaign::internal::load("claims/01-lanes").map_err(|error| error.to_string())?;
+    let campaign = hearsay_plan::campaign::load("claims/01-lanes").map_err(|error| error.to_string())?;
     // Large clusters use partial views and the default heartbeat settings.
     let ClusterConfig { heartbeat_interval_ms, heartbeat_timeout_ms, .. } = ClusterConfig::default();
     let dissemination = Some(dissemination(nodes));

@@ -8,11 +8,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 use hearsay_core::dissemination::MessageId;
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{ClientRequest, ClientResponse, Key, Level, NodeId, Value};
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Key, Level, NodeId, Value};
 use hearsay_node::client::ClientConnection;
 use hearsay_sim::lanes::{FIRST, Pair};
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use crate::bench::local_cluster::LocalCluster;
 

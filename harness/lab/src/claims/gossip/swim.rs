@@ -1,8 +1,7 @@
 //! Tests claim 22, from Das, Gupta and Motivala, *SWIM: Scalable Weakly-consistent Infection-style
 //! Process Group Membership Protocol*, 2002. Heartbeats to all peers are the control.
 
-use hearsay_core::internal::{ClusterConfig, Detection};
-use hearsay_core::{ClientRequest, ClientResponse, NodeId, StatusReport};
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Detection, NodeId, StatusReport};
 use hearsay_sim::SimulatedCluster;
 
 use crate::claims::{Claim, Figure, Measured, Options, Section};

@@ -5,8 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{ClientRequest, ClientResponse, Hints, Key, Level, NodeId, Value};
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Hints, Key, Level, NodeId, Value};
 
 use super::scenario::{ScenarioCluster, cluster_of, keys, result_label, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};

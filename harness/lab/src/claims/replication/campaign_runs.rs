@@ -10,13 +10,11 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use hearsay_checkers::{Case, Function, Outcome as OperationOutcome};
-use hearsay_core::internal::ClusterConfig;
-use hearsay_engine::internal::RunReport;
+use hearsay_core::ClusterConfig;
+use hearsay_engine::RunReport;
 use hearsay_engine::store::load_case;
-use hearsay_plan::campaign;
-use hearsay_plan::internal::{Plan, make_plan};
-use hearsay_sim::Settings;
-use hearsay_sim::internal::simulate;
+use hearsay_plan::{Plan, campaign, make_plan};
+use hearsay_sim::{Settings, simulate};
 use hearsay_workloads::Expectation;
 
 use crate::claims::{Figure, Options};
@@ -104,7 +102,7 @@ pub(super) fn run_variants<T: Send>(
     variants: &[Variant],
     measure: impl Fn(&Run) -> T + Sync,
 ) -> Result<Vec<Measurements<T>>, String> {
-    let campaign = campaign::internal::load(campaign).map_err(|error| error.to_string())?;
+    let campaign = campaign::load(campaign).map_err(|error| error.to_string())?;
     let plan = |variant: &Variant, seed: u64| {
         let mut plan = make_plan(&campaign, seed);
         (variant.change)(&mut plan.cluster);

@@ -8,9 +8,8 @@
 //! lost, but Merkle exchanges among the others still repair the replica.
 
 use hearsay_checkers::FinalState;
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{Hints, Level, NodeId, ReadRepair};
-use hearsay_support::internal::SortedMap;
+use hearsay_core::{ClusterConfig, Hints, Level, NodeId, ReadRepair};
+use hearsay_support::SortedMap;
 
 use super::campaign_runs::{Measurements, Run, Variant, no_problems_figure, run_variants};
 use super::scenario::{ScenarioCluster, cluster_of, keys, value};

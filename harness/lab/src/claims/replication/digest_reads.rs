@@ -2,8 +2,7 @@
 //! (hashes that replicas return instead of values). It is measured with replicas in sync, and with
 //! a stale replica that forces full reads.
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{Key, Level, NodeId, ReadRepair};
+use hearsay_core::{ClusterConfig, Key, Level, NodeId, ReadRepair};
 
 use super::scenario::{Counters, ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};

@@ -2,8 +2,7 @@
 //! and are replayed when it restarts. Reads and background repair are disabled, so only hints can
 //! repair the node.
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{Hints, Level, NodeId};
+use hearsay_core::{ClusterConfig, Hints, Level, NodeId};
 
 use super::scenario::{ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_core::{Key, Level, LocalEntry, NodeId};
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::scenario::{ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};

@@ -2,8 +2,7 @@
 //! writes that a replica missed. Messages and bytes are measured by the number of differing keys,
 //! the depth of the tree, and the fan-out (the hashes compared per subtree and request).
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{Level, NodeId};
+use hearsay_core::{ClusterConfig, Level, NodeId};
 
 use super::scenario::{Counters, ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};

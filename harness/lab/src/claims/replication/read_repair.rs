@@ -1,9 +1,8 @@
 //! Claim 5: after a replica misses writes, reading some keys at level ALL repairs exactly those
 //! keys.
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{Key, Level, NodeId, ReadRepair};
-use hearsay_support::internal::SortedSet;
+use hearsay_core::{ClusterConfig, Key, Level, NodeId, ReadRepair};
+use hearsay_support::SortedSet;
 
 use super::scenario::{ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};

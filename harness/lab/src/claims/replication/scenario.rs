@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::StreamExt;
-use hearsay_core::internal::ClusterConfig;
 use hearsay_core::{
-    ClientErrorKind, ClientRequest, ClientResponse, Key, Level, LocalEntry, NodeId, RepairReport, StatusReport, Value,
+    ClientErrorKind, ClientRequest, ClientResponse, ClusterConfig, Key, Level, LocalEntry, NodeId, RepairReport,
+    StatusReport, Value,
 };
 use hearsay_node::client::ClientConnection;
 use hearsay_plan::campaign;
@@ -51,7 +51,7 @@ enum Backend {
 
 /// Returns a campaign's cluster settings, which a claim's scenarios share.
 pub(super) fn cluster_of(campaign: &str) -> Result<ClusterConfig, String> {
-    campaign::internal::load(campaign).map(|campaign| campaign.cluster).map_err(|error| error.to_string())
+    campaign::load(campaign).map(|campaign| campaign.cluster).map_err(|error| error.to_string())
 }
 
 /// The summed counters of all running nodes. A restart resets a node's counters, so a difference

@@ -4,8 +4,7 @@
 //! A second experiment shows that dotted causal containers (`Dcc`), which track the causal history
 //! of each key, retain concurrent writes and leave no tombstones, unlike last-write-wins (`Lww`).
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{ClientRequest, ClientResponse, Conflict, Key, Level, NodeId};
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Conflict, Key, Level, NodeId};
 
 use super::scenario::{ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};

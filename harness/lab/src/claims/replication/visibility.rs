@@ -13,11 +13,9 @@ use std::ops::Range;
 
 use hearsay_checkers::Staleness;
 use hearsay_core::NodeId;
-use hearsay_plan::internal::{Plan, make_plan};
-use hearsay_plan::{PlannedOperation, campaign};
-use hearsay_sim::Settings;
-use hearsay_sim::internal::simulate;
-use hearsay_support::internal::OrderBy;
+use hearsay_plan::{Plan, PlannedOperation, campaign, make_plan};
+use hearsay_sim::{Settings, simulate};
+use hearsay_support::OrderBy;
 use hearsay_workloads::Action;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
@@ -187,7 +185,7 @@ fn plan_trials(quorums: Quorums, seed: u64) -> Result<Plan, String> {
          faults: {{between: 1s, kinds: [links: {{jitter: {DELAY_MS_MAX}ms, for: {fault_ms}ms}}]}}\n",
         fault_ms + 3_000
     );
-    let mut plan = make_plan(&campaign::internal::parse("visibility", &text).map_err(|error| error.to_string())?, seed);
+    let mut plan = make_plan(&campaign::parse("visibility", &text).map_err(|error| error.to_string())?, seed);
     let start_ms = plan.faults.first().ok_or("the plan has no fault")?.at_ms;
 
     let mut random = ChaCha8Rng::seed_from_u64(seed);

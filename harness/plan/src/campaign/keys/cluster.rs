@@ -1,6 +1,6 @@
 //! The keys under `cluster` in a campaign file.
 
-use hearsay_core::internal::{SETTINGS, Setting, SettingDefault, SettingValues};
+use hearsay_core::{SETTINGS, Setting, SettingDefault, SettingValues};
 use hearsay_faults::key;
 use hearsay_faults::reading::{KeySpec, Omitted, Shape};
 

@@ -6,10 +6,9 @@
 pub(super) mod cluster;
 pub(super) mod workload;
 
-use hearsay_faults::internal::{FAULT_KINDS, FAULT_SPECS};
 use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::reading::{DURATION_MAX_MS, KeyDoc, KeySpec, Shape};
-use hearsay_faults::{key, key_docs};
+use hearsay_faults::{FAULT_KINDS, FAULT_SPECS, key, key_docs};
 
 use self::cluster::{CLUSTER_KEYS, DISSEMINATION_KEYS, SUBJECT_CLUSTER_KEYS, shape_of};
 use self::workload::{

@@ -1,14 +1,13 @@
 //! Applies the overrides to the tree of a campaign, and parses the result.
 
 use hearsay_faults::reading::{Key, Mistake, Mistakes, Node, Place, Value};
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use super::key_history::{FIRST_RELEASE, added_in};
 use super::paths::{Paths, Step, assign, dotted, entry, switched_workload};
-use crate::campaign::CampaignError;
-use crate::campaign::internal::Campaign;
 use crate::campaign::load::{Source, find, load};
 use crate::campaign::parse::{parse_tree, with_implied_workload};
+use crate::campaign::{Campaign, CampaignError};
 
 use super::{Override, OverrideError};
 
@@ -16,7 +15,7 @@ use super::{Override, OverrideError};
 const FIRST_LINE: u64 = 1 << 32;
 
 /// Loads a campaign like [`load`](load()), and applies the overrides. `is_swarm` states
-/// whether plans will be generated with [`make_swarm_plan`](crate::internal::make_swarm_plan).
+/// whether plans will be generated with [`make_swarm_plan`](crate::make_swarm_plan).
 ///
 /// The order of the overrides does not matter: a section is replaced before the keys in it.
 ///

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 /// The position of a release in `key_history.txt`.
 pub(super) type Release = usize;

@@ -13,13 +13,10 @@ mod tests;
 
 use super::CampaignError;
 
-#[cfg(not(without_legacy))]
-pub use crate::legacy::campaign::overrides_items::load_with;
 pub use arguments::{Axis, COMBINATIONS_MAX, Override, combinations};
 
 /// A campaign could not be loaded with its overrides.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum OverrideError {
     /// The campaign cannot be loaded, whatever the overrides are.
     #[error(transparent)]

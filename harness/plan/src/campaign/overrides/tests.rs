@@ -1,10 +1,9 @@
 //! Tests how overrides are parsed, resolved and reported.
 
-use hearsay_workloads::Expectation;
-use hearsay_workloads::internal::Level;
+use hearsay_workloads::{Expectation, Level};
 
 use super::*;
-use crate::campaign::internal::{Campaign, load_with};
+use crate::campaign::{Campaign, load_with};
 
 const SMALL: &str = "campaign: small\ncluster: {nodes: 3, repair_patience: 1s}\n\
     workload: {register: {keys: 5, clients: 4, rate: 100}}\nphases: {faults: 20s}\n\

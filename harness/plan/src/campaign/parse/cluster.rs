@@ -1,10 +1,9 @@
 //! Parses the `cluster` section of a campaign for Hearsay's own node.
 
-use hearsay_core::NodeId;
 use hearsay_core::dissemination::{DisseminationConfig, MembershipKind};
-use hearsay_core::internal::{ClusterConfig, Detection, SETTINGS, SettingValues};
+use hearsay_core::{ClusterConfig, Detection, NodeId, SETTINGS, SettingValues};
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, show_ms};
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::WorkloadSpec;
 
 use super::gossip::read_dissemination;
 use crate::bounds::PROCESSES_MAX;

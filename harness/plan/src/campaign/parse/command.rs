@@ -4,8 +4,7 @@ use std::path::Path;
 use std::slice;
 
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value};
-use hearsay_workloads::internal::{CommandWorkload, ResultSource, WorkloadSpec};
-use hearsay_workloads::{COMMAND, CommandSpec, DriverStop};
+use hearsay_workloads::{COMMAND, CommandSpec, CommandWorkload, DriverStop, ResultSource, WorkloadSpec};
 
 use super::custom::{read_all, read_command, read_constant, working_directory};
 use super::workload::ParsedWorkload;
@@ -106,8 +105,8 @@ fn read_assumptions(node: &Node, spec: &mut CommandSpec, reader: &mut Reader) ->
 mod tests {
     use std::path::Path;
 
-    use crate::campaign::internal::{Campaign, parse};
-    use crate::internal::{Plan, make_plan};
+    use crate::campaign::{Campaign, parse};
+    use crate::{Plan, make_plan};
 
     fn campaign(workload: &str) -> Result<Campaign, String> {
         let directory = tempfile::tempdir().unwrap();

@@ -2,10 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use hearsay_core::internal::ClusterConfig;
+use hearsay_core::ClusterConfig;
 use hearsay_faults::reading::{Key, Mistake, Node, Reader, Value};
-use hearsay_workloads::internal::{CustomSpec, WorkloadSpec};
-use hearsay_workloads::{CustomOperation, Generator};
+use hearsay_workloads::{CustomOperation, CustomSpec, Generator, WorkloadSpec};
 
 use super::workload::{ParsedWorkload, read_load};
 use crate::campaign::keys::workload::{CUSTOM_KEYS, OPERATION_KEYS};
@@ -179,9 +178,8 @@ pub(super) fn read_constant(node: &Node, reader: &mut Reader) -> Option<serde_js
 mod tests {
     use std::path::Path;
 
-    use crate::campaign::internal::Campaign;
-    use crate::campaign::internal::parse;
-    use crate::internal::{Plan, make_plan};
+    use crate::campaign::{Campaign, parse};
+    use crate::{Plan, make_plan};
 
     fn campaign(operations: &str) -> Result<Campaign, String> {
         let directory = tempfile::tempdir().unwrap();

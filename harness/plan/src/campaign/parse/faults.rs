@@ -10,10 +10,8 @@ use crate::bounds::FAULTS_MAX;
 use crate::campaign::keys::FAULTS_KEYS;
 use crate::campaign::types::FaultSchedule;
 use crate::targets::{Cluster, count, has_random_zone};
-use hearsay_faults::internal::FAULT_KINDS;
-use hearsay_faults::internal::{FaultKind, Variant};
 use hearsay_faults::reading::{DURATION_MAX_MS, Key, Mistake, Node, Place, Reader, Span, Value, show_ms};
-use hearsay_faults::{PartitionShape, Target};
+use hearsay_faults::{FAULT_KINDS, FaultKind, PartitionShape, Target, Variant};
 
 pub(super) const LASTING: &str = "lasting";
 /// The keys that concern the schedule of faults that end.
@@ -154,7 +152,7 @@ pub(super) fn read_kind(item: &Node, cluster: &Cluster<'_>, reader: &mut Reader)
         return None;
     }
     let errors_before = reader.mistakes.len();
-    let kind = hearsay_faults::internal::read_kind(&key.name, parameters, nodes, reader)?;
+    let kind = hearsay_faults::read_kind(&key.name, parameters, nodes, reader)?;
     let Some(nodes) = nodes.filter(|_| reader.mistakes.len() == errors_before) else { return Some(kind) };
 
     let mut entry = Entry { name: &key.name, parameters, kind, cluster: cluster.clone() };

@@ -2,10 +2,9 @@
 //! `options` and `membership` workloads.
 
 use hearsay_checkers::GossipBounds;
+use hearsay_core::ClusterConfig;
 use hearsay_core::dissemination::DisseminationConfig;
-use hearsay_core::internal::ClusterConfig;
-use hearsay_workloads::Mix;
-use hearsay_workloads::internal::{Level, MembershipSpec, PublishSpec, RegisterSpec, WorkloadSpec};
+use hearsay_workloads::{Level, MembershipSpec, Mix, PublishSpec, RegisterSpec, WorkloadSpec};
 
 use super::workload::ParsedWorkload;
 use crate::campaign::keys::cluster::DISSEMINATION_KEYS;

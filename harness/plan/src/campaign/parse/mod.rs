@@ -28,10 +28,8 @@ use std::path::Path;
 
 use crate::measures::Measure;
 use crate::script::{Step, Task};
-use hearsay_core::internal::ClusterConfig;
-use hearsay_workloads::internal::RECOVERY;
-use hearsay_workloads::internal::{Setting, WorkloadSpec};
-use hearsay_workloads::{ASSERTIONS, Expectation, OPERATIONS_MAX, RESTARTS};
+use hearsay_core::ClusterConfig;
+use hearsay_workloads::{ASSERTIONS, Expectation, OPERATIONS_MAX, RECOVERY, RESTARTS, Setting, WorkloadSpec};
 
 pub(crate) use self::cluster::default_config as default_cluster;
 use self::cluster::{default_to_swim, read_cluster};
@@ -44,8 +42,7 @@ use self::subject::{
 use self::subject_settings::{read_parameters, take_named_levels, use_default_levels};
 use self::swarm::{SwarmContext, read_swarm};
 use self::workload::read_workload;
-use crate::bounds::BROADCASTS_MAX;
-use crate::bounds::{NAMES_ALLOWED, is_campaign_name};
+use crate::bounds::{BROADCASTS_MAX, NAMES_ALLOWED, is_campaign_name};
 use crate::campaign::expectations::{ALL_GUARANTEES, all_guarantees, expected_in_zones};
 use crate::campaign::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
 use crate::campaign::types::{Campaign, FaultSchedule, Phases, Swarm};

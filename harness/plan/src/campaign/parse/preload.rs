@@ -1,7 +1,7 @@
 //! Reads the `preload` section.
 
 use hearsay_faults::reading::{Mistake, Node, Reader};
-use hearsay_workloads::internal::WorkloadSpec;
+use hearsay_workloads::WorkloadSpec;
 
 use crate::Subject;
 use crate::campaign::capabilities::Capabilities;

@@ -1,11 +1,11 @@
 //! Validates the ring changes of a campaign: there must be enough spare nodes, and enough members
 //! must remain.
 
-use hearsay_core::internal::ClusterConfig;
+use hearsay_core::ClusterConfig;
 
 use crate::Zones;
 use crate::campaign::types::FaultSchedule;
-use hearsay_faults::internal::Variant;
+use hearsay_faults::Variant;
 use hearsay_faults::reading::{Mistake, Node, Reader, Value};
 
 /// Returns the number of required faults whose kind has a variant that matches `is_counted`.

@@ -4,18 +4,16 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use hearsay_core::NodeId;
-use hearsay_core::internal::ClusterConfig;
-use hearsay_workloads::Expectation;
-use hearsay_workloads::internal::{ScanSpec, WorkloadSpec};
+use hearsay_core::{ClusterConfig, NodeId};
+use hearsay_workloads::{Expectation, ScanSpec, WorkloadSpec};
 
 use super::subject_settings::read_role_sizes;
 use crate::campaign::keys::cluster::SUBJECT_CLUSTER_KEYS;
 use crate::campaign::types::FaultSchedule;
 use crate::diagnostic::Diagnostic;
 use crate::subject::{self, Deletes, Subject, WriteOrder};
-use hearsay_faults::internal::{FaultKind, Variant};
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value, join};
+use hearsay_faults::{FaultKind, Variant};
 
 /// Reads `subject`. The path of a subject file is relative to `directory`.
 pub(super) fn read_subject(node: &Node, directory: &Path, reader: &mut Reader) -> Option<Subject> {
@@ -222,6 +220,6 @@ pub(super) fn requires_own_node(checker: &str, workload: Option<&WorkloadSpec>, 
     match checker {
         "convergence" => !has_local_reads,
         "hints-drained" => subject.is_some_and(|subject| !subject.reports_pending_work()),
-        _ => checker == "acknowledged-writes" || hearsay_workloads::internal::end_checkers().any(|it| it == checker),
+        _ => checker == "acknowledged-writes" || hearsay_workloads::end_checkers().any(|it| it == checker),
     }
 }

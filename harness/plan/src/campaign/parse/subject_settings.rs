@@ -2,7 +2,7 @@
 //! the named levels of the workload.
 
 use hearsay_faults::reading::{Mistake, Node, Place, Reader, Value, join};
-use hearsay_workloads::internal::{Level, WorkloadSpec};
+use hearsay_workloads::{Level, WorkloadSpec};
 
 use crate::bounds::PROCESSES_MAX;
 use crate::diagnostic::Diagnostic;

@@ -3,10 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::ReadRepair;
-use hearsay_core::internal::ClusterConfig;
-use hearsay_workloads::internal::{Level, WorkloadSpec};
-use hearsay_workloads::{Expectation, LEVELS_ALLOWED, OPERATIONS_MAX, WRITE_LEVELS_ALLOWED};
+use hearsay_core::{ClusterConfig, ReadRepair};
+use hearsay_workloads::{Expectation, LEVELS_ALLOWED, Level, OPERATIONS_MAX, WRITE_LEVELS_ALLOWED, WorkloadSpec};
 use serde::de::DeserializeOwned;
 
 use super::faults::read_faults;

@@ -1,9 +1,8 @@
 //! Parses the keys `target` and `from` of one entry in `faults.kinds`.
 
-use hearsay_faults::internal::{Fault, FaultKind, Variant};
 use hearsay_faults::link::LinkScope;
 use hearsay_faults::reading::{Mistake, Node, Reader, Value};
-use hearsay_faults::{PartitionShape, Target};
+use hearsay_faults::{Fault, FaultKind, PartitionShape, Target, Variant};
 use hearsay_workloads::stream;
 
 use crate::targets::{Cluster, count, sides_overlap};
@@ -125,7 +124,7 @@ impl<'a> Entry<'a> {
     }
 
     fn size_problem(&self, size: u16) -> Option<Problem> {
-        let read = hearsay_faults::internal::read_kind(self.name, self.parameters, Some(size), &mut Reader::default());
+        let read = hearsay_faults::read_kind(self.name, self.parameters, Some(size), &mut Reader::default());
         let plural = if size == 1 { "" } else { "s" };
         read.is_none().then(|| {
             (

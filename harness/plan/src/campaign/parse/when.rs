@@ -1,7 +1,6 @@
 //! Checks that the `when` of an entry in `faults.kinds` agrees with the entry's other keys.
 
-use hearsay_faults::internal::Fault;
-use hearsay_faults::{Event, Provocation, Target};
+use hearsay_faults::{Event, Fault, Provocation, Target};
 
 use super::target::Entry;
 use crate::subject::Subject;

@@ -2,12 +2,10 @@
 
 use std::path::Path;
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_workloads::internal::{
-    CounterSpec, DataSpec, Level, RegisterSpec, ScanSpec, SetSpec, Setting, WorkloadSpec,
-};
+use hearsay_core::ClusterConfig;
 use hearsay_workloads::{
-    DataType, Hot, KeyChoice, LEVELS_ALLOWED, MaelstromSpec, MaelstromWorkload, Mix, WRITE_LEVELS_ALLOWED,
+    CounterSpec, DataSpec, DataType, Hot, KeyChoice, LEVELS_ALLOWED, Level, MaelstromSpec, MaelstromWorkload, Mix,
+    RegisterSpec, ScanSpec, SetSpec, Setting, WRITE_LEVELS_ALLOWED, WorkloadSpec,
 };
 
 use super::command::read_command_workload;

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use hearsay_faults::reading::{Fields, KeySpec, Reader, Shape};
-use hearsay_workloads::internal::{Setting, WorkloadSpec};
 use hearsay_workloads::keys::MAX_STALENESS;
-use hearsay_workloads::{Expectation, Settings};
+use hearsay_workloads::{Expectation, Setting, Settings, WorkloadSpec};
 
 use crate::Phases;
 use crate::campaign::keys::workload::is_setting;

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::NodeId;
-use hearsay_core::internal::ClusterConfig;
+use hearsay_core::{ClusterConfig, NodeId};
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value, join};
 
 use crate::campaign::keys::ZONES_KEYS;

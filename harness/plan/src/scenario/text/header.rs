@@ -3,15 +3,14 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use hearsay_core::internal::{SETTINGS, SettingValues};
+use hearsay_core::{SETTINGS, SettingValues};
 use hearsay_faults::reading::{Node, Omitted, Shape, show_ms};
-use hearsay_workloads::internal::{CounterSpec, Level, SetSpec, WorkloadSpec};
-use hearsay_workloads::{COMMAND, Expectation, Mix};
+use hearsay_workloads::{COMMAND, CounterSpec, Expectation, Level, Mix, SetSpec, WorkloadSpec};
 use serde_json::Value;
 
 use super::{FlowMap, NotExpressible, SUBJECT_FILE, flow, list, serialized, string};
+use crate::Plan;
 use crate::campaign::{default_cluster, is_setting, keys_of_workload};
-use crate::internal::Plan;
 use crate::measures::Measure;
 use crate::script::{COMMAND_PREFIX, STEPS, verbs};
 use crate::subject::{self, Direction, Subject, standard_workloads};
@@ -42,7 +41,7 @@ pub(super) fn write(plan: &Plan, about: &str) -> Result<(String, Option<String>)
     sections.add_some("zones", (!plan.zones.is_empty()).then(|| zones(plan)));
     sections.add_some("disk", (!plan.disk.is_empty()).then(|| flow(&serialized(&plan.disk))));
     sections.add_some("workload", workload(plan)?);
-    let preload = plan.preload.map(|preload| crate::internal::Preload { within_ms: None, ..preload });
+    let preload = plan.preload.map(|preload| crate::Preload { within_ms: None, ..preload });
     sections.add_some("preload", preload.map(|preload| flow(&serialized(&preload))));
 
     let deadline_ms = Some(plan.phases.converge_within_ms).filter(|ms| *ms != CONVERGE_WITHIN_DEFAULT_MS);

@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use hearsay_faults::reading::{Mistakes, Node};
 use serde_json::Value;
 
-use crate::campaign::internal::Campaign;
-use crate::internal::Plan;
+use crate::Plan;
+use crate::campaign::Campaign;
 use crate::script::Task;
 
 /// The name of the subject file that a scenario may need next to it.

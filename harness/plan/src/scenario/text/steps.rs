@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::Fault;
 use hearsay_faults::reading::show_ms;
-use hearsay_faults::{Disk, Endpoint, Event, Pair, Trigger};
+use hearsay_faults::{Disk, Endpoint, Event, Fault, Pair, Trigger};
 use serde_json::Value;
 
 use super::{FlowMap, flow, list, one_or_more, serialized, string};
-use crate::internal::Plan;
+use crate::Plan;
 use crate::script::verbs::{self, Arguments};
 use crate::script::{
     Command, Condition, EXTRA_CLIENT, Inspection, IntendedOutcome, MAIN_CLIENT, NodeChoice, Operation, Step, Task,

@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::internal::{Elapsed, RunReport};
 use hearsay_engine::report::JudgedVerdict;
+use hearsay_engine::{Elapsed, RunReport};
 use hearsay_workloads::Expectation;
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +31,6 @@ pub(super) use table::{Entry, Table};
 
 /// The results of all configurations. A batch without `--matrix` has an empty matrix.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Matrix {
     /// The rows of the table.
     pub configurations: Vec<Configuration>,
@@ -39,7 +38,6 @@ pub struct Matrix {
 
 /// The results of one campaign with one combination of settings.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Configuration {
     /// The name of the configuration's tally, which consists of the campaign and the settings.
     pub name: String,
@@ -72,7 +70,6 @@ pub struct Configuration {
 
 /// The value of one axis.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Setting {
     /// The key, as the user wrote it.
     pub key: String,
@@ -82,7 +79,6 @@ pub struct Setting {
 
 /// The verdicts of one model in one configuration. The numbers count runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Cell {
     /// The model held.
     pub holds: u64,
@@ -118,7 +114,6 @@ impl Matrix {
     }
 
     /// Copies each configuration's outcome and number of runs from its tally.
-    #[doc(hidden)]
     pub fn copy_outcomes(&mut self, batch: &BatchTally) {
         for row in &mut self.configurations {
             let tally = batch.campaigns.iter().find(|tally| tally.campaign == row.name && tally.command == row.command);
@@ -166,7 +161,6 @@ impl Configuration {
     }
 
     /// Counts the verdicts and the operations of a run.
-    #[doc(hidden)]
     pub fn record_run(&mut self, report: &RunReport, operations: &Operations) {
         self.runs += 1;
         self.overloaded += u64::from(report.overloaded);

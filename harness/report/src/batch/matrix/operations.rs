@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_checkers::{Case, Outcome};
-use hearsay_engine::internal::PreventedOperations;
+use hearsay_engine::PreventedOperations;
 use serde::{Deserialize, Serialize};
 
 /// The phase whose reads are not part of the workload.
@@ -11,7 +11,6 @@ const FINAL_READS: &str = "final-reads";
 
 /// The results of the workload's operations.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Operations {
     /// The number of operations that were started.
     pub started: u64,

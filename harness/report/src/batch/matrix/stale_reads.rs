@@ -1,7 +1,7 @@
 //! The staleness of a configuration, over all of its runs.
 
 use hearsay_checkers::Staleness;
-use hearsay_engine::internal::RunReport;
+use hearsay_engine::RunReport;
 use serde::{Deserialize, Serialize};
 
 use crate::staleness;

@@ -2,7 +2,7 @@
 
 use comfy_table::presets;
 use hearsay_engine::exit::Outcome;
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 use unicode_width::UnicodeWidthStr;
 
 use super::{Cell, Configuration, Matrix};

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::internal::{html_with_matrix, markdown_with_matrix};
+use crate::{html_with_matrix, markdown_with_matrix};
 
 /// Returns a report with these verdicts, each given as checker, expectation and judgement.
 fn report(seed: u64, verdicts: &[[&str; 3]]) -> RunReport {
@@ -107,7 +107,7 @@ fn measured(history: &str) -> Matrix {
     let case = hearsay_checkers::dsl::case(history).unwrap();
     let mut report = report(1, &[]);
     let measured = hearsay_checkers::measure_staleness(&case, &Default::default());
-    report.staleness = Some(hearsay_engine::internal::StalenessMeasurement::new(measured));
+    report.staleness = Some(hearsay_engine::StalenessMeasurement::new(measured));
 
     let mut row = Configuration::new("", "", "", []);
     row.record_run(&report, &Operations::of(&case));

@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant, SystemTime};
 
 use hearsay_plan::disk::Semantics;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use nix::errno::Errno;
 use nix::libc;
 

@@ -6,7 +6,7 @@
 //!                 ip saddr . ip daddr @filter0 udp dport 7946 reject }
 //! ```
 
-use hearsay_faults::internal::{PacketFilter, Protocol};
+use hearsay_faults::{PacketFilter, Protocol};
 
 use super::{
     DATA_VALUE, DROPPED_ID, ELEMENTS_PER_MESSAGE, Expression, HOOK_FORWARD, NETWORK_HEADER, NEW_CHAIN, NEW_ELEMENTS,

@@ -1,9 +1,8 @@
 //! The reference pages for campaigns, subjects, faults and node settings, from their key tables.
 
-use hearsay_core::internal::{SETTINGS, Setting};
-use hearsay_faults::internal::FAULT_SPECS;
+use hearsay_core::{SETTINGS, Setting};
 use hearsay_faults::reading::{KeySpec, Omitted, Shape};
-use hearsay_faults::{PartitionShape, TRIGGER_KEYS};
+use hearsay_faults::{FAULT_SPECS, PartitionShape, TRIGGER_KEYS};
 use hearsay_plan::campaign::CAMPAIGN_KEYS;
 use hearsay_plan::subject::{PLACEHOLDERS, SUBJECT_KEYS};
 
@@ -109,8 +108,7 @@ its alias.
     text += &table(["Placeholder", "Value"], PLACEHOLDERS.iter().map(placeholder));
     text += "## Built-in clients\n\nFor any other system, write a client program \
         that follows the [client protocol](client-protocol.md).\n\n";
-    let clients =
-        hearsay_subjects::internal::CLIENTS.iter().map(|(name, about, _)| [format!("`{name}`"), (*about).to_owned()]);
+    let clients = hearsay_subjects::CLIENTS.iter().map(|(name, about, _)| [format!("`{name}`"), (*about).to_owned()]);
     text + &table(["Client", "Connects to"], clients)
 }
 
@@ -261,6 +259,5 @@ fn key_table(keys: &[KeySpec]) -> String {
 
 #[test]
 fn the_example_campaign_is_valid() {
-    hearsay_plan::campaign::internal::parse("example.yaml", CAMPAIGN_EXAMPLE)
-        .unwrap_or_else(|errors| panic!("{errors}"));
+    hearsay_plan::campaign::parse("example.yaml", CAMPAIGN_EXAMPLE).unwrap_or_else(|errors| panic!("{errors}"));
 }

@@ -3,10 +3,10 @@
 //! The node reads the file with serde. The tests in `parser_tests` compare these tables with what
 //! it accepts.
 
-use hearsay_core::internal::{SETTINGS, Setting, SettingValues};
+use hearsay_core::{SETTINGS, Setting, SettingValues};
 use hearsay_faults::key;
 use hearsay_faults::reading::{KeySpec, Shape};
-use hearsay_plan::campaign::internal::when_omitted;
+use hearsay_plan::campaign::when_omitted;
 
 const ANY: Shape = Shape::Integer(0, u64::MAX);
 const POSITIVE: Shape = Shape::Integer(1, u64::MAX);

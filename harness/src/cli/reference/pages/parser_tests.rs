@@ -9,8 +9,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use hearsay_faults::reading::{KeySpec, Omitted, Shape, show_ms};
-use hearsay_node::config::Correction;
-use hearsay_node::config::internal::NodeConfig;
+use hearsay_node::config::{Correction, NodeConfig};
 use hearsay_plan::campaign::{self, CAMPAIGN_KEYS};
 use hearsay_plan::subject::{self, SUBJECT_KEYS, Subject};
 use serde::de::DeserializeOwned;
@@ -323,7 +322,7 @@ fn node_fields(document: &Value) -> BTreeSet<String> {
 }
 
 fn campaign_fields(document: &Value) -> BTreeSet<String> {
-    let errors = campaign::internal::parse("test.yaml", &format!("{document:#}")).unwrap_err().mistakes;
+    let errors = campaign::parse("test.yaml", &format!("{document:#}")).unwrap_err().mistakes;
     let error = errors.into_iter().find(|error| error.what.contains(UNKNOWN_KEY)).unwrap();
     error.allowed.unwrap().split(", ").map(str::to_owned).collect()
 }
@@ -499,11 +498,11 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     documents.push(changed(&base, with_faults(kinds, 0)));
 
     // Warnings depend on which keys are spelled out, so they must not count as an effect.
-    let without_warnings = |mut parsed: campaign::internal::Campaign| {
+    let without_warnings = |mut parsed: campaign::Campaign| {
         parsed.warnings.clear();
         parsed
     };
-    let parse = |text: &str| debug(campaign::internal::parse("test.yaml", text).map(without_warnings));
+    let parse = |text: &str| debug(campaign::parse("test.yaml", text).map(without_warnings));
     check_format(
         CAMPAIGN_KEYS,
         &Format { parse: &parse, listed_keys: campaign_fields, lists_aliases: false },
@@ -515,7 +514,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
 fn derived_campaign_defaults_follow_their_rules() {
     let parse = |cluster: &str| {
         let rest = "workload: {register: {keys: 1, clients: 1, rate: 1}}\nphases: {warmup: 1s}";
-        campaign::internal::parse("test.yaml", &format!("campaign: test\ncluster: {{{cluster}}}\n{rest}")).unwrap()
+        campaign::parse("test.yaml", &format!("campaign: test\ncluster: {{{cluster}}}\n{rest}")).unwrap()
     };
     assert_eq!(parse("nodes: 2").cluster.replication, 2);
     assert_eq!(parse("nodes: 3, request_timeout: 3s").workload.load().client_timeout_ms, 6_000);

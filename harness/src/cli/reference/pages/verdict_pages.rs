@@ -1,11 +1,10 @@
 //! The reference pages for models, rules and exit codes, from the checker registry, the table of rules and [`Outcome`].
 
 use clap::{Args, Command};
+use hearsay_engine::RULES;
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_engine::internal::RULES;
 use hearsay_node::cli::{CertificatesArgs, KvArgs, NodeArgs, RepairArgs, RingArgs};
-use hearsay_workloads::internal::end_checkers;
-use hearsay_workloads::{DataType, MEMBERSHIP, MODEL_PROGRAM, MaelstromWorkload};
+use hearsay_workloads::{DataType, MEMBERSHIP, MODEL_PROGRAM, MaelstromWorkload, end_checkers};
 
 use super::markdown::{code_list, table};
 
@@ -60,8 +59,7 @@ fn workload_rows() -> Vec<[String; 3]> {
             "campaign: example\ncluster: {{nodes: 3, dissemination: {{}}}}\nphases: {{warmup: 1s}}\n\
              workload: {{{name}: {{clients: 1, rate: 1, {keys}}}}}\nexpect: {{hints-drained: any}}\n"
         );
-        let campaign =
-            hearsay_plan::campaign::internal::parse("example.yaml", &yaml).unwrap_or_else(|error| panic!("{error}"));
+        let campaign = hearsay_plan::campaign::parse("example.yaml", &yaml).unwrap_or_else(|error| panic!("{error}"));
         let on_request =
             campaign.workload.checkers_on_demand().into_iter().filter(|name| end_checkers().all(|it| it != *name));
         [label.to_owned(), code_list(campaign.workload.checkers()), code_list(on_request)]

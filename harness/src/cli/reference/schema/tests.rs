@@ -19,10 +19,9 @@ fn validator(kind: FileKind) -> impl Fn(&str) -> Result<(), String> {
 
 #[test]
 fn shipped_files_are_valid() {
-    for (kind, files) in [
-        (FileKind::Campaign, hearsay_workloads::internal::all_campaigns()),
-        (FileKind::Subject, hearsay_workloads::subjects()),
-    ] {
+    for (kind, files) in
+        [(FileKind::Campaign, hearsay_workloads::all_campaigns()), (FileKind::Subject, hearsay_workloads::subjects())]
+    {
         let validate = validator(kind);
         assert!(!files.is_empty());
         for (name, yaml) in files {
@@ -67,7 +66,7 @@ faults: {between: 1s, kinds: [{crash: {nodes: one, for: 2s}}]}
         ("small", "small\nexpect: {linearisable: holds}", false),
     ] {
         let yaml = BASE.replacen(from, to, 1);
-        let (validated, parsed) = (validate(&yaml), hearsay_plan::campaign::internal::parse("small.yaml", &yaml));
+        let (validated, parsed) = (validate(&yaml), hearsay_plan::campaign::parse("small.yaml", &yaml));
         assert_eq!(validated.is_ok(), is_valid, "the schema on `{to}`: {validated:?}");
         assert_eq!(parsed.is_ok(), is_valid, "the parser on `{to}`: {parsed:?}");
     }

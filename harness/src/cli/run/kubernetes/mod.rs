@@ -10,11 +10,9 @@ use std::sync::Arc;
 use hearsay_batch::reports::{Outputs, ResultsFile};
 use hearsay_batch::{BatchError, freeze_inputs, watch_signals_in_stages};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_kubernetes::internal::Finished;
-use hearsay_kubernetes::{Error, Event, Inventory, Job, act_in_pod};
+use hearsay_kubernetes::{Error, Event, Finished, Inventory, Job, act_in_pod};
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::counted;
-use hearsay_report::internal::BatchTally;
+use hearsay_report::{BatchTally, counted};
 
 use super::batch::show;
 use super::heartbeat::Heartbeat;
@@ -92,7 +90,6 @@ fn run_job(task: &Task, job: &Job<'_>) -> Result<Finished, Error> {
         }
         Event::Message(line) => bar.suspend(|| announce_wrapped(&format!("{line}\n"))),
         Event::Warning(warning) => bar.suspend(|| warn(&warning)),
-        _ => unreachable!("unexpected event: {event:?}"),
     });
     bar.finish_and_clear();
     finished

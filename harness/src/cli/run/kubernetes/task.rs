@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
-use hearsay_batch::internal::{Variation, check_process_count, choose_all, is_collection};
 use hearsay_batch::reports::OutputPaths;
-use hearsay_kubernetes::internal::Batch;
-use hearsay_plan::campaign::internal::Campaign;
-use hearsay_plan::internal::{Plan, make_plan};
+use hearsay_batch::{Variation, check_process_count, choose_all, is_collection};
+use hearsay_kubernetes::Batch;
+use hearsay_plan::campaign::Campaign;
+use hearsay_plan::{Plan, make_plan};
 
 use super::KubernetesArgs;
 use crate::cli::output::warn;

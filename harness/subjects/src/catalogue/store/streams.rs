@@ -1,6 +1,6 @@
 //! The operations that expose the order of changes: watches, revisions and logs.
 
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 use serde_json::{Value, json};
 
 use super::Flaw;

@@ -3,7 +3,7 @@
 //! A transaction reads from a snapshot and buffers its writes. It aborts if it has writes and a row
 //! that it used has changed. Most flaws omit one part of this protocol.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use serde_json::{Value, json};
 
 use super::node::{Node, Reply};

@@ -33,7 +33,7 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use hearsay_engine::facts::{Ending, TestResults};
-use hearsay_workloads::internal::ResultSource;
+use hearsay_workloads::ResultSource;
 
 use commands::{Invocation, invocations};
 pub(super) use ending::Ended;

@@ -1,6 +1,6 @@
 //! The test runners that Hearsay knows.
 
-use hearsay_workloads::internal::ResultSource;
+use hearsay_workloads::ResultSource;
 
 use super::summaries::{self, Format};
 

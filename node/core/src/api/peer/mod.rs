@@ -29,7 +29,7 @@ use serde::{Deserialize, Serialize};
 use self::causal::CausalMessage;
 use self::dissemination::DisseminationMessage;
 use self::metadata::MetadataMessage;
-pub use self::rateless::{DifferingBucket, RangeGroup, RatelessReply, RatelessRequest};
+pub use self::rateless::{RangeGroup, RatelessReply, RatelessRequest};
 use self::recovery::{CrashVector, RecoveryMessage};
 use self::retirement::RetirementReport;
 use self::swim::SwimMessage;

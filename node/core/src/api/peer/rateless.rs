@@ -12,7 +12,6 @@ use crate::common::types::{Key, Version};
 
 /// The positions `begin..end` in the sorted list of the ranges that two replicas share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RangeGroup {
     /// The position of the first range.
     pub begin: u32,
@@ -22,7 +21,6 @@ pub struct RangeGroup {
 
 /// A request about a [`RangeGroup`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum RatelessRequest<V = Version> {
     /// Requests a [`RatelessReply::Sketch`].
     Sketch,
@@ -46,7 +44,6 @@ pub enum RatelessRequest<V = Version> {
 
 /// A bucket in which two replicas differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DifferingBucket {
     /// The distance from the previous bucket in the list, or from 0 for the first bucket.
     pub gap: u32,
@@ -56,7 +53,6 @@ pub struct DifferingBucket {
 
 /// The answer to a [`RatelessRequest`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum RatelessReply<V = Version> {
     /// The data needed to decode a small difference, or to estimate the size of a large one.
     Sketch {

@@ -71,7 +71,6 @@ pub struct Dissemination {
 impl Dissemination {
     /// Starts the layer. `members` must be sorted and include this node, `incarnation` must be
     /// unique among this node's starts, and `config` must be valid.
-    #[doc(hidden)]
     pub fn boot(
         config: &DisseminationConfig,
         planted: Planted,
@@ -138,7 +137,6 @@ impl Dissemination {
     }
 
     /// Handles one input and returns its effects.
-    #[doc(hidden)]
     pub fn step(&mut self, now: Time, input: DisseminationInput) -> Effects {
         let mut effects = Effects::default();
         match input {

@@ -14,15 +14,16 @@ use crate::common::types::{NodeId, Time};
 
 /// The maximum number of tracked origins, counting each incarnation. The least recently heard
 /// origin is evicted first.
-pub const WINDOWS_MAX: usize = 16_384;
+pub(crate) const WINDOWS_MAX: usize = 16_384;
 /// The width of a window in sequence numbers. Gaps that fall further behind are abandoned.
-pub const SPAN: u64 = 4_096;
+pub(crate) const SPAN: u64 = 4_096;
 /// The maximum number of broadcasts in an archive of the default size.
-pub const HELD_MAX: usize = 4_096;
+pub(crate) const HELD_MAX: usize = 4_096;
 /// The default size of the archive, in bytes.
-pub const HELD_BYTES_MAX: usize = 4 << 20;
+#[cfg(test)]
+pub(crate) const HELD_BYTES_MAX: usize = 4 << 20;
 /// How long after its arrival a broadcast is part of every digest exchange, in milliseconds.
-pub const HELD_MS: u64 = 60_000;
+pub(crate) const HELD_MS: u64 = 60_000;
 /// The number of hops after which a node no longer offers a transient broadcast. Each restarted node fetches
 /// such a broadcast and holds it for another [`HELD_MS`], so frequent restarts would keep it alive forever.
 const TRANSIENT_HOPS_MAX: u16 = 8;

@@ -28,7 +28,7 @@
 mod counters;
 mod effects;
 mod layer;
-pub mod log;
+pub(crate) mod log;
 mod peer_sampling;
 mod protocols;
 mod random;

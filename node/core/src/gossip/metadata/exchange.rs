@@ -24,11 +24,11 @@ use crate::planted;
 use crate::storage::metadata::map::{BUCKETS, Merged, MetadataMap, Name, Record};
 
 /// The maximum number of bytes of records or names in one message. A single record always fits.
-pub const BYTES_MAX: usize = 15 * 1024;
+pub(crate) const BYTES_MAX: usize = 15 * 1024;
 
 /// The result of handling an exchange message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Answer {
+pub(crate) struct Answer {
     /// The replies to send, in order.
     pub replies: Vec<MetadataMessage>,
     /// Names whose records changed.
@@ -39,12 +39,12 @@ pub struct Answer {
 
 impl MetadataMap {
     /// Returns the first message of an exchange.
-    pub fn begin_exchange(&self) -> MetadataMessage {
+    pub(crate) fn begin_exchange(&self) -> MetadataMessage {
         MetadataMessage::Root { root: self.root() }
     }
 
     /// Handles an exchange message from a peer.
-    pub fn on_message(&mut self, message: MetadataMessage) -> Answer {
+    pub(crate) fn on_message(&mut self, message: MetadataMessage) -> Answer {
         let mut answer = Answer::default();
         match message {
             MetadataMessage::Root { root } => {

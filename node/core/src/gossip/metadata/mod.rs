@@ -25,7 +25,7 @@
 //! [`options`]: crate::storage::metadata::options
 
 pub(crate) mod exchange;
-pub mod plane;
+pub(crate) mod plane;
 pub(crate) mod service;
 #[cfg(test)]
 mod tests;

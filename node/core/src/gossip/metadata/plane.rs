@@ -34,18 +34,18 @@ use crate::storage::metadata::members::{Member, MemberRecord, MemberState};
 use crate::storage::metadata::options::OptionRecord;
 
 /// How long a node remembers tokens and address of a member that left.
-pub const LEFT_KEPT_MS: u64 = 60_000;
+pub(crate) const LEFT_KEPT_MS: u64 = 60_000;
 
 impl PlaneCounters {
     /// Returns every counter by name.
-    pub fn by_name(&self) -> impl Iterator<Item = (&'static str, u64)> {
+    pub(crate) fn by_name(&self) -> impl Iterator<Item = (&'static str, u64)> {
         self.named().into_iter()
     }
 }
 
 counters! {
     /// The counters of a node's metadata plane.
-    pub struct PlaneCounters as "";
+    pub(crate) struct PlaneCounters as "";
     /// Records that changed here, own ones included.
     records_changed,
     /// Records announced by broadcast.
@@ -69,7 +69,7 @@ counters! {
 
 /// The actions that the caller must execute after an input.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct PlaneEffects {
+pub(crate) struct PlaneEffects {
     /// The names of the changed records, which must be made durable first.
     pub changed: Vec<Name>,
     /// Lists of records to broadcast, each short enough for one payload.
@@ -80,7 +80,7 @@ pub struct PlaneEffects {
 
 /// The metadata of one node.
 #[derive(Debug)]
-pub struct Plane {
+pub(crate) struct Plane {
     identity: NodeId,
     map: MetadataMap,
     /// This node's own member record.
@@ -145,22 +145,23 @@ impl Plane {
     }
 
     /// Returns the metadata map.
-    pub fn map(&self) -> &MetadataMap {
+    pub(crate) fn map(&self) -> &MetadataMap {
         &self.map
     }
 
     /// Returns this node's own member record.
-    pub fn own(&self) -> &Member {
+    #[cfg(test)]
+    pub(crate) fn own(&self) -> &Member {
         &self.own
     }
 
     /// Returns the current counters.
-    pub fn counters(&self) -> &PlaneCounters {
+    pub(crate) fn counters(&self) -> &PlaneCounters {
         &self.counters
     }
 
     /// Returns whether this node has left the cluster.
-    pub fn is_out(&self) -> bool {
+    pub(crate) fn is_out(&self) -> bool {
         match self.map.member_record(self.identity) {
             Some(MemberRecord::Known { member, .. }) => has_left(member),
             Some(MemberRecord::Gone) => true,
@@ -170,7 +171,7 @@ impl Plane {
 
     /// Changes this node's own record. Any change other than advancing its state raises the
     /// incarnation. Does nothing if the node has left.
-    pub fn set_own(&mut self, change: impl FnOnce(&mut Member)) -> PlaneEffects {
+    pub(crate) fn set_own(&mut self, change: impl FnOnce(&mut Member)) -> PlaneEffects {
         let mut effects = PlaneEffects::default();
         if self.is_out() {
             return effects;
@@ -198,7 +199,7 @@ impl Plane {
     }
 
     /// Declares that a dead member has left permanently, after other nodes took over its ranges.
-    pub fn declare_left(&mut self, node: NodeId, now: Time) -> PlaneEffects {
+    pub(crate) fn declare_left(&mut self, node: NodeId, now: Time) -> PlaneEffects {
         let mut effects = PlaneEffects::default();
         if let Some(member) = self.map.member(node).filter(|member| !has_left(member)) {
             let member = Member { state: MemberState::Left, ..member.clone() };
@@ -214,7 +215,7 @@ impl Plane {
     }
 
     /// Marks these members as down.
-    pub fn mark_down(&mut self, nodes: &[NodeId]) -> PlaneEffects {
+    pub(crate) fn mark_down(&mut self, nodes: &[NodeId]) -> PlaneEffects {
         let mut effects = PlaneEffects::default();
         for &node in nodes {
             let Some(MemberRecord::Known { member, down: None }) = self.map.member_record(node) else { continue };
@@ -231,7 +232,7 @@ impl Plane {
 
     /// Notes that these members are reachable again. This changes nothing, because only a member
     /// itself can clear its failure mark.
-    pub fn mark_up(&mut self, nodes: &[NodeId]) -> PlaneEffects {
+    pub(crate) fn mark_up(&mut self, nodes: &[NodeId]) -> PlaneEffects {
         let mut effects = PlaneEffects::default();
         if planted!(self.planted, ForeignIncarnation) {
             for node in nodes {
@@ -250,7 +251,7 @@ impl Plane {
     ///
     /// # Errors
     /// Returns a message if the name or value is invalid, or if there are too many options.
-    pub fn set_option(&mut self, name: &str, value: &str) -> Result<(OptionRecord, PlaneEffects), &'static str> {
+    pub(crate) fn set_option(&mut self, name: &str, value: &str) -> Result<(OptionRecord, PlaneEffects), &'static str> {
         if !OptionRecord::is_name(name) {
             return Err("invalid option name\n\
                  help: use at most 64 bytes of letters, digits, _ and -, with dots between the parts");
@@ -273,12 +274,12 @@ impl Plane {
     }
 
     /// Merges records that arrived in a broadcast.
-    pub fn on_announced(&mut self, records: Vec<(Name, Record)>, now: Time) -> PlaneEffects {
+    pub(crate) fn on_announced(&mut self, records: Vec<(Name, Record)>, now: Time) -> PlaneEffects {
         self.on_message(MetadataMessage::Records { records, wanted: Vec::new() }, now)
     }
 
     /// Handles a message of the digest exchange.
-    pub fn on_message(&mut self, message: MetadataMessage, now: Time) -> PlaneEffects {
+    pub(crate) fn on_message(&mut self, message: MetadataMessage, now: Time) -> PlaneEffects {
         self.counters.exchanges_differed += u64::from(matches!(message, MetadataMessage::Buckets { .. }));
         let answer = self.map.on_message(message);
         self.counters.records_refused += answer.refused;
@@ -290,12 +291,12 @@ impl Plane {
     }
 
     /// Returns the time at which [`Plane::on_deadline`] is due.
-    pub fn next_deadline(&self) -> Time {
+    pub(crate) fn next_deadline(&self) -> Time {
         self.to_collect.first().map_or(self.next_exchange, |(at, _)| (*at).min(self.next_exchange))
     }
 
     /// Runs the work that is due. If an exchange starts, also returns the peer chosen from `peers`.
-    pub fn on_deadline(&mut self, peers: &[NodeId], now: Time) -> (PlaneEffects, Option<NodeId>) {
+    pub(crate) fn on_deadline(&mut self, peers: &[NodeId], now: Time) -> (PlaneEffects, Option<NodeId>) {
         let mut effects = PlaneEffects::default();
         while let Some(&(at, node)) = self.to_collect.first()
             && at <= now

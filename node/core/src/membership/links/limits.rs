@@ -7,9 +7,6 @@
 use crate::api::io::Lane;
 use crate::config::ClusterConfig;
 
-#[cfg(not(without_legacy))]
-pub use crate::legacy::config::{link_idle_timeout_ms, link_keep_alive_ms};
-
 /// The silence after which a connection is considered dead.
 pub const IDLE_TIMEOUT_MS: u64 = 3_000;
 /// The longest silence that a link in a large cluster survives.
@@ -59,7 +56,6 @@ pub const LANE_BYTES_MAX: [usize; 3] = [1 << 20, 8 << 20, 4 << 20];
 /// Heartbeats are rare in a large cluster, so its links last for the heartbeat timeout. Otherwise a short
 /// stall would end thousands of links, and their handshakes would cause the next stall. With rotating probes,
 /// a link can be quiet for longer, and the failure detector closes it instead.
-#[doc(hidden)]
 pub fn idle_timeout_ms(config: &ClusterConfig) -> u64 {
     if config.rotates_probes() {
         return IDLE_TIMEOUT_MAX_MS;
@@ -71,7 +67,6 @@ pub fn idle_timeout_ms(config: &ClusterConfig) -> u64 {
 }
 
 /// Returns the silence after which the dialing side of a link sends a keep-alive.
-#[doc(hidden)]
 pub fn keep_alive_ms(config: &ClusterConfig) -> u64 {
     if config.rotates_probes() { IDLE_TIMEOUT_MAX_MS - IDLE_TIMEOUT_MS } else { KEEP_ALIVE_MS }
 }

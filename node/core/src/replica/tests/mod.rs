@@ -22,10 +22,8 @@ use hearsay_soak as soak;
 /// The items at the root of the crate, with the current form of each.
 mod prelude {
     #[cfg(feature = "planted-bugs")]
-    pub(super) use crate::internal::Bug;
-    pub(super) use crate::internal::{Cluster, ClusterConfig, Detection};
-    pub(super) use crate::internal::{Input, Output, Planted, Send};
-    pub(super) use crate::*;
+    pub(super) use crate::Bug;
+    pub(super) use crate::{Cluster, ClusterConfig, Detection, Input, Output, Planted, Send, *};
 }
 
 // Use the same allocator as the binary, because simulated clusters allocate heavily.
@@ -40,7 +38,7 @@ fn boot_member(
     recovered: crate::RecoveredState,
     seed: [u8; 32],
     now: crate::Now,
-) -> Result<(crate::Replica, crate::internal::Output), crate::ConfigError> {
-    let cluster = crate::internal::Cluster::new(config)?;
-    crate::Replica::start(&cluster, None, crate::internal::Planted::NONE, node, incarnation, recovered, seed, now)
+) -> Result<(crate::Replica, crate::Output), crate::ConfigError> {
+    let cluster = crate::Cluster::new(config)?;
+    crate::Replica::start(&cluster, None, crate::Planted::NONE, node, incarnation, recovered, seed, now)
 }

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use crate::common::rng::sub_stream;
 use crate::config::dissemination::{DisseminationConfig, MembershipKind};

@@ -1,9 +1,8 @@
 //! Tests topologies against the plain rings of their members.
 
-use alloc::format;
-use alloc::vec;
+use alloc::{format, vec};
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 use proptest::prelude::*;
 
 use super::*;

@@ -46,7 +46,7 @@ use crate::storage::batch::WriteBatch;
 
 /// The maximum number of bitmap words in a transmitted clock. A larger clock is truncated and
 /// claims fewer dots.
-pub const CLOCK_WORDS_MAX: usize = 4_096;
+pub(super) const CLOCK_WORDS_MAX: usize = 4_096;
 /// The maximum number of dots in one page.
 const DOTS_MAX: usize = 2_048;
 /// The maximum number of log entries examined for one page.
@@ -59,7 +59,7 @@ const VECTOR_ENTRY_BYTES: usize = 20;
 /// sends nor examines it.
 const WITH_UNSTRIPPED: u64 = 1;
 /// A question unanswered for this long ends its exchange.
-pub const ANSWER_TIMEOUT_MS: u64 = 5_000;
+pub(super) const ANSWER_TIMEOUT_MS: u64 = 5_000;
 
 /// A message of the exchange. `question` is a request number that the requester never reuses.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

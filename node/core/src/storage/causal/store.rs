@@ -40,7 +40,7 @@ use crate::storage::index_key::IndexKey;
 use crate::storage::table::Table;
 
 /// The maximum number of siblings. A coordinator refuses a write that would exceed it.
-pub const SIBLINGS_MAX: usize = 32;
+pub(crate) const SIBLINGS_MAX: usize = 32;
 /// The number of keys examined per stripping step, and of dots per pruning step.
 pub(super) const STEP: usize = 1_024;
 /// The number of unstripped keys or logged dots above which the garbage collection speeds up.
@@ -161,7 +161,6 @@ pub struct CausalStore {
 impl CausalStore {
     /// Opens the store of `node` from its disk content. If the disk is empty, this creates an actor
     /// from the incarnation number `life`, which must not have been used before.
-    #[doc(hidden)]
     pub fn load(
         node: NodeId,
         life: u64,

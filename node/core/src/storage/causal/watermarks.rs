@@ -14,7 +14,7 @@ use crate::common::types::{NodeId, NodeMap};
 
 /// The clocks of a node's neighbors.
 #[derive(Clone, Debug, Default)]
-pub struct Watermarks {
+pub(crate) struct Watermarks {
     rows: NodeMap<(ActorId, NodeClock)>,
     /// The earlier actors of neighbors, whose late messages are ignored.
     retired: BTreeSet<ActorId>,
@@ -23,7 +23,7 @@ pub struct Watermarks {
 impl Watermarks {
     /// Records a neighbor's clock. Returns `false` if the message came from an earlier actor of
     /// that neighbor.
-    pub fn hear(&mut self, actor: ActorId, clock: &NodeClock) -> bool {
+    pub(crate) fn hear(&mut self, actor: ActorId, clock: &NodeClock) -> bool {
         if self.retired.contains(&actor) {
             return false;
         }
@@ -45,17 +45,18 @@ impl Watermarks {
     }
 
     /// Clears all clocks after a ring change, because they referred to other keys.
-    pub fn forget_clocks(&mut self) {
+    pub(crate) fn forget_clocks(&mut self) {
         self.rows.iter_mut().for_each(|(_, (_, clock))| *clock = NodeClock::default());
     }
 
     /// Whether the neighbour is known to have accounted for the dot.
-    pub fn knows(&self, node: NodeId, dot: Dot) -> bool {
+    pub(crate) fn knows(&self, node: NodeId, dot: Dot) -> bool {
         self.rows.get(&node).is_some_and(|(_, clock)| clock.contains(dot))
     }
 
     /// Returns the neighbor's current actor, if it has reported a clock.
-    pub fn actor(&self, node: NodeId) -> Option<ActorId> {
+    #[cfg(test)]
+    pub(crate) fn actor(&self, node: NodeId) -> Option<ActorId> {
         self.rows.get(&node).map(|(actor, _)| *actor)
     }
 }

@@ -23,10 +23,10 @@ use crate::planted;
 use crate::planted::Planted;
 
 /// Buckets of the digest.
-pub const BUCKETS: usize = 256;
+pub(crate) const BUCKETS: usize = 256;
 /// The maximum number of options that clients may create. The map accepts four times as many from
 /// peers, because nodes can add options concurrently.
-pub const OPTIONS_MAX: usize = 1_024;
+pub(crate) const OPTIONS_MAX: usize = 1_024;
 
 /// The key of a record in the metadata map.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -89,7 +89,7 @@ impl Record {
 
 /// The result of merging a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Merged {
+pub(crate) enum Merged {
     /// The map changed.
     Changed,
     /// The record contained nothing new.
@@ -109,7 +109,7 @@ struct Entry {
 
 /// The versioned map. Clones share the entries that come from the configuration.
 #[derive(Clone, Debug)]
-pub struct MetadataMap {
+pub(crate) struct MetadataMap {
     /// The entries of the configured members, including those that `entries` overrides.
     configured: Arc<BTreeMap<Name, Entry>>,
     /// The entries learned since the start, which override `configured`.
@@ -138,7 +138,7 @@ impl MetadataMap {
     }
 
     /// Returns a map that contains only the configured members.
-    pub fn configured(members: impl IntoIterator<Item = Member>) -> MetadataMap {
+    pub(crate) fn configured(members: impl IntoIterator<Item = Member>) -> MetadataMap {
         let mut map = MetadataMap::empty(Planted::NONE);
         for member in members {
             map.merge(Name::Member(member.node), Record::Member(MemberRecord::of(member)));
@@ -179,7 +179,7 @@ impl MetadataMap {
     }
 
     /// Merges a record into the map.
-    pub fn merge(&mut self, name: Name, record: Record) -> Merged {
+    pub(crate) fn merge(&mut self, name: Name, record: Record) -> Merged {
         if !record.belongs_to(&name) {
             return Merged::Refused;
         }
@@ -229,7 +229,7 @@ impl MetadataMap {
 
     /// Replaces the record of a member that has left with [`MemberRecord::Gone`]. Returns whether
     /// it did.
-    pub fn collect(&mut self, node: NodeId) -> bool {
+    pub(crate) fn collect(&mut self, node: NodeId) -> bool {
         let left = self.member(node).is_some_and(|member| member.state == MemberState::Left);
         if left {
             self.put(Name::Member(node), Record::Member(MemberRecord::Gone));
@@ -238,17 +238,17 @@ impl MetadataMap {
     }
 
     /// The record of a name.
-    pub fn get(&self, name: &Name) -> Option<&Record> {
+    pub(crate) fn get(&self, name: &Name) -> Option<&Record> {
         self.entry(name).map(|entry| &entry.record)
     }
 
     /// Returns a member, including one that has left, unless its record was collected.
-    pub fn member(&self, node: NodeId) -> Option<&Member> {
+    pub(crate) fn member(&self, node: NodeId) -> Option<&Member> {
         self.member_record(node).and_then(MemberRecord::member)
     }
 
     /// The record of a member.
-    pub fn member_record(&self, node: NodeId) -> Option<&MemberRecord> {
+    pub(crate) fn member_record(&self, node: NodeId) -> Option<&MemberRecord> {
         match self.get(&Name::Member(node)) {
             Some(Record::Member(record)) => Some(record),
             _ => None,
@@ -256,12 +256,12 @@ impl MetadataMap {
     }
 
     /// Returns every uncollected member in ID order, with the node that marked it down, if any.
-    pub fn members(&self) -> impl Iterator<Item = (&Member, Option<NodeId>)> {
+    pub(crate) fn members(&self) -> impl Iterator<Item = (&Member, Option<NodeId>)> {
         self.member_records().filter_map(|(_, record)| Some((record.member()?, record.down())))
     }
 
     /// Every member, those that are gone included, by id.
-    pub fn member_records(&self) -> impl Iterator<Item = (NodeId, &MemberRecord)> {
+    pub(crate) fn member_records(&self) -> impl Iterator<Item = (NodeId, &MemberRecord)> {
         self.all().map_while(|(name, entry)| match (name, &entry.record) {
             (Name::Member(node), Record::Member(record)) => Some((*node, record)),
             _ => None,
@@ -269,7 +269,7 @@ impl MetadataMap {
     }
 
     /// Returns the option called `name`.
-    pub fn option(&self, name: &str) -> Option<&OptionRecord> {
+    pub(crate) fn option(&self, name: &str) -> Option<&OptionRecord> {
         match self.get(&Name::Option(name.into())) {
             Some(Record::Option(option)) => Some(option),
             _ => None,
@@ -277,7 +277,7 @@ impl MetadataMap {
     }
 
     /// Every option, by name.
-    pub fn options(&self) -> impl Iterator<Item = (&str, &OptionRecord)> {
+    pub(crate) fn options(&self) -> impl Iterator<Item = (&str, &OptionRecord)> {
         let first = Name::Option(String::new());
         self.entries.range(first..).filter_map(|(name, entry)| match (name, &entry.record) {
             (Name::Option(name), Record::Option(option)) => Some((name.as_str(), option)),
@@ -286,22 +286,18 @@ impl MetadataMap {
     }
 
     /// How many records there are.
-    pub fn len(&self) -> usize {
+    #[cfg(test)]
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
-    /// Returns whether the map has no records.
-    pub fn is_empty(&self) -> bool {
-        self.len == 0
-    }
-
     /// How many options there are.
-    pub fn options_len(&self) -> usize {
+    pub(crate) fn options_len(&self) -> usize {
         self.options
     }
 
     /// Returns the digest of the entire map.
-    pub fn root(&self) -> u64 {
+    pub(crate) fn root(&self) -> u64 {
         if planted!(self.planted, RootsCountRecords) {
             return self.len as u64;
         }
@@ -309,7 +305,7 @@ impl MetadataMap {
     }
 
     /// Digest of each bucket, [`BUCKETS`] of them.
-    pub fn buckets(&self) -> &[u64] {
+    pub(crate) fn buckets(&self) -> &[u64] {
         &self.buckets
     }
 

@@ -2,6 +2,6 @@
 //!
 //! [`crate::gossip::metadata`] spreads the map through the cluster.
 
-pub mod map;
-pub mod members;
-pub mod options;
+pub(crate) mod map;
+pub(crate) mod members;
+pub(crate) mod options;

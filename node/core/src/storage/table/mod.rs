@@ -61,7 +61,6 @@ pub trait Record: Clone + fmt::Debug {
     /// Returns whether a received record is within the length limits.
     fn is_storable(&self) -> bool;
     /// Returns whether the record has several values.
-    #[doc(hidden)]
     fn has_siblings(&self) -> bool {
         false
     }

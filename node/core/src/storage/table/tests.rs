@@ -1,10 +1,9 @@
 //! Tests the table against a plain map, and its trees against tables with the same content but a
 //! different history.
 
-use alloc::format;
-use alloc::vec;
+use alloc::{format, vec};
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 use proptest::prelude::*;
 
 use super::*;

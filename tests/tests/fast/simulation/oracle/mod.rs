@@ -15,14 +15,12 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
-use hearsay::engine::internal::{Request, RunRecord, judge};
-use hearsay::plan::campaign;
-use hearsay::plan::internal::{Plan, make_plan};
-use hearsay::sim::internal::simulate;
-use hearsay::sim::{Settings, Simulated, simulate_inspected};
+use hearsay::engine::{Request, RunRecord, judge};
+use hearsay::plan::{Plan, campaign, make_plan};
+use hearsay::sim::{Settings, Simulated, simulate, simulate_inspected};
 use hearsay::store::RunDirectory;
 use hearsay_checkers::{Judgement, ReportedVersions};
-use hearsay_core::internal::Bug;
+use hearsay_core::Bug;
 use hearsay_tests::repository::{read, top};
 use hearsay_tests::{TestDirectory, require};
 
@@ -145,10 +143,10 @@ fn plans(selection: &str) -> impl Iterator<Item = Plan> {
 
     (first..first + count).map(move |seed| {
         let path = directory.path().join(format!("{seed}.yaml"));
-        let campaign = campaign::internal::load(&path.to_string_lossy()).unwrap_or_else(|error| panic!("{error}"));
+        let campaign = campaign::load(&path.to_string_lossy()).unwrap_or_else(|error| panic!("{error}"));
         let text = read(&path);
         let planted = text.split_once("--plant ").map(|(_, rest)| {
-            let bug = Bug::WITH_CAMPAIGN.iter().copied().find(|bug| rest.split('.').next() == Some(bug.name()));
+            let bug = Bug::ALL.iter().copied().find(|bug| rest.split('.').next() == Some(bug.name()));
             bug.expect("the campaign names a planted bug").name().to_owned()
         });
         make_plan(&campaign, seed).changed(|plan| plan.planted = planted)

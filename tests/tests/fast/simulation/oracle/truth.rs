@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use hearsay::engine::client::CallError;
-use hearsay::plan::internal::Plan;
+use hearsay::plan::Plan;
 use hearsay::sim::Inspector;
 use hearsay_core::causal::{CausalContext, CausalMessage, Container, Dot, VersionVector};
-use hearsay_core::internal::{Input, Output, PeerMessage};
 use hearsay_core::message::OperationId;
 use hearsay_core::{
-    ClientRequest, ClientResponse, Conflict, Key, NodeId, Now, Replica, Value, Version, WallTime, stored_version,
+    ClientRequest, ClientResponse, Conflict, Input, Key, NodeId, Now, Output, PeerMessage, Replica, Value, Version,
+    WallTime, stored_version,
 };
 
 /// A set of writes, by their positions in [`Truth::calls`].

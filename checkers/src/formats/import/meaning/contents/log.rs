@@ -1,6 +1,6 @@
 //! Joins the ignored fields with the operations, and describes their values.
 
-use hearsay_support::internal::OrderBy;
+use hearsay_support::OrderBy;
 
 use crate::checker::read_results::is_read;
 use crate::formats::import::fields::marks::Mark;

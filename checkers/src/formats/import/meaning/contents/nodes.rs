@@ -1,7 +1,7 @@
 //! Recognizes a field that tells replicas apart. Without it, the final read at one replica would replace
 //! the final read at another.
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use super::log::{Cell, Cells, Log};
 use crate::checker::final_reads::{self, Attempt, Finality, LastChange};

@@ -3,7 +3,7 @@
 //! The *label* of a word is the word before it. If most words with one label are values that were written to the
 //! key of their operation, those words form a column of their own.
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::log::{Entry, Log};
 use crate::formats::import::fields::numbers;

@@ -2,7 +2,7 @@
 //!
 //! A window cannot settle what a field holds. It only shows that the log needs all its records.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::log::{Cells, Log};
 use super::questions::Survey;

@@ -3,7 +3,7 @@
 //! A session has one operation at a time. In a concurrent log, few other fields have that property. In a
 //! sequential log all fields have it, so the form of the values and finally the name decide.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::log::{Cell, Cells, Log};
 use crate::formats::import::assembly::intervals;

@@ -6,9 +6,9 @@ use futures::future::join_all;
 use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
 use hearsay_faults::{Endpoint, Pair};
-use hearsay_plan::internal::steps::{Operation, is_read};
-use hearsay_plan::internal::topology_at;
-use hearsay_support::internal::{NS_PER_MS, SortedMap, SortedSet};
+use hearsay_plan::steps::{Operation, is_read};
+use hearsay_plan::topology_at;
+use hearsay_support::{NS_PER_MS, SortedMap, SortedSet};
 
 use crate::execution::operator::{RepairError, repair};
 use crate::execution::pending_work::{Unfinished, await_rest};

@@ -6,10 +6,9 @@ use std::time::Duration;
 use hearsay_checkers::EventType;
 use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
-use hearsay_faults::internal::Fault;
-use hearsay_faults::{Endpoint, HarnessResult};
-use hearsay_plan::internal::steps::{Inspection, IntendedOutcome, Operation, PRELOADED, Step, Task, is_read};
-use hearsay_support::internal::{OrderBy, SortedSet};
+use hearsay_faults::{Endpoint, Fault, HarnessResult};
+use hearsay_plan::steps::{Inspection, IntendedOutcome, Operation, PRELOADED, Step, Task, is_read};
+use hearsay_support::{OrderBy, SortedSet};
 use serde_json::Value;
 
 use super::Effect;

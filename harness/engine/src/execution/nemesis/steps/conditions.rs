@@ -5,9 +5,8 @@ use std::time::Duration;
 use futures::TryFutureExt;
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
-use hearsay_plan::internal::steps::{Condition, NodeChoice, Step};
-use hearsay_support::counted;
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_plan::steps::{Condition, NodeChoice, Step};
+use hearsay_support::{NS_PER_MS, counted};
 
 use super::{Effect, Position, Script};
 use crate::execution::{ClusterProbe, Context, Deadline, Nemesis, Pauses};

@@ -1,9 +1,9 @@
 //! The steps that inject and heal faults.
 
 use hearsay_faults::HarnessResult;
-use hearsay_plan::internal::steps::{NodeChoice, Step, Task, conflict, ends_at_once};
-use hearsay_plan::internal::{Plan, PlannedFault};
-use hearsay_support::internal::{NS_PER_MS, SortedMap};
+use hearsay_plan::steps::{NodeChoice, Step, Task, conflict, ends_at_once};
+use hearsay_plan::{Plan, PlannedFault};
+use hearsay_support::{NS_PER_MS, SortedMap};
 
 use super::Effect;
 use super::conditions::find_node;

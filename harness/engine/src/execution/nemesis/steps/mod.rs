@@ -27,8 +27,8 @@ use std::pin::pin;
 use futures::future::{FutureExt, select};
 use hearsay_core::NodeId;
 use hearsay_faults::{Endpoint, HarnessResult};
-use hearsay_plan::internal::steps::{Step, Task};
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_plan::steps::{Step, Task};
+use hearsay_support::NS_PER_MS;
 
 use super::backups::repair;
 use super::{Nemesis, ScheduleEnd};

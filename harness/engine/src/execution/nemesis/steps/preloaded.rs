@@ -1,9 +1,9 @@
 //! Writes the preloaded keys that the steps use. The history needs these writes, so the preload omits the keys.
 
 use hearsay_faults::HarnessResult;
-use hearsay_plan::internal::Preload;
-use hearsay_plan::internal::steps::{IntendedOutcome, NodeChoice, Operation, PRELOAD_CLIENT, Step, Task, action};
-use hearsay_support::internal::NS_PER_MS;
+use hearsay_plan::Preload;
+use hearsay_plan::steps::{IntendedOutcome, NodeChoice, Operation, PRELOAD_CLIENT, Step, Task, action};
+use hearsay_support::NS_PER_MS;
 use serde_json::json;
 
 use super::{Effect, Script};

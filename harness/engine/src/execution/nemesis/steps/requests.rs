@@ -12,10 +12,9 @@ use std::time::Duration;
 use futures::future::{AbortHandle, Abortable, LocalBoxFuture, Shared, join_all, poll_immediate};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use hearsay_faults::internal::Fault;
-use hearsay_faults::{HarnessError, HarnessResult};
-use hearsay_plan::internal::steps::{NodeChoice, Step, Task};
-use hearsay_support::internal::SortedMap;
+use hearsay_faults::{Fault, HarnessError, HarnessResult};
+use hearsay_plan::steps::{NodeChoice, Step, Task};
+use hearsay_support::SortedMap;
 
 use super::attempts::Sender;
 use super::conditions::find_node;

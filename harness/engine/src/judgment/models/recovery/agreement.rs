@@ -1,7 +1,7 @@
 //! Replays the polls, to see how long the differences between the nodes lasted.
 
 use hearsay_checkers::gossip::{Differences, State, Update};
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::{Calm, Damage, Doubt, Examination};
 use crate::record::{Observation, SECOND};

@@ -22,11 +22,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use hearsay_checkers::{FaultWindow, Judgement, OpIndex, Reason, Verdict};
-use hearsay_plan::internal::Plan;
-use hearsay_plan::internal::steps::Task;
-use hearsay_support::counted;
-use hearsay_support::internal::{NS_PER_MS, OrderBy};
-use hearsay_workloads::internal::RECOVERY;
+use hearsay_plan::Plan;
+use hearsay_plan::steps::Task;
+use hearsay_support::{NS_PER_MS, OrderBy, counted};
+use hearsay_workloads::RECOVERY;
 
 use crate::judgment::Run;
 use crate::record::{DISTURBING_PERCENT, RunRecord, final_reads_from, load_end, seconds};

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use hearsay_core::NodeId;
-use hearsay_support::internal::{OrderBy, SortedMap};
+use hearsay_support::{OrderBy, SortedMap};
 
 use super::shortfall::{Proof, Shortfall};
 use super::{Calm, Damage, Doubt, Examination, unread_keys};

@@ -1,7 +1,7 @@
 //! Decides whether one kind of operation fails more often than the warm-up and chance can explain.
 
 use hearsay_core::NodeId;
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 
 use crate::record::{Attempt, Baseline, Tally};
 use crate::schedule::list;

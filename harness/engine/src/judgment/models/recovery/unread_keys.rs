@@ -1,7 +1,7 @@
 //! Finds the keys that no final read could read. The workload may never have used such a key after the fault.
 
 use hearsay_core::NodeId;
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::outages::{attempt_of, most_frequent_error};
 use super::shortfall::{FAILURES_MIN, Shortfall};

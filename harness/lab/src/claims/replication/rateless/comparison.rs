@@ -1,6 +1,6 @@
 //! Compares Merkle trees, version vectors and rateless set reconciliation on one number of keys.
 
-use hearsay_core::internal::ClusterConfig;
+use hearsay_core::ClusterConfig;
 
 use super::pairs::{Cost, TablePair, VectorPair};
 

@@ -8,8 +8,7 @@
 mod comparison;
 mod pairs;
 
-use hearsay_core::internal::ClusterConfig;
-use hearsay_core::{Level, NodeId, Reconciliation};
+use hearsay_core::{ClusterConfig, Level, NodeId, Reconciliation};
 use hearsay_overlay::pictures::{Line, Plot, logarithmic_plots};
 
 use self::comparison::{Comparison, FAN_OUTS, REPEATED_MAX, Row, TRIALS};

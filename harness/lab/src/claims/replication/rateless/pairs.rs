@@ -7,12 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hearsay_core::anti_entropy::{AntiEntropy, SyncHost};
-use hearsay_core::causal::{CausalContent, CausalMessage, CausalStore, Exchanges};
-use hearsay_core::internal::{CausalConfig, ClusterConfig, PeerMessage, Planted};
+use hearsay_core::causal::{CausalConfig, CausalContent, CausalMessage, CausalStore, Exchanges};
 use hearsay_core::message::SyncMessage;
 use hearsay_core::ring::Ring;
 use hearsay_core::table::Table;
-use hearsay_core::{Key, NodeId, Time, Value, Version, WallTime, WriteBatch, codec};
+use hearsay_core::{
+    ClusterConfig, Key, NodeId, PeerMessage, Planted, Time, Value, Version, WallTime, WriteBatch, codec,
+};
 use nix::time::{ClockId, clock_gettime};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;

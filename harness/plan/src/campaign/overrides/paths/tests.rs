@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_faults::internal::FAULT_SPECS;
+use hearsay_faults::FAULT_SPECS;
 
 use super::*;
 

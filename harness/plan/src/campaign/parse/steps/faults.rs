@@ -4,9 +4,8 @@
 //! the fault affects all of them.
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::{FAULT_SPECS, Fault, FaultKind};
 use hearsay_faults::reading::{DURATION_MAX_MS, Fields, Key, KeySpec, Mistake, Node, Place, Reader, Shape, Value};
-use hearsay_faults::{Event, RingChange, Target, When, key};
+use hearsay_faults::{Event, FAULT_SPECS, Fault, FaultKind, RingChange, Target, When, key};
 use hearsay_workloads::stream;
 
 use super::super::faults::{forever, read_kind};

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use hearsay_faults::reading::{Fields, Key, Mistake, Node, Place, Reader, Value};
-use hearsay_workloads::internal::{DELETE_RANGE, Level, Setting, WorkloadSpec};
-use hearsay_workloads::{COMMAND, Expectation, MEMBERSHIP};
+use hearsay_workloads::{COMMAND, DELETE_RANGE, Expectation, Level, MEMBERSHIP, Setting, WorkloadSpec};
 
 use super::super::subject::subject_expectations;
 use super::{entries, entry, map, walk};

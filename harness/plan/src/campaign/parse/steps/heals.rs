@@ -4,9 +4,8 @@
 //! *part* of it therefore takes over the other nodes, and then the entire fault is healed.
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::Fault;
 use hearsay_faults::reading::{Key, KeySpec, Node, Shape, Value};
-use hearsay_faults::{Target, key};
+use hearsay_faults::{Fault, Target, key};
 
 use super::{Parser, WAIT, expanded};
 use crate::campaign::types::{FaultSource, ScriptedFault};

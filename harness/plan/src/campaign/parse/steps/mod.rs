@@ -17,10 +17,9 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use hearsay_core::NodeId;
-use hearsay_faults::internal::FAULT_KINDS;
-use hearsay_faults::key;
 use hearsay_faults::reading::{Fields, Key, KeyDoc, KeySpec, Mistake, Node, Place, Reader, Shape, Value};
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_faults::{FAULT_KINDS, key};
+use hearsay_support::{SortedMap, SortedSet};
 
 pub(in crate::campaign) use self::header::with_implied_workload;
 pub(super) use self::header::{check_other_sections, read_expectations, read_phases};

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use crate::campaign::internal::parse;
-use crate::internal::steps::{ScenarioFiles, Step, Task};
-use crate::internal::{Plan, make_plan};
+use crate::campaign::parse;
+use crate::steps::{ScenarioFiles, Step, Task};
+use crate::{Plan, make_plan};
 
 const OWN: &str = "cluster: {nodes: 4}\nexpect: {linearizable: holds}";
 const ETCD: &str = "subject: etcd";
@@ -195,8 +195,8 @@ fn a_written_scenario_gives_the_same_steps_and_faults() {
 #[test]
 fn a_written_scenario_keeps_the_workload_of_every_shipped_campaign() {
     let mut written = 0;
-    for (name, _) in hearsay_workloads::internal::all_campaigns() {
-        let mut original = make_plan(&crate::campaign::internal::load(name).unwrap(), 1);
+    for (name, _) in hearsay_workloads::all_campaigns() {
+        let mut original = make_plan(&crate::campaign::load(name).unwrap(), 1);
         original.steps = [Task::Workload { runs: true }, Task::Sleep { ms: 100 }].map(Step::new).into();
         original.fit_to_steps();
         let Ok(files) = ScenarioFiles::of(&original, "a copy", Path::new("")) else { continue };

@@ -311,7 +311,7 @@ fn invalid_records_are_refused() {
     for (name, record) in bad {
         assert_eq!(map.merge(name.clone(), record), Merged::Refused, "{name:?}");
     }
-    assert!(map.is_empty() && map.buckets().iter().all(|hash| *hash == 0));
+    assert!(map.len() == 0 && map.buckets().iter().all(|hash| *hash == 0));
     let answer = map.on_message(MetadataMessage::Buckets { hashes: vec![0; BUCKETS - 1] });
     assert_eq!((answer.refused, answer.replies), (1, vec![]));
 }

@@ -169,7 +169,7 @@ fn counters_track_changes_announcements_refusals_and_exchanges() {
     let counted = plane.counters();
     assert_eq!([counted.records_changed, counted.records_announced, counted.records_refused], [3, 2, 2]);
     assert_eq!([counted.exchanges_differed, counted.exchanges_begun], [1, 1]);
-    assert_eq!((plane.map().len(), plane.map().is_empty()), (5, false));
+    assert_eq!(plane.map().len(), 5);
 }
 
 #[test]

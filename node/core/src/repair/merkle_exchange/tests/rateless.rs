@@ -2,11 +2,11 @@
 
 use core::ops::Range;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use proptest::prelude::*;
 
 use super::*;
-use crate::api::peer::{DifferingBucket, RangeGroup, RatelessReply, RatelessRequest};
+use crate::api::peer::rateless::{DifferingBucket, RangeGroup, RatelessReply, RatelessRequest};
 use crate::storage::symbols::{Symbol, bucket_of, weight_of};
 use crate::storage::table::version_digest;
 

@@ -1,6 +1,6 @@
 //! Tests of scheduled and requested sessions and of the concurrency limits.
 
-use hearsay_support::internal::SortedSet;
+use hearsay_support::SortedSet;
 
 use super::*;
 

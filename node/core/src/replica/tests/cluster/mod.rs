@@ -14,7 +14,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use std::println;
 
-use hearsay_support::internal::{SortedMap, SortedSet};
+use hearsay_support::{SortedMap, SortedSet};
 use rand::{Rng, RngExt};
 use rand_chacha::ChaCha8Rng;
 

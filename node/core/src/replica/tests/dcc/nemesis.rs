@@ -9,7 +9,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 

@@ -8,7 +8,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 

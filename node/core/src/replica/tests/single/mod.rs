@@ -11,14 +11,13 @@ mod ring;
 mod scans;
 mod siblings;
 
-use alloc::format;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
 
 use proptest::prelude::*;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 
 use super::cluster::key;
 use crate::api::peer::causal::CausalMessage;

@@ -1,5 +1,7 @@
 //! Exchanges between two nodes, page by page.
 
+use crate::storage::causal::exchange::{ANSWER_TIMEOUT_MS, Reaction};
+use crate::storage::causal::store::WriteRefused;
 use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec;

@@ -4,7 +4,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use hearsay_support::internal::SortedMap;
+use hearsay_support::SortedMap;
 use proptest::prelude::*;
 
 use crate::common::types::{Key, NodeId, Value};

@@ -1,5 +1,6 @@
 //! Tests of a single causal store: its limits, its disk writes, and the rejection of invalid input.
 
+use crate::storage::causal::context::ContextError;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::sync::Arc;
@@ -132,7 +133,6 @@ fn a_clock_speaks_for_gained_ranges_only_while_it_has_no_dot() {
 }
 
 #[test]
-#[allow(deprecated, reason = "`on_kept_news` of earlier releases still reports whether a hint holder is awaited")]
 fn comparisons_count_only_after_the_last_hint_holder_reports() {
     let (mut store, durable) = (store(9), &mut WriteBatch::default());
     with_c(&mut store, &[B, C]);
@@ -145,7 +145,7 @@ fn comparisons_count_only_after_the_last_hint_holder_reports() {
     for keeper in [B, C] {
         assert!(!compare_all(&mut store));
         store.on_nothing_kept(keeper, durable);
-        assert_eq!(store.on_kept_news(durable), keeper == B);
+        assert_eq!(store.keepers().is_empty(), keeper == C);
     }
     assert!(!store.is_settled() && compare_all(&mut store));
     let mut again = WriteBatch::default();
@@ -207,13 +207,12 @@ fn the_size_of_a_container_is_no_less_than_its_bytes_on_the_wire() {
 }
 
 #[test]
-#[allow(deprecated, reason = "the names of earlier releases mean the same")]
 fn store_actor_is_never_a_proxy() {
     let [own, next] = [View(u64::MAX), View(1 << 48)];
     let actors: Vec<ActorId> = vec![ActorId::of_store(A, 9), ActorId::of_store(A, u64::MAX), ActorId::proxy(A, own, 9)];
     for (actor, is_proxy) in actors.into_iter().zip([false, false, true]) {
-        assert_eq!([actor.is_guest(), actor.is_guest_of_the_past(next)], [is_proxy; 2]);
-        assert!(!actor.is_guest_of_the_past(own));
+        assert_eq!([actor.is_proxy(), actor.is_proxy_of_the_past(next)], [is_proxy; 2]);
+        assert!(!actor.is_proxy_of_the_past(own));
     }
     assert_eq!(ActorId::of_store(A, 9).life, 9);
 }

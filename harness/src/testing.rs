@@ -20,7 +20,6 @@ use serde_json::Value;
 
 /// The reason why a campaign has no report.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// The program could not be started.
     #[error("cannot start {0:?}: {1}\nhelp: install `hearsay`, or set HEARSAY_BIN to its path")]

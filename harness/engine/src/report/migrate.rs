@@ -22,7 +22,6 @@ impl Facts {
     ///
     /// # Errors
     /// Returns an error if the file is unreadable or damaged.
-    #[doc(hidden)]
     pub fn read_or_infer(run: &RunDirectory, report: &RunReport) -> Result<Facts, StoreError> {
         Ok(Facts::recorded(run)?.unwrap_or_else(|| Facts::infer_from(report)))
     }
@@ -31,7 +30,6 @@ impl Facts {
     ///
     /// # Errors
     /// Returns an error if the file is unreadable or damaged.
-    #[doc(hidden)]
     pub fn for_report(report: &RunReport) -> Result<Facts, StoreError> {
         match report.directory.as_str() {
             "" => Ok(Facts::infer_from(report)),
@@ -40,7 +38,6 @@ impl Facts {
     }
 
     /// Recovers the facts from the sentences of a report. Prefer [`Facts::read_or_infer`].
-    #[doc(hidden)]
     pub fn infer_from(report: &RunReport) -> Facts {
         let unfired = report.faults.iter().filter(|fault| fault.is_unfired()).map(|fault| fault.id.clone());
         Facts { unfired_triggers: unfired.collect(), ..Facts::from_old_results(&report.verdicts, &report.problems) }
