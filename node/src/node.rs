@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hearsay_core::links::limits::{idle_timeout_ms, keep_alive_ms};
-use hearsay_core::{ConfigError, PeerProtocol, Planted, Replica};
+use hearsay_core::{ConfigError, Planted, Replica};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
 
@@ -123,15 +123,14 @@ pub(crate) async fn run_with(
 
     let cluster_state = config.cluster()?;
     let idle_timeout = Duration::from_millis(idle_timeout_ms(&config.settings));
-    let peer_crypto = tls::dialling(&identity, &authority_pem, &PeerProtocol::ALL.map(PeerProtocol::alpn), None)?;
+    let peer_crypto = tls::dialling(&identity, &authority_pem, &tls::PEER_OFFERS, None)?;
     let mut dialling = quinn::ClientConfig::new(peer_crypto);
     dialling.transport_config(settings::transport(
         settings::PEER_STREAMS_MAX,
         idle_timeout,
         Some(Duration::from_millis(keep_alive_ms(&config.settings))),
     ));
-    let mut accepting =
-        quinn::ServerConfig::with_crypto(tls::accepting(&identity, &authority_pem, &PeerProtocol::ALL)?);
+    let mut accepting = quinn::ServerConfig::with_crypto(tls::accepting(&identity, &authority_pem, &tls::PEER_OFFERS)?);
     accepting.transport_config(settings::transport(0, idle_timeout, None)).max_incoming(2 * settings::HANDSHAKES_MAX);
 
     let (store, mut recovered) = Store::open(&config.data).map_err(NodeError::Store)?;

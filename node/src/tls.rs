@@ -8,7 +8,6 @@
 
 use std::sync::Arc;
 
-use hearsay_core::PeerProtocol;
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -23,6 +22,11 @@ use crate::names::{self, Subject};
 
 /// The ALPN identifier of the protocol between a client and a node.
 pub const ALPN_CLIENT: &[u8] = b"hearsay-client/1";
+/// The ALPN identifier of the protocol between nodes.
+pub const ALPN_PEER: &[u8] = b"hearsay-peer/2";
+/// The identifiers that a node offers to its peers, in order of preference. It negotiates the unsupported version only
+/// to tell that peer why it is refused.
+pub(crate) const PEER_OFFERS: [&[u8]; 2] = [ALPN_PEER, b"hearsay-peer/1"];
 
 /// An invalid certificate or key.
 #[derive(Debug, thiserror::Error)]
@@ -88,7 +92,7 @@ fn unfit(error: impl ToString) -> TlsError {
 pub(crate) fn accepting(
     identity: &Identity,
     authority_pem: &str,
-    versions: &[PeerProtocol],
+    versions: &[&[u8]],
 ) -> Result<Arc<QuicServerConfig>, TlsError> {
     let verifier =
         WebPkiClientVerifier::builder_with_provider(roots(authority_pem)?, provider()).build().map_err(unfit)?;
@@ -98,7 +102,7 @@ pub(crate) fn accepting(
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain("certificate", &identity.certificate_pem)?, key(identity)?)
         .map_err(unfit)?;
-    config.alpn_protocols = versions.iter().map(|version| version.alpn()).chain([ALPN_CLIENT]).map(Vec::from).collect();
+    config.alpn_protocols = versions.iter().copied().chain([ALPN_CLIENT]).map(Vec::from).collect();
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     QuicServerConfig::try_from(config).map(Arc::new).map_err(unfit)

@@ -41,6 +41,13 @@ pub enum Level {
 }
 
 impl Level {
+    /// The level `local-one`.
+    pub const LOCAL_ONE: Level = Level::Zoned(ZoneLevel::LocalOne);
+    /// The level `local-quorum`.
+    pub const LOCAL_QUORUM: Level = Level::Zoned(ZoneLevel::LocalQuorum);
+    /// The level `each-quorum`.
+    pub const EACH_QUORUM: Level = Level::Zoned(ZoneLevel::EachQuorum);
+
     /// Returns whether the level counts replicas by zone.
     pub fn counts_zones(self) -> bool {
         self.by_zone().is_some()
@@ -105,9 +112,9 @@ impl fmt::Display for Level {
             Level::Three => f.write_str("three"),
             Level::Quorum => f.write_str("quorum"),
             Level::All => f.write_str("all"),
-            Level::Zoned(ZoneLevel::LocalOne) => f.write_str("local-one"),
-            Level::Zoned(ZoneLevel::LocalQuorum) => f.write_str("local-quorum"),
-            Level::Zoned(ZoneLevel::EachQuorum) => f.write_str("each-quorum"),
+            Level::LOCAL_ONE => f.write_str("local-one"),
+            Level::LOCAL_QUORUM => f.write_str("local-quorum"),
+            Level::EACH_QUORUM => f.write_str("each-quorum"),
             Level::Count(count) => write!(f, "{count}"),
             Level::Any => f.write_str("any"),
         }
@@ -124,9 +131,9 @@ impl FromStr for Level {
             "quorum" => Ok(Level::Quorum),
             "all" => Ok(Level::All),
             "any" => Ok(Level::Any),
-            "local-one" => Ok(Level::Zoned(ZoneLevel::LocalOne)),
-            "local-quorum" => Ok(Level::Zoned(ZoneLevel::LocalQuorum)),
-            "each-quorum" => Ok(Level::Zoned(ZoneLevel::EachQuorum)),
+            "local-one" => Ok(Level::LOCAL_ONE),
+            "local-quorum" => Ok(Level::LOCAL_QUORUM),
+            "each-quorum" => Ok(Level::EACH_QUORUM),
             number => match number.parse() {
                 Ok(count) if count > 0 && !RESERVED_COUNTS.contains(&count) => Ok(Level::Count(count)),
                 _ => Err(format!("invalid consistency level `{text}`; allowed: {WRITE_LEVELS_ALLOWED}")),
@@ -178,6 +185,6 @@ mod tests {
         assert_eq!(quorums, [1, 2, 2, 3, 3, 4]);
         assert_eq!(Level::All.replicas(5), Some(5));
         assert_eq!(Level::Count(7).replicas(5), Some(7));
-        assert_eq!(Level::Zoned(ZoneLevel::LocalQuorum).replicas(5), None);
+        assert_eq!(Level::LOCAL_QUORUM.replicas(5), None);
     }
 }

@@ -258,7 +258,7 @@ impl Primitives for Machine {
 
     async fn sampled_status(&self, node: NodeId) -> Result<ClientResponse, String> {
         let [own, _] = self.observers.as_ref().ok_or("this environment cannot query nodes")?;
-        own.quick_status(node).await
+        own.ask(node, &ClientRequest::QuickStatus).await
     }
 
     async fn reach(&self, node: NodeId) -> Result<(), String> {
@@ -266,7 +266,7 @@ impl Primitives for Machine {
             return operator.serves(node).await;
         }
         let [_, clients] = self.observers.as_ref().ok_or("this environment cannot query nodes")?;
-        clients.quick_status(node).await.map(drop)
+        clients.ask(node, &ClientRequest::QuickStatus).await.map(drop)
     }
 
     async fn leader(&self) -> Option<NodeId> {

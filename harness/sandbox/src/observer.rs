@@ -90,7 +90,7 @@ impl Observer {
         let mut best: Option<Reading> = None;
         for _ in 0..CLOCK_SAMPLES {
             let asked_ns = now_ns();
-            let wall = status_of(node, self.quick_status(node).await?)?.wall;
+            let wall = status_of(node, self.ask(node, &ClientRequest::QuickStatus).await?)?.wall;
             let reading = Reading::between(asked_ns, wall.0, now_ns());
             if best.is_none_or(|best| reading.uncertainty_ns < best.uncertainty_ns) {
                 best = Some(reading);
@@ -109,12 +109,7 @@ impl Observer {
             _ if request.is_coordinated() => DATA_TIMEOUT + self.timeout(),
             _ => self.timeout(),
         };
-        self.ask_within(node, Some(request), timeout).await
-    }
-
-    /// Requests a status whose cost does not depend on the size of the store.
-    pub(crate) async fn quick_status(&self, node: NodeId) -> Result<ClientResponse, String> {
-        self.ask_within(node, None, self.timeout()).await
+        self.ask_within(node, request, timeout).await
     }
 
     /// Returns the response timeout. It grows with the cluster, whose nodes take turns on the CPUs.
@@ -122,11 +117,10 @@ impl Observer {
         RESPONSE_TIMEOUT * (1 + self.nodes.len() as u32 / 100)
     }
 
-    /// Sends `request`, or else the request for a quick status.
     async fn ask_within(
         &self,
         node: NodeId,
-        request: Option<&ClientRequest>,
+        request: &ClientRequest,
         timeout: Duration,
     ) -> Result<ClientResponse, String> {
         let observed = self.nodes.get(&node).expect("only members are queried");
@@ -143,11 +137,8 @@ impl Observer {
         };
         drop(connecting);
         // A preload has its own limit, and its responses are small.
-        let permit = (!request.is_some_and(ClientRequest::is_coordinated)).then_some(permit);
-        let response = match request {
-            Some(request) => connection.request(request, timeout).await,
-            None => connection.quick_status(timeout).await,
-        };
+        let permit = (!request.is_coordinated()).then_some(permit);
+        let response = connection.request(request, timeout).await;
         drop(permit);
 
         // One timeout usually means that the machine is busy, and a handshake would add to its load.

@@ -50,7 +50,7 @@ pub use observe::event_log::{Events, LoggedEvent};
 pub use observe::inspector::Inspector;
 pub use observe::run_hash::Watch;
 pub use observe::trace::{DropReason, MessageRef, Note, Say, Trace, What};
-pub use run::simulate::{Simulated, simulate, simulate_inspected, simulate_version1, simulate_with};
+pub use run::simulate::{Simulated, simulate, simulate_inspected, simulate_with};
 pub use settings::{ClockSettings, DiskSettings, LinkSettings, Settings};
 pub use world::event_queue::benchmark_queue;
 

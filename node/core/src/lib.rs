@@ -81,15 +81,12 @@ mod replica;
 pub mod ring;
 mod storage;
 
-pub use api::client::{
-    ClientRequest, ClientResponse, Delivered, KnownMember, Level, LocalEntry, NodeOption, ReadOptions, Row, SiblingRow,
-    WriteOptions,
-};
+pub use api::client::{ClientRequest, ClientResponse, Delivered, KnownMember, LocalEntry, NodeOption, Row, SiblingRow};
 pub use api::error::{ClientError, ClientErrorKind};
 pub use api::io::{Event, Input, Lane, Link, Output, RequestId, Send};
+pub use api::level::{InvalidLevel, Level, ReadOptions, WriteOptions, ZoneLevel};
 pub use api::overlay::{OverlayBroadcast, OverlayPeer, OverlayReport};
 pub use api::peer::PeerMessage;
-pub use api::peer::protocol::PeerProtocol;
 pub use api::peer::proximity::{Costs, ProximityMessage, TradeId};
 pub use api::peer::recovery::{CrashVector, ProcessId, RecoveryMessage, RecoveryStep};
 pub use api::peer::retirement::{RetirementReport, RetirementStep};

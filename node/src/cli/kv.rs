@@ -417,11 +417,19 @@ impl KvCommand {
         match self {
             KvCommand::Put { key, value, level, primaries, context: Some(Context(context)) } => {
                 let options = WriteOptions { level: *level, primaries: *primaries, durable: None };
-                ClientRequest::write(Key(bytes(key)), Some(Value(bytes(value))), options, context.clone())
+                ClientRequest::Write {
+                    key: Key(bytes(key)),
+                    value: Some(Value(bytes(value))),
+                    options,
+                    context: context.clone(),
+                }
             }
-            KvCommand::Delete { key, level, context: Some(Context(context)) } => {
-                ClientRequest::Write { key: Key(bytes(key)), value: None, level: *level, context: context.clone() }
-            }
+            KvCommand::Delete { key, level, context: Some(Context(context)) } => ClientRequest::Write {
+                key: Key(bytes(key)),
+                value: None,
+                options: (*level).into(),
+                context: context.clone(),
+            },
             KvCommand::Repair => ClientRequest::Repair,
             KvCommand::Ring => ClientRequest::Ring,
             KvCommand::Leave => ClientRequest::Leave,
@@ -516,6 +524,7 @@ fn describe_error(request: &ClientRequest, error: &ClientError) -> String {
         | ClientRequest::Options { .. }
         | ClientRequest::Overlay
         | ClientRequest::Status
+        | ClientRequest::QuickStatus
         | ClientRequest::Repair
         | ClientRequest::Ring
         | ClientRequest::Leave
@@ -580,7 +589,7 @@ fn print_status(report: &StatusReport, out: &mut Vec<u8>) {
     let ready = if report.ready { "yes".to_owned() } else { format!("no, catching up from {}", waiting.join(" ")) };
     text += &format!("ready         {ready}\nkeys          {}\n", report.keys);
     text += &format!("state digest  {}\n", hex(&report.state_digest));
-    if let Some(zone) = report.zone() {
+    if let Some(zone) = &report.zone {
         text += &format!("zone          {zone}\n");
     }
     for peer in &report.peers {

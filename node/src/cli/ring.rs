@@ -175,6 +175,7 @@ mod tests {
             peers: vec![peer(2, true), peer(3, false), peer(4, false)],
             keys: 0,
             state_digest: [0; 32],
+            zone: None,
             merkle_roots: Vec::new(),
             counters: [("ring_awaits_n2".to_owned(), 1)].into(),
             overlay: None,

@@ -260,14 +260,6 @@ impl ClientConnection {
         self.boxed_request(request, timeout).await
     }
 
-    /// Requests a status without Merkle roots, for which the node does not scan a large store.
-    ///
-    /// # Errors
-    /// Returns an error if no valid response arrives, or if the node runs an earlier release.
-    pub async fn quick_status(&self, timeout: Duration) -> Result<ClientResponse, RequestError> {
-        self.timed_request(codec::encode(&settings::QUICK_STATUS), timeout).await
-    }
-
     /// An `async fn` is compiled in each crate that awaits it, which may be less optimized than this
     /// one. A trait object is compiled only here.
     #[inline(never)]
@@ -359,6 +351,7 @@ fn check_lengths(request: &ClientRequest) -> Result<(), RequestError> {
         ClientRequest::Write { key, value, .. } => (Some(key), value.as_ref()),
         // The node itself rejects scan bounds that are too long.
         ClientRequest::Status
+        | ClientRequest::QuickStatus
         | ClientRequest::Ring
         | ClientRequest::Leave
         | ClientRequest::Remove { .. }

@@ -235,19 +235,12 @@ impl Driver {
     /// Handles a client request, a peer message or a connection event from the inbox.
     fn handle_arrival(&mut self, arrival: Arrival) {
         match arrival {
-            Arrival::Request { responder, .. } | Arrival::QuickStatus(responder)
-                if self.context.stopping.load(Ordering::Relaxed) =>
-            {
+            Arrival::Request { responder, .. } if self.context.stopping.load(Ordering::Relaxed) => {
                 self.refuse(responder)
             }
             Arrival::Request { request, responder } => {
                 let request_id = self.register(responder);
                 self.handle(Input::Client { request_id, request });
-            }
-            Arrival::QuickStatus(responder) => {
-                let status = ClientResponse::Status(self.replica.quick_status(self.clock.now()));
-                let reply = vec![(self.register(responder), status)];
-                self.apply_output(Output { reply, ..Output::default() });
             }
             Arrival::Message { peer, link, message } => {
                 if self.links.is_current(peer, link) {
@@ -302,10 +295,10 @@ impl Driver {
 
     /// Decides whether a connection becomes a link, and sends the decision to its task.
     fn decide_offer(&mut self, offer: Offer<quinn::Connection>, verdict: oneshot::Sender<Verdict<quinn::Connection>>) {
-        let Offer { peer, incarnation, protocol, .. } = offer;
+        let Offer { peer, incarnation, .. } = offer;
         let (decision, changes) = self.links.offer(offer);
         if matches!(decision, Verdict::Link(..)) {
-            self.replica.on_hello(peer, incarnation, protocol);
+            self.replica.on_hello(peer, incarnation);
         }
         self.report_link_changes(changes);
         // The connection's task has already ended and will not report the loss.

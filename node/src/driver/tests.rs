@@ -4,9 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::mpsc as std_mpsc;
 use std::time::Duration;
 
-use hearsay_core::{
-    ClientRequest, Cluster, ClusterConfig, Key, Level, NodeId, Now, PeerProtocol, Planted, RecoveredState, Value,
-};
+use hearsay_core::{ClientRequest, Cluster, ClusterConfig, Key, Level, NodeId, Now, Planted, RecoveredState, Value};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 
@@ -36,9 +34,7 @@ impl Rig {
         let config = ClusterConfig { members: vec![node], replication: 1, ..ClusterConfig::default() };
         let authority = Authority::generate("demo").unwrap();
         let identity = authority.node(node).unwrap();
-        let crypto =
-            tls::dialling(&identity, authority.certificate_pem(), &PeerProtocol::ALL.map(PeerProtocol::alpn), None)
-                .unwrap();
+        let crypto = tls::dialling(&identity, authority.certificate_pem(), &tls::PEER_OFFERS, None).unwrap();
         let endpoint = quinn::Endpoint::client(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).unwrap();
 
         let counters = Arc::new(Counters::default());

@@ -7,7 +7,7 @@
 //!
 //! - All files are deleted, or replaced by a backup.
 //! - The newest groups are lost, and the watermark does not cover them. It can be missing, an older
-//!   copy, left behind by an earlier release, or reset by a power cut.
+//!   copy, or reset by a power cut.
 //! - A file comes from another store that has the same segment and group numbers.
 
 use std::collections::BTreeMap;

@@ -89,10 +89,10 @@ pub enum StoreError {
     /// Another process has the store open.
     #[error("another process has {0} open\nhelp: stop that process, or give this node its own data directory")]
     InUse(PathBuf),
-    /// The store is corrupted, has lost synced data, or has the format of another release.
+    /// The store is corrupted, has lost synced data, or has a newer format.
     #[error(
-        "the store {0} is damaged or was written by another release ({1})\n\
-         help: after a downgrade, start the newer release; otherwise move the data directory away so that the node \
+        "the store {0} is damaged or was written by a newer release ({1})\n\
+         help: if a newer release wrote it, start that release; otherwise move the data directory away so that the node \
          starts empty and catches up from the other replicas; if no other replica has the data, replace the entire \
          directory with a backup, or see \"Recover from a damaged store\" in docs/guides/run-a-cluster.md"
     )]
@@ -219,7 +219,7 @@ impl Store {
         Ok((store, RecoveredState { entries: contents.entries.into_iter().collect() }))
     }
 
-    /// Returns a label. A new store and a store of an earlier release have none.
+    /// Returns a label, if the store has it.
     pub(crate) fn label(&self, name: &str) -> Result<Option<u64>, StoreError> {
         if !lock(&self.segments).has_table {
             return Ok(None);

@@ -8,7 +8,7 @@
 //! | `replica` | the replica's key | checksum, value |
 //! | `meta` | `next` | checksum, number of the first group that is not in the table |
 //! | `meta` | `lap` | checksum, number of the segment that starts with that group |
-//! | `meta` | `cluster`, `placement` | checksum, a [label](crate::storage::labels); earlier releases ignore them |
+//! | `meta` | `cluster`, `placement` | checksum, a [label](crate::storage::labels) |
 //!
 //! redb verifies the checksum of every page when it opens the file. If the last commit is partly
 //! written or damaged, redb can fall back to the previous one. The

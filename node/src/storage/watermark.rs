@@ -5,7 +5,7 @@
 //!
 //! The number is written after a group's sync and before its acknowledgment. Every version of the
 //! file is therefore a lower bound, and the file needs no sync per group. It is synced at each
-//! start and checkpoint. Releases that do not know the file leave a valid lower bound too.
+//! start and checkpoint.
 //!
 //! The file holds two copies of the number and its checksum (8 bytes each, little-endian), so a
 //! torn write or a flipped bit leaves one copy intact. It gets its name only once it is durable, so

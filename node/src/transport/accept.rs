@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use hearsay_core::PeerProtocol;
 use quinn::{Connection, Incoming};
 
 use super::handshake_timeout::await_handshake;
@@ -31,10 +30,10 @@ pub(crate) async fn accept(context: Arc<Context>) {
             let handshake = handshake(&context, incoming).await;
             drop(permit);
             let Some((connection, subject, alpn)) = handshake else { return };
-            if let Some(protocol) = PeerProtocol::from_alpn(&alpn) {
-                link::accepted(context, connection, subject, protocol).await;
-            } else {
+            if alpn == tls::ALPN_CLIENT {
                 requests::serve(context, connection, subject).await;
+            } else {
+                link::accepted(context, connection, subject).await;
             }
         });
     }

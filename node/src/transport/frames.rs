@@ -3,7 +3,6 @@
 //! Each frame follows its length as 4 bytes, big-endian. An empty frame is a *probe*, which only
 //! tests whether the connection is alive, and is skipped.
 
-use hearsay_core::PeerProtocol;
 use hearsay_core::codec::{self, CodecError, FRAME_LENGTH_MAX};
 use quinn::{ReadError, RecvStream};
 use serde::de::DeserializeOwned;
@@ -22,27 +21,6 @@ pub(crate) fn append(frame: &[u8], to: &mut Vec<u8>) {
     let length = u32::try_from(frame.len()).expect("frames stay below their limit");
     to.extend_from_slice(&length.to_be_bytes());
     to.extend_from_slice(frame);
-}
-
-/// Converts a batch of frames from the latest protocol version to `protocol`. The driver cannot do
-/// this, because it queues frames before their connection has negotiated a version.
-pub(crate) fn downgrade(batch: Vec<u8>, protocol: PeerProtocol) -> Vec<u8> {
-    if protocol == PeerProtocol::LATEST {
-        return batch;
-    }
-
-    let mut converted = Vec::with_capacity(batch.len());
-    let mut rest = &batch[..];
-    while let Some((length, after)) = rest.split_first_chunk::<LENGTH_BYTES>() {
-        let frame = &after[..u32::from_be_bytes(*length) as usize];
-        rest = &after[frame.len()..];
-        // A probe has no message to decode, and is copied.
-        match codec::decode(frame).ok().and_then(|message| protocol.downgrade(&message)) {
-            Some(message) => append(&codec::encode(&message), &mut converted),
-            None => append(frame, &mut converted),
-        }
-    }
-    converted
 }
 
 /// The reason why no further frame can be read.

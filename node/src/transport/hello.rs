@@ -54,9 +54,9 @@ impl Hello {
 mod tests {
     use super::*;
 
-    /// Nodes of earlier releases reject a peer whose digest differs from theirs.
+    /// Nodes reject a peer whose digest differs from theirs, so a change would prevent a rolling upgrade.
     #[test]
-    fn the_digest_is_that_of_earlier_releases() {
+    fn the_digest_of_the_default_configuration_is_fixed() {
         let digest = blake3::Hash::from(config_digest(&ClusterConfig::default()));
         assert_eq!(digest.to_string(), "572de90968d6e7d679bbbea6d0053bb2eda356a3fa74fbaaa3659dd2d5c3eb52");
     }

@@ -21,7 +21,7 @@ use std::time::Duration;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use hearsay_core::links::limits::{LANES, OFFERS_MAX, lane_index};
-use hearsay_core::{Lane, Link, NodeId, PeerMessage, PeerProtocol, codec};
+use hearsay_core::{Lane, Link, NodeId, PeerMessage, codec};
 use quinn::{Connection, ConnectionError, SendStream, VarInt, WriteError};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -121,12 +121,9 @@ async fn establish_outgoing(
     address: SocketAddr,
 ) -> Result<Established, Option<Refusal>> {
     let (connection, reader, writer, hello) = connect(context, order, address).await.map_err(Some)?;
-    let protocol = tls::remote_identity(&connection).and_then(|(_, alpn)| PeerProtocol::from_alpn(&alpn));
-    let protocol = protocol.ok_or_else(|| Refusal::Refused("the peer negotiated no protocol version".into()))?;
     let offer = Offer {
         peer: order.peer,
         incarnation: hello.incarnation,
-        protocol,
         from: connection.remote_address(),
         silent: None,
         dial: Some(order.dial),
@@ -137,7 +134,7 @@ async fn establish_outgoing(
         connection.close(code::DUPLICATE, b"this pair has another connection");
         return Err(None);
     };
-    Ok(Established { peer: order.peer, link, protocol, connection, reader, writer, queues })
+    Ok(Established { peer: order.peer, link, connection, reader, writer, queues })
 }
 
 /// Opens a connection, exchanges hello messages and validates the peer's hello. Returns the
@@ -156,6 +153,10 @@ async fn connect(
         await_handshake(connecting).await.map_err(|_| Refusal::Broken(format!("{address} does not respond")))??;
 
     let hellos = async {
+        if let Err(error) = check_version(&connection, order.peer) {
+            context.counters.transport_refused_hello.one();
+            return Err(Refusal::Refused(error.to_string()));
+        }
         let mut writer = connection.open_uni().await?;
         write_hello(&mut writer, &context.hello)
             .await
@@ -195,8 +196,22 @@ async fn connect(
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{0} runs a release that is too old: it has only version 1 of the peer protocol\n\
+     help: upgrade all nodes to release 0.1.1 (commit 04e0e13) first, or stop all nodes and upgrade them together"
+)]
+struct OutdatedPeer(NodeId);
+
+fn check_version(connection: &Connection, peer: NodeId) -> Result<(), OutdatedPeer> {
+    match tls::remote_identity(connection) {
+        Some((_, alpn)) if alpn == tls::ALPN_PEER => Ok(()),
+        _ => Err(OutdatedPeer(peer)),
+    }
+}
+
 /// Serves an incoming peer connection from the end of its handshake until it closes.
-pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subject: Subject, protocol: PeerProtocol) {
+pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subject: Subject) {
     let from = connection.remote_address();
     let refuse_with = |code, reason: &str| {
         context.log_limiter.warn(format_args!("rejected a peer connection from {from}: {reason}"));
@@ -217,6 +232,11 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
             return refuse(&format!("the client {name:?} may not use the peer protocol"));
         }
     };
+
+    if let Err(error) = check_version(&connection, peer) {
+        context.counters.transport_refused_hello.one();
+        return refuse(&error.to_string());
+    }
 
     connection.set_max_concurrent_uni_streams(VarInt::from_u32(PEER_STREAMS_MAX));
     let greeting = async { read_hello(connection.accept_uni().await.map_err(quinn::ReadError::from)?).await };
@@ -241,7 +261,7 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
     }
 
     let incarnation = hello.incarnation;
-    let offer = Offer { peer, incarnation, protocol, from, silent: None, dial: None, connection: connection.clone() };
+    let offer = Offer { peer, incarnation, from, silent: None, dial: None, connection: connection.clone() };
     let (link, queues) = match offer_to_driver(&context, offer).await {
         Ok(link) => link,
         Err(None) => return connection.close(code::DUPLICATE, b"this pair has another connection"),
@@ -261,7 +281,7 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
         Ok::<_, WriteError>(writer)
     };
     match timeout(STREAM_TIMEOUT, answer).await {
-        Ok(Ok(writer)) => Established { peer, link, protocol, connection, reader, writer, queues }.run(&context).await,
+        Ok(Ok(writer)) => Established { peer, link, connection, reader, writer, queues }.run(&context).await,
         Ok(Err(_)) | Err(_) => {
             connection.close(code::ABANDONED, b"the hello could not be sent");
             let _ = context.inbox.send(Arrival::Lost { peer, link }).await;
@@ -344,7 +364,6 @@ fn set_priority(writer: &SendStream, lane: usize) {
 struct Established {
     peer: NodeId,
     link: LinkId,
-    protocol: PeerProtocol,
     connection: Connection,
     reader: FrameReader,
     writer: SendStream,
@@ -371,19 +390,19 @@ enum LinkEnd {
 impl Established {
     /// Reads and writes all lanes until the link ends, and then reports the loss to the driver.
     async fn run(self, context: &Context) {
-        let Established { peer, link, protocol, connection, reader, mut writer, queues } = self;
-        tracing::debug!("link to {peer} ({}, {protocol:?}) is {:?}", connection.remote_address(), Link::Up);
+        let Established { peer, link, connection, reader, mut writer, queues } = self;
+        tracing::debug!("link to {peer} ({}) is {:?}", connection.remote_address(), Link::Up);
 
-        let forward = |reader| forward(context, peer, link, protocol, reader);
+        let forward = |reader| forward(context, peer, link, reader);
         // Unlike `select!`, this set polls only the part that was woken.
         let parts = FuturesUnordered::from_iter([
             connection.closed().map(LinkEnd::from).boxed(),
             forward(reader).boxed(),
             read_other_lanes(&connection, forward).boxed(),
             read_datagrams(context, peer, link, &connection).boxed(),
-            write_queue(&mut writer, &queues[0], protocol).boxed(),
-            write_lane(&connection, &queues, 1, protocol).boxed(),
-            write_lane(&connection, &queues, 2, protocol).boxed(),
+            write_queue(&mut writer, &queues[0]).boxed(),
+            write_lane(&connection, &queues, 1).boxed(),
+            write_lane(&connection, &queues, 2).boxed(),
         ]);
         let end = parts.into_future().await.0.expect("a link has parts");
 
@@ -414,15 +433,9 @@ impl Established {
 }
 
 /// Forwards every message on a stream to the driver.
-async fn forward(
-    context: &Context,
-    peer: NodeId,
-    link: LinkId,
-    protocol: PeerProtocol,
-    mut reader: FrameReader,
-) -> LinkEnd {
+async fn forward(context: &Context, peer: NodeId, link: LinkId, mut reader: FrameReader) -> LinkEnd {
     loop {
-        match reader.next::<PeerMessage>().await.and_then(|message| Ok(protocol.upgrade(message)?)) {
+        match reader.next::<PeerMessage>().await {
             Ok(message) => {
                 if context.inbox.send(Arrival::Message { peer, link, message }).await.is_err() {
                     return LinkEnd::Stopping;
@@ -492,10 +505,10 @@ async fn accept_lane(connection: &Connection, taken: u8) -> Result<(FrameReader,
 
 /// Opens a lane's stream on first use and writes to it. Most pairs in a large cluster never use the
 /// bulk lane.
-async fn write_lane(connection: &Connection, queues: &Queues, lane: usize, protocol: PeerProtocol) -> LinkEnd {
+async fn write_lane(connection: &Connection, queues: &Queues, lane: usize) -> LinkEnd {
     assert_eq!(lane_index(LANES[lane]), lane);
     let mut bytes = vec![lane as u8];
-    bytes.append(&mut frames::downgrade(queues[lane].take().await, protocol));
+    bytes.append(&mut queues[lane].take().await);
     let mut writer = match connection.open_uni().await {
         Ok(writer) => writer,
         Err(error) => return error.into(),
@@ -505,13 +518,13 @@ async fn write_lane(connection: &Connection, queues: &Queues, lane: usize, proto
         return error.into();
     }
     drop(bytes);
-    write_queue(&mut writer, &queues[lane], protocol).await
+    write_queue(&mut writer, &queues[lane]).await
 }
 
 /// Writes the frames of `queue` to a stream until a write fails.
-async fn write_queue(writer: &mut SendStream, queue: &LaneQueue, protocol: PeerProtocol) -> LinkEnd {
+async fn write_queue(writer: &mut SendStream, queue: &LaneQueue) -> LinkEnd {
     loop {
-        let bytes = frames::downgrade(queue.take().await, protocol);
+        let bytes = queue.take().await;
         if let Err(error) = writer.write_all(&bytes).await {
             return error.into();
         }

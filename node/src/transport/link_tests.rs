@@ -16,7 +16,7 @@ fn runtime() -> tokio::runtime::Runtime {
 fn a_probe_distinguishes_a_live_process_from_a_dead_one() {
     let authority = Authority::generate("demo").unwrap();
     let [local, remote] = [1, 2].map(|id| authority.node(NodeId(id)).unwrap());
-    let crypto = tls::accepting(&remote, authority.certificate_pem(), &PeerProtocol::ALL).unwrap();
+    let crypto = tls::accepting(&remote, authority.certificate_pem(), &tls::PEER_OFFERS).unwrap();
     let mut accepting = quinn::ServerConfig::with_crypto(crypto);
     accepting.transport_config(settings::transport(PEER_STREAMS_MAX, settings::IDLE_TIMEOUT, None));
 
@@ -39,9 +39,7 @@ fn a_probe_distinguishes_a_live_process_from_a_dead_one() {
     // The peer's runtime is returned because a runtime cannot be dropped inside another.
     let _held = runtime().block_on(async {
         let endpoint = quinn::Endpoint::client((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
-        let crypto =
-            tls::dialling(&local, authority.certificate_pem(), &PeerProtocol::ALL.map(PeerProtocol::alpn), None)
-                .unwrap();
+        let crypto = tls::dialling(&local, authority.certificate_pem(), &tls::PEER_OFFERS, None).unwrap();
         let config = quinn::ClientConfig::new(crypto);
         let connecting = endpoint.connect_with(config, from, &names::node_name("demo", NodeId(2))).unwrap();
         let connection = connecting.await.unwrap();
@@ -49,7 +47,7 @@ fn a_probe_distinguishes_a_live_process_from_a_dead_one() {
         let queues = Arc::new(LANES.map(LaneQueue::new));
         let mut writer = connection.open_uni().await.unwrap();
         let incumbent = Incumbent { link: LinkId::for_test(1), from, connection, queues: Arc::clone(&queues) };
-        tokio::spawn(async move { write_queue(&mut writer, &queues[0], PeerProtocol::LATEST).await });
+        tokio::spawn(async move { write_queue(&mut writer, &queues[0]).await });
 
         for _ in 0..3 {
             assert!(responds_to_probe(&incumbent).await);
@@ -76,13 +74,12 @@ async fn connected(to: Arc<quinn::TransportConfig>) -> (Connection, Connection, 
     let authority = Authority::generate("demo").unwrap();
     let [local, remote] = [1, 2].map(|id| authority.node(NodeId(id)).unwrap());
     let mut accepting = quinn::ServerConfig::with_crypto(
-        tls::accepting(&remote, authority.certificate_pem(), &PeerProtocol::ALL).unwrap(),
+        tls::accepting(&remote, authority.certificate_pem(), &tls::PEER_OFFERS).unwrap(),
     );
     accepting.transport_config(to);
     let server = quinn::Endpoint::server(accepting, (Ipv4Addr::LOCALHOST, 0).into()).unwrap();
     let client = quinn::Endpoint::client((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
-    let crypto =
-        tls::dialling(&local, authority.certificate_pem(), &PeerProtocol::ALL.map(PeerProtocol::alpn), None).unwrap();
+    let crypto = tls::dialling(&local, authority.certificate_pem(), &tls::PEER_OFFERS, None).unwrap();
     let mut config = quinn::ClientConfig::new(crypto);
     config.transport_config(settings::transport(
         PEER_STREAMS_MAX,

@@ -18,7 +18,7 @@ use std::time::Instant;
 
 use hearsay_core::links::limits::{LANES, lane_index};
 use hearsay_core::links::{self, Wanted};
-use hearsay_core::{Lane, Link, NodeId, PeerAddresses, PeerProtocol, Planted, Time};
+use hearsay_core::{Lane, Link, NodeId, PeerAddresses, Planted, Time};
 
 use super::LinkChange;
 use super::lane_queue::LaneQueue;
@@ -84,7 +84,6 @@ pub(crate) struct Offer<C> {
     pub(crate) peer: NodeId,
     /// The random number that identifies the peer's process.
     pub(crate) incarnation: u64,
-    pub(crate) protocol: PeerProtocol,
     /// The peer's address.
     pub(crate) from: SocketAddr,
     /// The existing link that failed its probe after this offer was contested.

@@ -47,7 +47,7 @@ fn address(port: u16) -> SocketAddr {
 /// Returns an offer from a process of `peer` at its configured address.
 fn an_offer(peer: u16, incarnation: u64, dial: Option<LinkId>) -> Offer<Fake> {
     let (peer, from) = (NodeId(peer), address(7000 + peer));
-    Offer { peer, incarnation, protocol: PeerProtocol::LATEST, from, silent: None, dial, connection: Fake::default() }
+    Offer { peer, incarnation, from, silent: None, dial, connection: Fake::default() }
 }
 
 fn offer(

@@ -50,8 +50,6 @@ use requests::Responder;
 pub(crate) enum Arrival {
     /// A client request.
     Request { request: ClientRequest, responder: Responder },
-    /// A client's request for a status that does not scan the store.
-    QuickStatus(Responder),
     /// A message that arrived on a link.
     Message { peer: NodeId, link: LinkId, message: PeerMessage },
     /// A connection with a valid hello. The driver decides whether it becomes the link.

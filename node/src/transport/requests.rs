@@ -149,9 +149,8 @@ impl Request {
     /// Decodes the request and sends it to the driver, or rejects it.
     async fn forward(self, context: &Context, read: Result<(), ReadFailure>) {
         let counters = &context.counters;
-        let request: Option<ClientRequest> = match read.map(|()| codec::decode(&self.frame)) {
-            Ok(Ok(request)) => Some(request),
-            Ok(Err(_)) if codec::decode(&self.frame) == Ok(super::settings::QUICK_STATUS) => None,
+        let request: ClientRequest = match read.map(|()| codec::decode(&self.frame)) {
+            Ok(Ok(request)) => request,
             Ok(Err(error)) => {
                 frames::count_codec(&error, counters);
                 return self.refuse(code::PROTOCOL);
@@ -167,10 +166,7 @@ impl Request {
         };
         counters.transport_requests.one();
         let responder = Responder::Client(self.answer);
-        let arrival = match request {
-            Some(request) => Arrival::Request { request, responder },
-            None => Arrival::QuickStatus(responder),
-        };
+        let arrival = Arrival::Request { request, responder };
         if let Err(SendError(Arrival::Request { responder: Responder::Client(answer), .. })) =
             context.inbox.send(arrival).await
         {

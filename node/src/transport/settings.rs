@@ -36,9 +36,6 @@ pub(crate) const CLIENT_REQUESTS_MAX: u32 = 256;
 /// streams sends no packet that could carry the acknowledgment, so it would stall for QUIC's
 /// acknowledgment delay of 25 ms.
 pub(crate) const CLIENT_STREAMS_MAX: u32 = 2 * CLIENT_REQUESTS_MAX;
-/// The entire request for a status that does not scan the store. The number takes the place of the variant of a
-/// `ClientRequest`, which is a released type. Earlier releases reject it.
-pub(crate) const QUICK_STATUS: u32 = 1_000;
 /// The size of the datagram send and receive buffers, enough for hundreds of heartbeats.
 const DATAGRAM_BYTES_MAX: usize = 16 << 10;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hearsay_core::dissemination::DisseminationMessage;
 use hearsay_core::links::limits::LANES;
-use hearsay_core::{PeerProtocol, ProximityMessage, RetirementReport, codec};
+use hearsay_core::{ProximityMessage, RetirementReport, codec};
 use quinn::{ClientConfig, Endpoint, ServerConfig};
 use tokio::sync::{Semaphore, watch};
 
@@ -17,55 +17,33 @@ use super::*;
 use crate::certificates::Authority;
 use crate::{names, tls};
 
-/// The versions that n2 supports, and the frames that it must use with n1.
-struct Remote {
-    versions: &'static [PeerProtocol],
-    alpn: &'static [u8],
-    ping: &'static [u8],
-    report: &'static [u8],
-}
-
-const RELEASED: Remote = Remote {
-    versions: &[PeerProtocol::Version1],
-    alpn: b"hearsay-peer/1",
-    ping: &[6, 13, 4, 5, 0, 0, 1, 9],
-    report: &[6, 12, 12, 3, 0, 0, 0, 9, 1, 0, 0],
-};
-const CURRENT: Remote = Remote {
-    versions: &PeerProtocol::ALL,
-    alpn: b"hearsay-peer/2",
-    ping: &[6, 13, 5, 0, 9],
-    report: &[6, 17, 0, 9, 0],
-};
-
+const PING: &[u8] = &[6, 13, 5, 0, 9];
+const REPORT: &[u8] = &[6, 17, 0, 9, 0];
 const PROBE: &[u8] = &[];
 const HEARTBEAT: &[u8] = &[6, 0];
 
-impl Remote {
-    /// Returns the contents of the control and bulk lanes that `sender` writes.
-    fn lanes(&self, sender: u8) -> [Vec<u8>; 2] {
-        let hello = [b"\x06\x04demo", &[sender, 1][..], &[7; 32]].concat();
-        let mut control = vec![0];
-        for frame in [&hello, self.ping, PROBE, HEARTBEAT] {
-            frames::append(frame, &mut control);
-        }
-        let mut bulk = vec![2];
-        frames::append(self.report, &mut bulk);
-        [control, bulk]
+/// Returns the contents of the control and bulk lanes that `sender` writes.
+fn lanes(sender: u8) -> [Vec<u8>; 2] {
+    let hello = [b"\x06\x04demo", &[sender, 1][..], &[7; 32]].concat();
+    let mut control = vec![0];
+    for frame in [&hello, PING, PROBE, HEARTBEAT] {
+        frames::append(frame, &mut control);
     }
+    let mut bulk = vec![2];
+    frames::append(REPORT, &mut bulk);
+    [control, bulk]
 }
 
-fn endpoint(authority: &Authority, node: NodeId, versions: &[PeerProtocol]) -> (Endpoint, ClientConfig) {
+fn endpoint(authority: &Authority, node: NodeId, versions: &[&[u8]]) -> (Endpoint, ClientConfig) {
     let identity = authority.node(node).unwrap();
     let accepting = tls::accepting(&identity, authority.certificate_pem(), versions).unwrap();
-    let alpn = Vec::from_iter(versions.iter().map(|version| version.alpn()));
-    let dialling = tls::dialling(&identity, authority.certificate_pem(), &alpn, None).unwrap();
+    let dialling = tls::dialling(&identity, authority.certificate_pem(), versions, None).unwrap();
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     (Endpoint::server(ServerConfig::with_crypto(accepting), address).unwrap(), ClientConfig::new(dialling))
 }
 
 fn transport(authority: &Authority, inbox: mpsc::Sender<Arrival>) -> Arc<Context> {
-    let (endpoint, dialling) = endpoint(authority, NodeId(1), &PeerProtocol::ALL);
+    let (endpoint, dialling) = endpoint(authority, NodeId(1), &tls::PEER_OFFERS);
     Arc::new(Context {
         hello: Hello { cluster: "demo".into(), node: NodeId(1), incarnation: 1, config_digest: [7; 32] },
         endpoint,
@@ -81,21 +59,12 @@ fn transport(authority: &Authority, inbox: mpsc::Sender<Arrival>) -> Arc<Context
     })
 }
 
-/// Connects the two nodes and sends the same messages in both directions.
-async fn exchange(remote: &Remote, dialer: NodeId) {
-    let ping = PeerMessage::Dissemination(DisseminationMessage::Proximity(ProximityMessage::Ping(9)));
-    let report = PeerMessage::Retirement(RetirementReport { progress: Vec::new(), now: 9, is_reply: false });
-    // Like the driver, queue the frames before a version is known.
-    let queues = Arc::new(LANES.map(LaneQueue::new));
-    for frame in [&codec::encode(&ping), PROBE, HEARTBEAT] {
-        queues[0].push(frame).unwrap();
-    }
-    queues[2].push(&codec::encode(&report)).unwrap();
-
+/// Connects n1 to an n2 that offers `versions`. Returns the connection of n2, and the inbox of n1.
+async fn connect(versions: &[&[u8]], dialer: NodeId) -> (quinn::Connection, mpsc::Receiver<Arrival>) {
     let authority = Authority::generate("demo").unwrap();
-    let (inbox, mut arrivals) = mpsc::channel(8);
+    let (inbox, arrivals) = mpsc::channel(8);
     let context = transport(&authority, inbox);
-    let (endpoint, dialling) = endpoint(&authority, NodeId(2), remote.versions);
+    let (endpoint, dialling) = endpoint(&authority, NodeId(2), versions);
     let link = LinkId::for_test(1);
     let connection = if dialer == NodeId(1) {
         let order = DialOrder {
@@ -110,11 +79,26 @@ async fn exchange(remote: &Remote, dialer: NodeId) {
         tokio::spawn(accept::accept(context));
         endpoint.connect_with(dialling, address, &names::node_name("demo", NodeId(1))).unwrap().await.unwrap()
     };
-    assert_eq!(tls::remote_identity(&connection).unwrap().1, remote.alpn);
+    (connection, arrivals)
+}
+
+/// Connects the two nodes and sends the same messages in both directions.
+async fn exchange(dialer: NodeId) {
+    let ping = PeerMessage::Dissemination(DisseminationMessage::Proximity(ProximityMessage::Ping(9)));
+    let report = PeerMessage::Retirement(RetirementReport { progress: Vec::new(), now: 9, is_reply: false });
+    let queues = Arc::new(LANES.map(LaneQueue::new));
+    for frame in [&codec::encode(&ping), PROBE, HEARTBEAT] {
+        queues[0].push(frame).unwrap();
+    }
+    queues[2].push(&codec::encode(&report)).unwrap();
+
+    let link = LinkId::for_test(1);
+    let (connection, mut arrivals) = connect(&tls::PEER_OFFERS, dialer).await;
+    assert_eq!(tls::remote_identity(&connection).unwrap().1, tls::ALPN_PEER);
 
     // Dropping a stream would end the link.
     let mut writers = Vec::new();
-    for bytes in remote.lanes(2) {
+    for bytes in lanes(2) {
         let mut writer = connection.open_uni().await.unwrap();
         writer.write_all(&bytes).await.unwrap();
         writers.push(writer);
@@ -130,7 +114,7 @@ async fn exchange(remote: &Remote, dialer: NodeId) {
     assert!([ping, PeerMessage::Heartbeat, report].iter().all(|message| received.contains(message)), "{received:?}");
 
     let mut readers = Vec::new();
-    for expected in remote.lanes(1) {
+    for expected in lanes(1) {
         let mut reader = connection.accept_uni().await.unwrap();
         let mut bytes = vec![0; expected.len()];
         reader.read_exact(&mut bytes).await.unwrap();
@@ -139,18 +123,19 @@ async fn exchange(remote: &Remote, dialer: NodeId) {
     }
 }
 
-async fn exchange_with_each_dialer(remote: &Remote) {
+#[tokio::test]
+async fn a_link_keeps_its_bytes() {
     for dialer in [NodeId(1), NodeId(2)] {
-        tokio::time::timeout(Duration::from_secs(60), exchange(remote, dialer)).await.expect("all frames arrive");
+        tokio::time::timeout(Duration::from_secs(60), exchange(dialer)).await.expect("all frames arrive");
     }
 }
 
 #[tokio::test]
-async fn a_link_to_a_released_node_uses_version_1() {
-    exchange_with_each_dialer(&RELEASED).await;
-}
-
-#[tokio::test]
-async fn a_link_between_current_nodes_uses_version_2() {
-    exchange_with_each_dialer(&CURRENT).await;
+async fn a_peer_that_is_too_old_learns_why_it_is_refused() {
+    for dialer in [NodeId(1), NodeId(2)] {
+        let (connection, mut arrivals) = connect(&[b"hearsay-peer/1"], dialer).await;
+        let closed = tokio::time::timeout(Duration::from_secs(60), connection.closed()).await.expect("n1 closes");
+        assert!(closed.to_string().contains("n2 runs a release that is too old"), "{closed}");
+        assert!(!matches!(arrivals.try_recv(), Ok(Arrival::Offer { .. })));
+    }
 }

@@ -84,7 +84,7 @@ impl History {
             return;
         }
         let value = (!is_delete).then(|| Value(self.writes.len().to_string().into_bytes()));
-        let request = ClientRequest::write(key_name(key), value, setup.write_options(), context);
+        let request = ClientRequest::Write { key: key_name(key), value, options: setup.write_options(), context };
         self.writes.extend(call(world, node, request).map(|call| Write { call, key, is_delete, replaces }));
     }
 

@@ -9,8 +9,8 @@ use std::fmt::Arguments;
 use hearsay_core::links::limits::lane_index;
 use hearsay_core::ring::topology::Phase;
 use hearsay_core::{
-    ClientRequest, ClientResponse, Cluster, Input, Joining, Link, NodeId, Now, Output, PeerMessage, PeerProtocol,
-    Planted, RecoveredState, Replica, RequestId, Send, Time, WallTime, WriteBatch,
+    ClientRequest, ClientResponse, Cluster, Input, Joining, Link, NodeId, Now, Output, PeerMessage, Planted,
+    RecoveredState, Replica, RequestId, Send, Time, WallTime, WriteBatch,
 };
 
 use crate::random::Random;
@@ -324,7 +324,7 @@ impl World {
             std::mem::take(&mut self.end_mut(own, other).unsent).into_iter().for_each(|send| self.transmit(own, send));
             let incarnation = self.machine(other).incarnation;
             if let Some(replica) = &mut self.machine(own).replica {
-                replica.on_hello(other, incarnation, PeerProtocol::LATEST);
+                replica.on_hello(other, incarnation);
             }
             self.input(own, Input::Link { peer: other, state: Link::Up });
         }

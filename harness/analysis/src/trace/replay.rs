@@ -8,7 +8,7 @@ use hearsay_engine::load::Load;
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed, write_atomically};
 use hearsay_engine::{RunReport, about};
 use hearsay_plan::Plan;
-use hearsay_sim::{Settings, Simulated, Trace, Watch, simulate_version1, simulate_with};
+use hearsay_sim::{Settings, Simulated, Trace, Watch, simulate, simulate_with};
 
 use super::focus::{counterpart_by, find_focus};
 use super::{Around, Chart, render_svg, tell};
@@ -49,7 +49,8 @@ pub fn chart_of(
         ))
     })?;
 
-    let (simulated, simulate) = recorded.replay()?;
+    let simulated = simulate(plan, Settings::default());
+    let original = recorded.differing_from(&simulated)?;
     let report = simulated.build_report(plan, String::new(), String::new());
     let case = match &simulated.case {
         Some(Ok(case)) => case,
@@ -64,13 +65,11 @@ pub fn chart_of(
         format!("hearsay trace {}, seed {}, simulated, commit {}", plan.campaign, plan.seed, hearsay_engine::commit()),
         about(plan),
     ];
-    if let Some(real) = &recorded.real {
-        lines.push(
-            "runs on real processes do not record messages, so this trace shows a simulation of the same plan".into(),
-        );
-        if let Some(found) = counterpart_of(&around, real, case, &Load::from_plan(plan))? {
+    if let Some(Original { name, reason, case: stored }) = &original {
+        lines.push(format!("{reason}, so this trace shows a simulation of the same plan"));
+        if let Some(found) = counterpart_of(&around, name, stored, case, &Load::from_plan(plan))? {
             let Counterpart { of, operation } = found;
-            lines.push(format!("{of} of the real run corresponds to {} in the simulation", operation.index));
+            lines.push(format!("{of} of the {name} run corresponds to {} in the simulation", operation.index));
             around = Around::Operation(operation.index.0);
         }
     }
@@ -78,7 +77,7 @@ pub fn chart_of(
     let timeout = u64::try_from(Load::from_plan(plan).timeout().as_nanos()).unwrap_or(u64::MAX);
     let focus = find_focus(&around, (at, window), case, &report, timeout).map_err(input_error)?;
     let watch = Watch { tape: Some(Trace::of(focus.keys.iter().cloned())), ..Watch::default() };
-    let traced = simulate(plan, Settings::default(), watch);
+    let traced = simulate_with(plan, Settings::default(), watch);
     if traced.run_hash() != simulated.run_hash() {
         return Err(ReplayError::Simulation(format!(
             "the simulator is not deterministic: the plan gave run hash {} and then {}\n\
@@ -95,17 +94,21 @@ pub fn chart_of(
     Ok(chart)
 }
 
-/// A function that simulates a plan with one version of the peer protocol.
-type Simulate = fn(&Plan, Settings, Watch) -> Simulated;
-
 /// The stored run or plan file to trace.
 struct TraceInput {
     plan: Plan,
     path: PathBuf,
     /// The report, if the input is a stored run.
     report: Option<RunReport>,
-    /// The history, if the input is a run on real processes that has one.
-    real: Option<Case>,
+}
+
+/// A stored run that the simulation of its plan does not repeat.
+struct Original {
+    /// The word that distinguishes the run from the simulation.
+    name: &'static str,
+    /// The reason why its own messages are unknown.
+    reason: String,
+    case: Case,
 }
 
 impl TraceInput {
@@ -117,87 +120,68 @@ impl TraceInput {
             true => load_json(&directory.verdict()).map_err(input_error)?,
             false => None,
         };
-        let simulated = report.as_ref().is_some_and(|report| report.simulation.is_some());
-        let real = match path.is_dir() && !simulated && plain_or_compressed(&directory.history()).exists() {
-            true => Some(load_case(path).map_err(input_error)?),
-            false => None,
-        };
-        Ok(TraceInput { plan, path: path.to_owned(), report, real })
+        Ok(TraceInput { plan, path: path.to_owned(), report })
     }
 
-    /// Simulates the plan with the version of the peer protocol that repeats the stored run.
-    fn replay(&self) -> Result<(Simulated, Simulate), ReplayError> {
-        let attempt = |simulate: Simulate| {
-            let simulated = simulate(&self.plan, Settings::default(), Watch::default());
-            self.verify_replay(&simulated).map(|()| (simulated, simulate))
-        };
-        attempt(simulate_with).or_else(|error| attempt(simulate_version1).map_err(|_| error))
-    }
+    /// Returns the stored run if `simulated` does not repeat it.
+    fn differing_from(&self, simulated: &Simulated) -> Result<Option<Original>, ReplayError> {
+        let stored_hash = self.report.as_ref().and_then(|report| Some(&report.simulation.as_ref()?.run_hash));
+        let has_history = self.path.is_dir() && plain_or_compressed(&RunDirectory::open(&self.path).history()).exists();
+        if !has_history || stored_hash.is_some_and(|hash| hash == simulated.run_hash()) {
+            return Ok(None);
+        }
 
-    /// Verifies that `simulated` repeats the stored simulated run.
-    fn verify_replay(&self, simulated: &Simulated) -> Result<(), ReplayError> {
-        let Some(report) = &self.report else { return Ok(()) };
-        let Some(simulation) = &report.simulation else { return Ok(()) };
-        let (stored, now) = (&simulation.run_hash, simulated.run_hash());
-        if stored == now {
-            return Ok(());
+        let case = load_case(&self.path).map_err(input_error)?;
+        let (Some(report), Some(stored_hash)) = (&self.report, stored_hash) else {
+            let reason = "runs on real processes do not record messages".to_owned();
+            return Ok(Some(Original { name: "real", reason, case }));
+        };
+        if report.commit == hearsay_engine::commit() {
+            let path = self.path.display();
+            return Err(ReplayError::Simulation(format!(
+                "{path} has run hash {stored_hash}, but replaying its plan at the same commit ({}) gives {}\n\
+                 help: either one build had uncommitted changes, or the simulator is not deterministic; \
+                 `hearsay run --sim --plan {path}/plan.yaml --twice` checks for the latter",
+                report.commit,
+                simulated.run_hash()
+            )));
         }
 
         // Another build may compute the hash differently, so its run is compared by its contents.
-        if report.commit != hearsay_engine::commit()
-            && let (Some(Ok(case)), Some(replayed)) = (&simulated.case, &simulated.ran.simulation)
-            // Earlier releases did not watch the replicas after the final reads, and had fewer timers.
-            && replayed.virtual_ns >= simulation.virtual_ns
-            && load_case(&self.path).map_err(input_error)?.history == case.history
-        {
-            return Ok(());
+        if matches!(&simulated.case, Some(Ok(replayed)) if replayed.history == case.history) {
+            return Ok(None);
         }
-
-        let path = self.path.display();
-        Err(match report.commit == hearsay_engine::commit() {
-            true => ReplayError::Simulation(format!(
-                "{path} has run hash {stored}, but replaying its plan at the same commit ({}) gives \
-                 {now}\n\
-                 help: either one build had uncommitted changes, or the simulator is not deterministic; \
-                 `hearsay run --sim --plan {path}/plan.yaml --twice` checks for the latter",
-                report.commit
-            )),
-            false => input_error(format!(
-                "{path} was recorded by commit {}, and this build (commit {}) simulates its plan differently\n\
-                 help: build the recorded commit to trace that run, or trace {path}/plan.yaml with this \
-                 build",
-                report.commit,
-                hearsay_engine::commit()
-            )),
-        })
+        let reason = format!("only a build of commit {} repeats the stored run exactly", report.commit);
+        Ok(Some(Original { name: "stored", reason, case }))
     }
 }
 
-/// The operation of the simulation that corresponds to an operation of a real run.
+/// The operation of the simulation that corresponds to an operation of a stored run.
 struct Counterpart<'a> {
-    /// The label of the operation in the real run.
+    /// The label of the operation in the stored run.
     of: String,
     operation: &'a Operation,
 }
 
-/// Maps an operation of a real run to the simulation, where it has another index. Returns `None` if
+/// Maps an operation of a stored run to the simulation, where it has another index. Returns `None` if
 /// `around` is not an operation.
 fn counterpart_of<'a>(
     around: &Around,
-    real: &Case,
+    name: &str,
+    stored: &Case,
     case: &'a Case,
     load: &Load,
 ) -> Result<Option<Counterpart<'a>>, ReplayError> {
     let Around::Operation(index) = around else {
         return Ok(None);
     };
-    let original = real.history.operations.iter().find(|operation| operation.index.0 == *index);
+    let original = stored.history.operations.iter().find(|operation| operation.index.0 == *index);
     let original = original.ok_or_else(|| input_error(format!("the run has no operation {index}")))?;
     // The simulated client may have used another session.
     let client =
         |operation: &Operation| load.client_of(operation.process).map_or(operation.process.0 % load.slots(), u64::from);
     match counterpart_by(original, &case.history, client) {
         Some(operation) => Ok(Some(Counterpart { of: original.index.to_string(), operation })),
-        None => Err(input_error(format!("{} of the real run did not occur in the simulation", original.index))),
+        None => Err(input_error(format!("{} of the {name} run did not occur in the simulation", original.index))),
     }
 }

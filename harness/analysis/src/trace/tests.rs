@@ -231,12 +231,14 @@ fn a_run_of_another_build_is_traced_only_if_its_history_repeats() {
         report.commit = commit.to_owned();
         report.simulation.as_mut().unwrap().run_hash = "another hash".to_owned();
         write_json(&run.verdict(), &report).unwrap();
-        replay::chart_of(run.path(), Around::Operation(0), (None, None)).map(drop).map_err(|error| error.to_string())
+        replay::chart_of(run.path(), Around::Operation(0), (None, None))
+            .map(|chart| chart.title.join("\n"))
+            .map_err(|error| error.to_string())
     };
-    assert_eq!(trace("older"), Ok(()));
+    assert!(!trace("older").unwrap().contains("repeats the stored run"));
     assert!(trace(hearsay_engine::commit()).unwrap_err().contains("not deterministic"));
 
     let history = std::fs::read_to_string(run.history()).unwrap();
-    std::fs::write(run.history(), history.replace(r#""key":"k"#, r#""key":"other"#)).unwrap();
-    assert!(trace("older").unwrap_err().contains("simulates its plan differently"));
+    std::fs::write(run.history(), history.replace(r#""node":"n1"#, r#""node":"n2"#)).unwrap();
+    assert!(trace("older").unwrap().contains("only a build of commit older repeats the stored run"));
 }

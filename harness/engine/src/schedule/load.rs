@@ -8,7 +8,7 @@ use std::time::Duration;
 use hearsay_checkers::{AvailabilityBounds, ProcessId};
 use hearsay_core::{Level, NodeId};
 use hearsay_plan::{Plan, PlannedOperation, SMALL_CLUSTER_MAX, members_at_end};
-use hearsay_workloads::{Action, DataKind, Level as PlannedLevel, ZoneLevel};
+use hearsay_workloads::{Action, DataKind, Level as PlannedLevel};
 
 /// The settings that all clients of a run share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -192,9 +192,9 @@ pub(crate) fn node_level(level: PlannedLevel) -> Level {
         PlannedLevel::Three => Level::Three,
         PlannedLevel::Quorum => Level::Quorum,
         PlannedLevel::All => Level::All,
-        PlannedLevel::Zoned(ZoneLevel::LocalOne) => Level::LOCAL_ONE,
-        PlannedLevel::Zoned(ZoneLevel::LocalQuorum) => Level::LOCAL_QUORUM,
-        PlannedLevel::Zoned(ZoneLevel::EachQuorum) => Level::EACH_QUORUM,
+        PlannedLevel::LOCAL_ONE => Level::LOCAL_ONE,
+        PlannedLevel::LOCAL_QUORUM => Level::LOCAL_QUORUM,
+        PlannedLevel::EACH_QUORUM => Level::EACH_QUORUM,
         PlannedLevel::Count(count) => Level::Count(count),
         PlannedLevel::Any => Level::Any,
     }

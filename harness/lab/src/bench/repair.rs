@@ -173,8 +173,12 @@ impl Bench {
     async fn run_client(&self, latency_us: &mut Histogram<u64>, failed_requests: &mut u64) -> Result<Infallible> {
         let key = || Key(entry(0).0.into());
         let read = ClientRequest::Get { key: key(), level: Level::Quorum };
-        let write =
-            |context| ClientRequest::write(key(), Some(Value(entry(0).1.into())), Level::Quorum.into(), context);
+        let write = |context| ClientRequest::Write {
+            key: key(),
+            value: Some(Value(entry(0).1.into())),
+            options: Level::Quorum.into(),
+            context,
+        };
         let mut request = read.clone();
         loop {
             let sent = Instant::now();
@@ -275,7 +279,7 @@ fn entry(index: u32) -> (String, String) {
 }
 
 async fn status(node: &ClientConnection) -> Result<StatusReport> {
-    match node.quick_status(REQUEST_TIMEOUT).await? {
+    match node.request(&ClientRequest::QuickStatus, REQUEST_TIMEOUT).await? {
         ClientResponse::Status(status) => Ok(status),
         other => bail!("unexpected response to a status request: {other:?}"),
     }

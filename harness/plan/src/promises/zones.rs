@@ -5,7 +5,7 @@
 //! two requests can run.
 
 use hearsay_core::{ClusterConfig, ReadRepair};
-use hearsay_workloads::{Level, ZoneLevel};
+use hearsay_workloads::Level;
 
 use super::configuration::Configuration;
 use super::scenario::{Answer, Scenario};
@@ -90,11 +90,7 @@ impl Scenario {
         self.check_shared(between, (read, read_primaries), (read, read_primaries), "the value of an earlier read")?;
 
         let is_complete = |(zone, _)| {
-            let replicas = if read == Level::Zoned(ZoneLevel::EachQuorum) {
-                self.configuration.replication
-            } else {
-                self.zones[zone]
-            };
+            let replicas = if read == Level::EACH_QUORUM { self.configuration.replication } else { self.zones[zone] };
             self.quorum(read, read_primaries, zone).total == replicas
         };
         if read_repair != ReadRepair::Blocking && (lost_disks || !self.zone_pairs(between).all(is_complete)) {

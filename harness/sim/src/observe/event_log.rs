@@ -11,7 +11,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use hearsay_core::message::{RatelessReply, RatelessRequest, ReadAnswer, ScanAnswer, SyncMessage};
 use hearsay_core::{
     ClientRequest, ClientResponse, Event as NodeEvent, Input, Key, KeyRange, Lane, Link, NodeId, PeerMessage, Value,
-    Version, WriteBatch, stored_key, stored_version,
+    Version, WriteBatch, WriteOptions, stored_key, stored_version,
 };
 
 /// The number of events that are sent together.
@@ -218,7 +218,7 @@ fn describe_request(request: &ClientRequest) -> String {
         }
         ClientRequest::Get { key, level } => format!("get {} at {level}", format_key(key)),
         ClientRequest::Delete { key, level } => format!("delete {} at {level}", format_key(key)),
-        ClientRequest::Status => "status".to_owned(),
+        ClientRequest::Status | ClientRequest::QuickStatus => "status".to_owned(),
         ClientRequest::Repair => "repair".to_owned(),
         ClientRequest::LocalScan { after, limit } => {
             format!("scan after {}, at most {limit}", after.as_ref().map_or("the start".to_owned(), format_key))
@@ -241,7 +241,7 @@ fn describe_request(request: &ClientRequest) -> String {
         ClientRequest::Ring => "ring".to_owned(),
         ClientRequest::Leave => "leave".to_owned(),
         ClientRequest::Remove { node } => format!("remove {node}"),
-        ClientRequest::Write { key, value: written, level, context } => {
+        ClientRequest::Write { key, value: written, options: WriteOptions { level, .. }, context } => {
             let written = written.as_ref().map_or("nothing".to_owned(), format_value);
             format!("write {}={written} at {level}, context {}", format_key(key), format_hexadecimal(context))
         }

@@ -9,7 +9,7 @@
 //! a batch of disk writes.
 
 use hearsay_core::{
-    ClientRequest, ClientResponse, Event, Input, Lane, Link, NodeId, PeerMessage, PeerProtocol, RequestId, WriteBatch,
+    ClientRequest, ClientResponse, Event, Input, Lane, Link, NodeId, PeerMessage, RequestId, WriteBatch,
 };
 use serde::Serialize;
 use twox_hash::XxHash3_128;
@@ -148,12 +148,7 @@ impl RunHash {
             Lane::Bulk => 2,
         };
         self.tag(9, &[u64::from(to.0), lane, number]);
-        if matches!(message, PeerMessage::Swim(_)) {
-            return self.encode(message);
-        }
-        // Sizes affect timing, so stored runs replay only with the encoding that they were recorded with.
-        let message = if let PeerMessage::Answer { message, .. } = message { message } else { message };
-        self.encode(PeerProtocol::Version1.downgrade(message).as_ref().unwrap_or(message))
+        self.encode(message)
     }
 
     /// Hashes a response and returns its size on the wire in bytes.

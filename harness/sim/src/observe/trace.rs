@@ -304,6 +304,7 @@ impl Trace {
                     | ClientRequest::Write { key, .. } => self.keys.contains(key),
                     ClientRequest::Scan { range, .. } => self.keys.iter().any(|key| range.contains(key)),
                     ClientRequest::Status
+                    | ClientRequest::QuickStatus
                     | ClientRequest::Repair
                     | ClientRequest::Publish { .. }
                     | ClientRequest::Deliveries { .. }

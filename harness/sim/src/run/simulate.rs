@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use hearsay_checkers::{Case, FinalState, HistoryBuilder, ReportedVersions};
-use hearsay_core::{Joining, NodeId, PeerProtocol};
+use hearsay_core::{Joining, NodeId};
 
 use crate::observe::inspector::SharedInspector;
 use crate::observe::run_hash::Watch;
@@ -117,27 +117,15 @@ pub fn simulate(plan: &Plan, settings: Settings) -> Simulated {
 
 /// Runs a plan like [`simulate`], with observers. The observers do not change the run.
 pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated {
-    run_plan(plan, settings, watch, None, PeerProtocol::LATEST)
-}
-
-/// Runs a plan like [`simulate_with`], but each node treats its peers as nodes of an earlier release. The nodes
-/// then send no crash vectors or recovery messages, as in the stored runs of those releases.
-pub fn simulate_version1(plan: &Plan, settings: Settings, watch: Watch) -> Simulated {
-    run_plan(plan, settings, watch, None, PeerProtocol::Version1)
+    run_plan(plan, settings, watch, None)
 }
 
 /// Runs a plan like [`simulate`], and shows its calls and replicas to `inspector`.
 pub fn simulate_inspected(plan: &Plan, settings: Settings, inspector: SharedInspector) -> Simulated {
-    run_plan(plan, settings, Watch::default(), Some(inspector), PeerProtocol::LATEST)
+    run_plan(plan, settings, Watch::default(), Some(inspector))
 }
 
-fn run_plan(
-    plan: &Plan,
-    settings: Settings,
-    watch: Watch,
-    inspector: Option<SharedInspector>,
-    protocol: PeerProtocol,
-) -> Simulated {
+fn run_plan(plan: &Plan, settings: Settings, watch: Watch, inspector: Option<SharedInspector>) -> Simulated {
     let mut world =
         match World::new(&plan.cluster, plan.seed, settings, watch).and_then(|world| world.in_zones(&plan.zones)) {
             Ok(world) => world.with(plan.planted_bug()).with_spares(plan.spares),
@@ -161,7 +149,6 @@ fn run_plan(
         };
 
     world.inspector = inspector;
-    world.protocol = protocol;
     world.joining = join_configurations(plan);
     world.addresses = plan.affects_names().then(|| Addresses::new(world.nodes.len(), plan.cluster.members.len()));
     for &node in &plan.cluster.members {

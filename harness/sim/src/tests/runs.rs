@@ -33,21 +33,6 @@ fn quickstart_is_as_expected() {
     as_expected("quickstart", 1..=soak::seeds(5));
 }
 
-/// The plan contains every kind of fault. `trace` needs a stored run to repeat exactly.
-#[test]
-fn a_released_plan_keeps_its_events() {
-    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released/run/plan.yaml");
-    let simulated = crate::simulate_version1(&Plan::load(&path).unwrap(), Settings::default(), crate::Watch::default());
-    let simulation = simulated.ran.simulation.as_ref().unwrap();
-    // The second term is the watch after the final reads, which the stored run lacks.
-    assert_eq!(simulation.virtual_ns, 53_207_930_697 + 6_000_000_000);
-
-    let history = &simulated.case.as_ref().unwrap().as_ref().unwrap().history;
-    let successes = history.operations.iter().filter(|operation| operation.outcome == hearsay_checkers::Outcome::Ok);
-    let checksum: u64 = successes.map(|operation| operation.completed.unwrap() + operation.value.unwrap_or(0)).sum();
-    assert_eq!(checksum, 15_178_838_239_366);
-}
-
 /// Because of clock skew, the timestamp order in these runs lacks a delete for some read of `null`.
 #[test]
 fn reads_of_null_are_explained_under_clock_skew() {

@@ -14,7 +14,7 @@ use std::net::SocketAddr;
 
 use hearsay_core::links::limits::{CLIENT_KEEP_ALIVE_MS, HANDSHAKE_TIMEOUT_MS, HELLO_TIMEOUT_MS};
 use hearsay_core::links::{Offer, Verdict, Wanted};
-use hearsay_core::{Input, Lane, Link, NodeId, PeerProtocol, Time};
+use hearsay_core::{Input, Lane, Link, NodeId, Time};
 
 use crate::connection::{Connection, ConnectionId, Direction, End, Frame, LaneQueues, Packet, Party, Queued, Side};
 use crate::observe::trace::DropReason;
@@ -292,10 +292,7 @@ impl World {
     fn report_link(&mut self, own: NodeId, peer: NodeId, incarnation: u64) {
         self.addresses.iter_mut().for_each(|addresses| addresses.on_connected(own, peer));
         if let Some(replica) = &mut self.nodes[node_index(own)].replica {
-            replica.on_hello(peer, incarnation, self.protocol);
-            if self.protocol == PeerProtocol::Version1 {
-                replica.use_consecutive_marks();
-            }
+            replica.on_hello(peer, incarnation);
         }
         self.input(own, Input::Link { peer, state: Link::Up }, 0);
     }

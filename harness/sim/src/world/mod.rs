@@ -27,7 +27,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use hearsay_core::{
     ClientRequest, ClientResponse, Cluster, ClusterConfig, ConfigError, CoverageCounts, Input, Joining, NodeId, Output,
-    PeerProtocol, Planted, Replica, RequestId, Send, planted,
+    Planted, Replica, RequestId, Send, planted,
 };
 use hearsay_plan::Zones;
 use hearsay_support::SortedMap;
@@ -84,8 +84,6 @@ pub(crate) struct World {
     link_idle_timeout_ms: u64,
     link_keep_alive_ms: u64,
     pub(crate) planted: Planted,
-    /// The version that every link announces to its nodes.
-    pub(crate) protocol: PeerProtocol,
     /// The join configuration of each node that is not an initial member.
     pub(crate) joining: BTreeMap<NodeId, Joining>,
     /// `None` if no fault affects addresses or names, so that every dial finds its peer.
@@ -166,7 +164,6 @@ impl World {
             link_keep_alive_ms: hearsay_core::links::limits::keep_alive_ms(config),
             cluster,
             planted: Planted::default(),
-            protocol: PeerProtocol::LATEST,
             joining: BTreeMap::new(),
             addresses: None,
             queue: EventQueue::new(),

@@ -1,4 +1,4 @@
-//! The client API: requests, responses and consistency levels.
+//! The client API: requests and responses.
 //!
 //! Every failure is either *definite* (no replica can ever apply the write) or *indeterminate* (the
 //! write may have been applied, or may be applied later). Reporting an indeterminate failure as
@@ -14,119 +14,22 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
-use core::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use super::consistency::{Consistency, ZoneLevel};
 use super::error::{ClientError, ClientErrorKind};
+use super::level::{Level, ReadOptions, WriteOptions};
 use super::overlay::OverlayReport;
 use super::peer::dissemination::MessageId;
 use super::status::{RepairReport, RingReport, StatusReport};
+use super::wire;
 use crate::common::counters::Counters;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, Value, WallTime};
 use crate::storage::metadata::members::Member;
 use crate::storage::metadata::options::OptionRecord;
 
-/// A consistency level: the number of replicas that must take part in a request. It is written as
-/// `one`, `two`, `three`, `quorum`, `all`, `local-one`, `local-quorum`, `each-quorum`, a number, or
-/// `any` (for writes only).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Level {
-    /// One replica.
-    One,
-    /// Two replicas.
-    Two,
-    /// Three replicas.
-    Three,
-    /// More than half of the replicas of the key.
-    Quorum,
-    /// Every replica of the key.
-    All,
-    /// An explicit number of replicas (R or W).
-    Count(u8),
-    /// For writes only: one replica suffices, and so does a hint that the coordinator stores
-    /// durably.
-    Any,
-}
-
-impl Level {
-    /// One replica in the coordinator's zone.
-    pub const LOCAL_ONE: Level = Level::Count(ZoneLevel::LocalOne.to_byte());
-    /// More than half of the replicas in the coordinator's zone.
-    pub const LOCAL_QUORUM: Level = Level::Count(ZoneLevel::LocalQuorum.to_byte());
-    /// More than half of the replicas in every zone.
-    pub const EACH_QUORUM: Level = Level::Count(ZoneLevel::EachQuorum.to_byte());
-}
-
-impl fmt::Display for Level {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Consistency::from(*self).fmt(f)
-    }
-}
-
-impl FromStr for Level {
-    type Err = &'static str;
-    fn from_str(text: &str) -> Result<Level, Self::Err> {
-        const ALLOWED: &str = "expected a consistency level: any (writes only), one, two, three, quorum, all, \
-             local-one, local-quorum, each-quorum, or a number of replicas";
-        let lower = text.to_ascii_lowercase();
-        match lower.as_str() {
-            "one" => Ok(Level::One),
-            "two" => Ok(Level::Two),
-            "three" => Ok(Level::Three),
-            "quorum" => Ok(Level::Quorum),
-            "all" => Ok(Level::All),
-            "any" => Ok(Level::Any),
-            "local-one" => Ok(Level::LOCAL_ONE),
-            "local-quorum" => Ok(Level::LOCAL_QUORUM),
-            "each-quorum" => Ok(Level::EACH_QUORUM),
-            number => match number.parse::<u8>() {
-                Ok(n) if n > 0 && !Consistency::from_byte(n).counts_zones() => Ok(Level::Count(n)),
-                _ => Err(ALLOWED),
-            },
-        }
-    }
-}
-
-/// The conditions for acknowledging a write, all of which must be met. If a level cannot be met,
-/// the write fails as refused or unavailable before anything is sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WriteOptions {
-    /// W: acknowledgements to wait for. With a sloppy quorum fallback replicas count.
-    pub level: Level,
-    /// Riak's PW: the number of acknowledgments required from the key's own replicas. Fallback
-    /// replicas and hints never count.
-    pub primaries: Option<Level>,
-    /// Riak's DW: the number of durable acknowledgments required. Every acknowledgment is durable,
-    /// so this only raises W. The coordinator's hint for `any` does not count.
-    pub durable: Option<Level>,
-}
-
-impl From<Level> for WriteOptions {
-    fn from(level: Level) -> WriteOptions {
-        WriteOptions { level, primaries: None, durable: None }
-    }
-}
-
-/// The conditions for answering a read, all of which must be met.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReadOptions {
-    /// R: the number of responses to wait for. With a sloppy quorum, fallback replicas count.
-    pub level: Level,
-    /// Riak's PR: the number of responses required from the key's own replicas.
-    pub primaries: Option<Level>,
-}
-
-impl From<Level> for ReadOptions {
-    fn from(level: Level) -> ReadOptions {
-        ReadOptions { level, primaries: None }
-    }
-}
-
-/// A request from a client to a node.
+/// A request from a client to a node. A new variant goes last, because its position is its tag on the wire.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ClientRequest {
     /// Write a value.
@@ -194,13 +97,14 @@ pub enum ClientRequest {
     },
     /// Write or delete a value with the causal context of an earlier read. Requires the policy
     /// `dcc`.
+    #[serde(with = "wire::write")]
     Write {
         /// The key.
         key: Key,
         /// `None` deletes.
         value: Option<Value>,
-        /// Acknowledgements to wait for.
-        level: Level,
+        /// The conditions for acknowledging the write.
+        options: WriteOptions,
         /// The context from [`ClientResponse::Siblings`], or empty if the client has read nothing.
         /// A delete with an empty context removes the values that the coordinating replica has.
         context: Vec<u8>,
@@ -254,6 +158,8 @@ pub enum ClientRequest {
         /// The member to remove.
         node: NodeId,
     },
+    /// Report a status without Merkle roots, for which the node does not scan a large store.
+    QuickStatus,
 }
 
 impl ClientRequest {
@@ -344,6 +250,7 @@ pub enum ClientResponse {
         stamp: Option<WallTime>,
     },
     /// Answer to [`ClientRequest::Status`].
+    #[serde(with = "wire::status")]
     Status(StatusReport),
     /// Answer to [`ClientRequest::LocalScan`].
     Entries {
@@ -439,17 +346,6 @@ impl Counters {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn levels_round_trip_through_text() {
-        for name in ["any", "one", "two", "three", "quorum", "all", "1", "255"] {
-            let level: Level = name.parse().expect(name);
-            assert_eq!(alloc::format!("{level}"), name);
-        }
-        for bad in ["", "0", "256", "some"] {
-            assert!(bad.parse::<Level>().is_err(), "{bad}");
-        }
-    }
 
     #[test]
     fn prefix_range_contains_exactly_the_keys_with_that_prefix() {

@@ -2,11 +2,11 @@
 //! and the inputs and outputs of the state machine ([`io`]).
 
 pub(crate) mod client;
-pub(crate) mod consistency;
 pub(crate) mod error;
 pub(crate) mod io;
+pub(crate) mod level;
 pub(crate) mod overlay;
 pub(crate) mod peer;
 pub(crate) mod status;
 pub(crate) mod traffic;
-pub(crate) mod write_options;
+mod wire;

@@ -20,6 +20,10 @@ use crate::ring::topology::Phase;
 pub struct StatusReport {
     /// The node that answers.
     pub node: NodeId,
+    /// The name of the node's zone, or `None` if the cluster does not place replicas by zone.
+    // `wire::status` encodes this field.
+    #[serde(skip)]
+    pub zone: Option<String>,
     /// A number chosen at boot that identifies the process.
     pub incarnation: u64,
     /// Its wall clock when it answered.
@@ -44,21 +48,6 @@ pub struct StatusReport {
     pub counters: BTreeMap<String, u64>,
     /// The node's position in the overlay, if there is one. It lists only the newest broadcast.
     pub overlay: Option<Box<OverlayReport>>,
-}
-
-/// The message has no field for the zone, so it carries the name in a counter with this prefix.
-const ZONE_PREFIX: &str = "in_zone_";
-
-impl StatusReport {
-    /// Returns the name of the node's zone, or `None` if the cluster does not place replicas by zone.
-    pub fn zone(&self) -> Option<&str> {
-        self.counters.keys().find_map(|name| name.strip_prefix(ZONE_PREFIX))
-    }
-
-    pub(crate) fn with_zone(mut self, zone: Option<&str>) -> StatusReport {
-        self.counters.extend(zone.map(|name| ([ZONE_PREFIX, name].concat(), 1)));
-        self
-    }
 }
 
 /// The state of a peer, according to the responding node.

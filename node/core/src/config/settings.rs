@@ -144,7 +144,7 @@ macro_rules! numbers {
     ($($Type:ty),+) => {$(
         impl SettingType for $Type {
             fn parse(text: &str) -> Option<Self> {
-                // Nodes of earlier releases ignore an option with a sign or a leading zero.
+                // An option is replicated as text, so every node must accept the same spellings.
                 text.parse().ok().filter(|_| text == "0" || !text.starts_with(['0', '+']))
             }
 

@@ -11,8 +11,8 @@ use super::context::Context;
 use super::fallback::Fallback;
 use super::zone_quorum::ZoneQuorum;
 use super::{Coordinator, Requester};
-use crate::api::consistency::{Consistency, ZoneLevel};
 use crate::api::error::{ClientError, ClientErrorKind};
+use crate::api::level::{Level, ZoneLevel};
 use crate::common::collect::node_map;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, NodeMap};
@@ -22,11 +22,11 @@ use crate::ring::Token;
 /// The consistency levels that a request asks for.
 #[derive(Clone, Copy)]
 pub(super) struct RequestedLevels {
-    pub(super) level: Consistency,
+    pub(super) level: Level,
     /// The number of primary replicas that must answer (PR or PW).
-    pub(super) primaries: Option<Consistency>,
+    pub(super) primaries: Option<Level>,
     /// The number of durable writes that are required (DW).
-    pub(super) durable: Option<Consistency>,
+    pub(super) durable: Option<Level>,
     pub(super) is_write: bool,
 }
 
@@ -57,10 +57,7 @@ impl RequiredAcks {
     /// Returns the acknowledgements that the write needs from each zone.
     pub(super) fn zones(self, cx: &Context<'_>) -> ZoneQuorum {
         let is_ignored = planted!(cx.node.planted, RemoteAckCounts) && self.zone_level == Some(ZoneLevel::LocalQuorum);
-        self.zone_level
-            .filter(|_| !is_ignored)
-            .map(|level| ZoneQuorum::of(cx, Consistency::Zoned(level)))
-            .unwrap_or_default()
+        self.zone_level.filter(|_| !is_ignored).map(|level| ZoneQuorum::of(cx, Level::Zoned(level))).unwrap_or_default()
     }
 }
 
@@ -117,7 +114,7 @@ impl Coordinator {
         let token = Token::of_key(key);
         let replicas = cx.membership.ring().replicas_at(token).to_vec();
         let RequestedLevels { level, primaries, durable, is_write } = conditions;
-        let conflicts = |other: &Consistency| *other != level && (level.counts_zones() || other.counts_zones());
+        let conflicts = |other: &Level| *other != level && (level.counts_zones() || other.counts_zones());
         if let Some(other) = primaries.into_iter().chain(durable).find(conflicts) {
             let message = format!("the levels {level} and {other} count different replicas: choose the same level");
             return Err(cx.node.counters.refuse(CoverageProbe::LevelRefused, message));
@@ -146,13 +143,13 @@ impl Coordinator {
 /// Returns the number of replicas that `level` needs, or an error if the level can never be met.
 pub(super) fn check_level(
     cx: &mut Context<'_>,
-    level: Consistency,
+    level: Level,
     may_be_any: bool,
     qualifier: &str,
 ) -> Result<usize, ClientError> {
     let copies = cx.membership.ring().copies();
     let needed = level.replicas(copies).or_else(|| ZoneQuorum::of(cx, level).total()).unwrap_or(0);
-    let message = if level == Consistency::Any && !may_be_any {
+    let message = if level == Level::Any && !may_be_any {
         format!("level any is for the acknowledgement of writes alone: choose {qualifier}one, quorum, all, or a number")
     } else if level.counts_zones() && cx.membership.topology().zones().is_empty() {
         format!("level {level} needs zones, but the cluster has none: choose {qualifier}one, quorum or all")
@@ -170,7 +167,7 @@ pub(super) fn check_level(
 /// replica, such as "primary ".
 pub(super) fn unavailable(
     cx: &mut Context<'_>,
-    level: Consistency,
+    level: Level,
     qualifier: &str,
     needed: usize,
     usable: usize,

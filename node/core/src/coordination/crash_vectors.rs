@@ -11,7 +11,7 @@
 //!   then met no new process of X since the request began.
 //!
 //! Otherwise the coordinator repeats the request. It also repeats a request when it meets a new process of a
-//! node that has answered. The answers of earlier releases have no crash vector, and always count.
+//! node that has answered.
 //!
 //! Source: Michael et al., *Recovering Shared Objects Without Stable Storage*, DISC 2017. The incarnations in the
 //! paper are ordered. Ours are random, so the second case replaces their comparison.
@@ -81,8 +81,7 @@ pub(super) fn send_answer<P: Policy>(
     answer: DataMessage<P>,
 ) {
     let mut message = P::message(id, answer);
-    let is_supported = cx.membership.process(to).is_some_and(|process| process.supports_recovery);
-    if is_supported && !planted!(cx.node.planted, ForgottenAckCounts) {
+    if !planted!(cx.node.planted, ForgottenAckCounts) {
         let ring = cx.membership.ring();
         // The coordinator notices a new process of a replica itself, so it needs no entry of its own.
         let entry = |node: &NodeId| Some((*node, cx.membership.process(*node).filter(|_| *node != to)?.id));

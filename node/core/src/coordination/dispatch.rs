@@ -16,8 +16,8 @@ use super::serving::{serve_late_values, serve_merge, serve_read, serve_scan, ser
 use super::zone_quorum::ZoneQuorum;
 use super::{Coordinator, Requester};
 use crate::api::client::ClientResponse;
-use crate::api::consistency::{Consistency, ReadLevels};
 use crate::api::io::{Lane, RequestId};
+use crate::api::level::{Level, ReadOptions};
 use crate::api::peer::causal::CausalMessage;
 use crate::api::peer::{OperationId, PeerMessage};
 use crate::common::coverage::CoverageProbe;
@@ -46,7 +46,7 @@ impl Coordinator {
         cx: &mut Context<'_>,
         request_id: RequestId,
         key: Key,
-        options: ReadLevels,
+        options: ReadOptions,
     ) {
         by_policy!(cx, P => self.coordinate_read::<P>(cx, Requester::Client(request_id), key, options));
     }
@@ -58,7 +58,7 @@ impl Coordinator {
         request_id: RequestId,
         range: KeyRange,
         limit: u32,
-        level: Consistency,
+        level: Level,
     ) {
         by_policy!(cx, P => self.coordinate_scan::<P>(cx, Requester::Client(request_id), range, limit, level));
     }
@@ -124,9 +124,12 @@ impl Coordinator {
                 self.on_read_reply::<Siblings>(cx, from, operation, answer)
             }
             CausalMessage::Forward { operation, key, value, seen, needed, primaries } => {
-                let level = Consistency::from_byte(needed);
-                let all = ZoneQuorum::of(cx, level).total().unwrap_or(needed.into());
-                let zone_level = level.by_zone();
+                let all = match needed {
+                    Level::Count(count) => count.into(),
+                    // A node without zones cannot meet the level.
+                    _ => ZoneQuorum::of(cx, needed).total().unwrap_or(Level::COUNT_MAX.into()),
+                };
+                let zone_level = needed.by_zone();
                 let needed = RequiredAcks { all, primaries: primaries.into(), any: false, zone_level };
                 self.on_forward(cx, from, operation, key, value, seen, needed);
             }

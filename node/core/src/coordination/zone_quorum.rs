@@ -14,8 +14,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::context::Context;
-use crate::api::consistency::{Consistency, ZoneLevel, majority};
 use crate::api::error::{ClientError, ClientErrorKind};
+use crate::api::level::{Level, ZoneLevel, majority};
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::NodeId;
 use crate::planted;
@@ -27,7 +27,7 @@ pub(super) struct ZoneQuorum(Option<Box<Quotas>>);
 
 #[derive(Debug)]
 struct Quotas {
-    level: Consistency,
+    level: Level,
     topology: Topology,
     /// The required number of answers, by zone.
     needed: Vec<usize>,
@@ -41,7 +41,7 @@ impl Quotas {
 
 impl ZoneQuorum {
     /// Returns the quorum of a request that this node coordinates in the current view.
-    pub(super) fn of(cx: &Context<'_>, level: Consistency) -> ZoneQuorum {
+    pub(super) fn of(cx: &Context<'_>, level: Level) -> ZoneQuorum {
         let Some(zone_level) = level.by_zone() else { return ZoneQuorum(None) };
         let topology = cx.membership.topology();
         let own_zone = topology.zone_of(cx.node.identity);
@@ -57,7 +57,7 @@ impl ZoneQuorum {
     }
 
     /// Returns the level, if it counts zones.
-    pub(super) fn level(&self) -> Option<Consistency> {
+    pub(super) fn level(&self) -> Option<Level> {
         self.0.as_ref().map(|quotas| quotas.level)
     }
 

@@ -9,7 +9,6 @@ use alloc::vec::Vec;
 
 use super::Membership;
 use super::failure_detector::Liveness;
-use super::moves::decode_address;
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::status::{MemberReport, RingReport};
 use crate::common::types::NodeId;
@@ -28,7 +27,7 @@ impl Membership {
                 node: *node,
                 phase: member.phase,
                 replaces: member.replaces,
-                address: decode_address(member).1.to_vec(),
+                address: member.address.clone(),
                 ranges: ranges.len() as u64,
                 share: u32::try_from((width * 10_000) >> 64).expect("at most the whole ring"),
             }

@@ -1,8 +1,7 @@
 //! Spreads the new address of a member that joined later. The initial members are in every configuration file.
 //!
-//! A merge keeps the entry of a member that has the greater address bytes. A node whose entry differs from its
-//! `join.address` therefore prefixes that address with a marker and the number of its moves. Addresses are not
-//! part of a view, so each node passes a change on to its peers, and repeats it on every new link.
+//! A node whose entry differs from its `join.address` counts a move, and a merge keeps the entry with more moves.
+//! Addresses are not part of a view, so each node passes a change on to its peers, and repeats it on every new link.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -13,17 +12,12 @@ use crate::context::NodeContext;
 use crate::ring::topology::{Phase, RingMember};
 use crate::storage::disk_format;
 
-/// This byte exceeds every byte of a text.
-const MARKER: u8 = 0xff;
-/// The longest address to which a member can move.
-pub(crate) const MOVED_ADDRESS_MAX: usize = RingMember::ADDRESS_MAX - 5;
-
 #[derive(Debug, Default)]
 pub(super) struct Moves {
     /// The `join.address` of this process, or nothing for an initial member.
     own_address: Vec<u8>,
-    /// The encoded addresses of the members that have moved.
-    known: Vec<(NodeId, Vec<u8>)>,
+    /// The members that have moved, each with the number of its moves and its address.
+    known: Vec<(NodeId, u32, Vec<u8>)>,
     /// The peers that may not know all of them.
     unaware: BTreeSet<NodeId>,
 }
@@ -36,12 +30,6 @@ impl Moves {
     }
 }
 
-/// Returns the number of a member's moves, and its address.
-pub(crate) fn decode_address(member: &RingMember) -> (u32, &[u8]) {
-    let numbered = member.address.strip_prefix(&[MARKER]).and_then(<[u8]>::split_first_chunk);
-    numbered.map_or((0, &member.address), |(moves, address)| (u32::from_be_bytes(*moves), address))
-}
-
 impl Membership {
     pub(crate) fn set_own_address(&mut self, address: Vec<u8>) {
         self.moves.own_address = address;
@@ -51,11 +39,12 @@ impl Membership {
     pub(crate) fn report_addresses(&mut self, cx: &mut NodeContext) {
         let mut moved = Vec::new();
         for (&node, member) in self.topology.members().iter().filter(|(_, member)| member.phase != Phase::Left) {
-            let (moves, address) = decode_address(member);
-            if node != self.identity && !address.is_empty() {
-                cx.output.addresses.push((node, address.to_vec()));
+            if node != self.identity && !member.address.is_empty() {
+                cx.output.addresses.push((node, member.address.clone()));
             }
-            moved.extend((moves > 0).then(|| (node, member.address.clone())));
+            if member.moves > 0 {
+                moved.push((node, member.moves, member.address.clone()));
+            }
         }
 
         if moved != self.moves.known {
@@ -71,14 +60,13 @@ impl Membership {
     /// become outdated after the start, because a node that has lost its disk learns it from its peers.
     pub(super) fn announce_moves(&mut self, cx: &mut NodeContext) {
         let own = &self.moves.own_address;
-        if (1..=MOVED_ADDRESS_MAX).contains(&own.len())
+        if (1..=RingMember::MOVED_ADDRESS_MAX).contains(&own.len())
             && let Some(member) =
                 self.topology.members().get(&self.identity).filter(|member| member.phase != Phase::Left)
-            && let (moves, known) = decode_address(member)
-            && known != own
+            && member.address != *own
         {
-            let address = [&[MARKER][..], &moves.saturating_add(1).to_be_bytes(), own].concat();
-            self.topology.with_addresses_of(&[(self.identity, RingMember { address, ..member.clone() })].into());
+            let moved = RingMember { address: own.clone(), moves: member.moves.saturating_add(1), ..member.clone() };
+            self.topology.with_addresses_of(&[(self.identity, moved)].into());
             self.report_addresses(cx);
         }
 

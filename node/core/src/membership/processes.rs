@@ -1,7 +1,6 @@
 //! The latest process of each peer, which the hello message of every link names.
 
 use super::Membership;
-use crate::api::peer::protocol::PeerProtocol;
 use crate::api::peer::recovery::ProcessId;
 use crate::common::types::NodeId;
 
@@ -9,34 +8,21 @@ use crate::common::types::NodeId;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PeerProcess {
     pub(crate) id: ProcessId,
-    /// Whether the process sends crash vectors and takes part in recoveries.
-    pub(crate) supports_recovery: bool,
     /// Whether this node had caught up before its first link to the process.
     pub(crate) is_newcomer: bool,
 }
 
 impl Membership {
-    pub(crate) fn on_hello(&mut self, peer: NodeId, incarnation: u64, protocol: PeerProtocol) {
+    pub(crate) fn on_hello(&mut self, peer: NodeId, incarnation: u64) {
         let id = ProcessId::of(incarnation);
         if self.process(peer).is_none_or(|known| known.id != id) {
-            let supports_recovery = protocol != PeerProtocol::Version1;
             let is_newcomer = self.catching_up_from.is_empty();
-            self.processes.insert(peer, PeerProcess { id, supports_recovery, is_newcomer });
+            self.processes.insert(peer, PeerProcess { id, is_newcomer });
         }
     }
 
     /// Returns the latest process of `peer`, or `None` if this process has had no link to that node.
     pub(crate) fn process(&self, peer: NodeId) -> Option<PeerProcess> {
         self.processes.get(&peer).copied()
-    }
-
-    /// Returns whether any peer is known to run a release without recovery messages.
-    pub(crate) fn has_earlier_release(&self) -> bool {
-        self.processes.values().any(|process| !process.supports_recovery)
-    }
-
-    /// Returns whether `peer` is known to run a release without recovery messages.
-    pub(crate) fn lacks_recovery(&self, peer: NodeId) -> bool {
-        self.process(peer).is_some_and(|process| !process.supports_recovery)
     }
 }

@@ -8,7 +8,7 @@
 //! A consent does not expire, because the news of a completed removal can take any time. The member repeats it
 //! until the node has left, or until the proposer answers in the same view that it has given up.
 //!
-//! Limitations: a member forgets its consent when it restarts, and a member of an earlier release always counts.
+//! Limitation: a member forgets its consent when it restarts.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -102,7 +102,7 @@ impl Membership {
         let mut planned = self.plan_removal(cx, node);
         if planned.is_ok() && self.needs_majority(node) && !planted!(cx.planted, RemovalsNotOrdered) {
             let has_consent = self.removals.consent(self.identity, number, node)
-                && self.shortfall_message(cx, node, &|member| self.has_consented(cx, member)).is_none();
+                && self.shortfall_message(cx, node, &|member| self.has_consented(member)).is_none();
             if !has_consent && cx.now.time < deadline {
                 return None;
             } else if !has_consent {
@@ -119,10 +119,9 @@ impl Membership {
         Some((id, planned))
     }
 
-    fn has_consented(&self, cx: &NodeContext, member: NodeId) -> bool {
+    fn has_consented(&self, member: NodeId) -> bool {
         member == self.identity
             || self.removals.requests.first().is_some_and(|request| request.consenting.contains(&member))
-            || (self.lacks_recovery(member) && self.is_usable(member, cx.now.time))
     }
 
     /// Asks for the missing consent, and repeats this node's consent to other proposers.
@@ -142,7 +141,7 @@ impl Membership {
         if let Some(&Request { node, number, .. }) = self.removals.requests.first()
             && self.removals.candidate() == Some(node)
             && self.is_usable(member, cx.now.time)
-            && !self.has_consented(cx, member)
+            && !self.has_consented(member)
         {
             self.send_removal_step(cx, member, number, RemovalStep::Propose(node));
         }

@@ -294,7 +294,7 @@ impl Membership {
         let own = members.get_mut(&self.identity).expect("a node is in its own map");
         own.phase = next;
         if let Some(replaced) = own.replaces.filter(|_| next == Phase::Entering) {
-            let gone = RingMember { phase: Phase::Left, replaces: None, address: Vec::new() };
+            let gone = RingMember { phase: Phase::Left, ..RingMember::founder() };
             members.entry(replaced).or_insert(gone).phase = Phase::Left;
         }
         Some(members)
@@ -351,7 +351,10 @@ impl Membership {
         self.change.members_sent_at.insert(peer, now);
         let mut members = self.topology.members().clone();
         // The addresses of members that have left are not needed.
-        members.values_mut().filter(|member| member.phase == Phase::Left).for_each(|member| member.address.clear());
+        for member in members.values_mut().filter(|member| member.phase == Phase::Left) {
+            member.address.clear();
+            member.moves = 0;
+        }
         self.send(cx, peer, Lane::Data, PeerMessage::Ring(RingMessage::Members(members)));
         true
     }

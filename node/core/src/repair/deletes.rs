@@ -17,12 +17,9 @@ fn learns_deletes(cx: &Context<'_>) -> bool {
     cx.storage.is_dcc() && !cx.storage.causal().omits_comparisons() && !planted!(cx.node.planted, DeletesNotLearned)
 }
 
-/// Returns whether this node may hold values that one of its finished sources has deleted. It does not wait for
-/// the clocks of an earlier release.
+/// Returns whether this node may hold values that one of its finished sources has deleted.
 pub(super) fn may_lack_deletes(cx: &Context<'_>) -> bool {
-    cx.storage.is_dcc()
-        && !cx.storage.causal().table_ref().is_empty()
-        && (!learns_deletes(cx) || cx.membership.has_earlier_release())
+    cx.storage.is_dcc() && !cx.storage.causal().table_ref().is_empty() && !learns_deletes(cx)
 }
 
 impl Repair {
@@ -30,14 +27,13 @@ impl Repair {
     pub(super) fn awaits_deletes(&self, cx: &Context<'_>, peer: NodeId) -> bool {
         learns_deletes(cx)
             && self.vector.as_ref().is_some_and(|vector| !vector.exchanges.has_learned_from(peer))
-            && !cx.membership.lacks_recovery(peer)
             && cx.membership.sources().any(|source| source == peer)
     }
 
     /// Discards the results of earlier views, which did not cover the ranges that this node has just gained.
     pub(crate) fn forget_learned_deletes(&mut self, cx: &mut Context<'_>) {
         let Some(vector) = self.vector.as_mut().filter(|_| learns_deletes(cx)) else { return };
-        for peer in cx.membership.sources().filter(|peer| !cx.membership.lacks_recovery(*peer)) {
+        for peer in cx.membership.sources() {
             vector.exchanges.learn_again(peer);
         }
     }

@@ -105,8 +105,6 @@ impl Repair {
             if let Some(reply) = self.take_step(cx, handoff, node, number, step) {
                 self.on_recovery_message(cx, handoff, node, reply);
             }
-        } else if cx.membership.lacks_recovery(node) {
-            self.on_recovery_message(cx, handoff, node, RecoveryMessage::Done(number, step));
         } else if cx.membership.is_usable(node, cx.node.now.time) {
             send(cx, node, RecoveryMessage::Request(number, step));
         }

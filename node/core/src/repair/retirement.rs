@@ -9,7 +9,7 @@
 //! 3. When all members have drained, every older value is on a replica. A node compares itself twice with
 //!    each neighbor (see `Membership::on_compared`), and then raises its floor to the epoch.
 //!
-//! A member that is down or runs an earlier release therefore postpones the retirement.
+//! A member that is down therefore postpones the retirement.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;

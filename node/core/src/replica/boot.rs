@@ -21,7 +21,6 @@ use crate::context::timers::Timer;
 use crate::coordination::Coordinator;
 use crate::gossip::Gossip;
 use crate::membership::Membership;
-use crate::membership::moves::{MOVED_ADDRESS_MAX, decode_address};
 use crate::membership::view_change::view_fingerprint;
 use crate::planted;
 use crate::planted::Planted;
@@ -213,7 +212,7 @@ fn boot_topology(
                     "the address has {bytes} bytes\nhelp: shorten it to at most {limit} bytes"
                 )));
             }
-            members.insert(identity, RingMember { phase: Phase::Joining, replaces, address });
+            members.insert(identity, RingMember { phase: Phase::Joining, replaces, address, moves: 0 });
         }
     }
 
@@ -225,10 +224,11 @@ fn boot_topology(
 
 /// Refuses a `join` section that the other members cannot accept.
 fn check_same_join(identity: NodeId, member: &RingMember, joining: &Joining) -> Result<(), ConfigError> {
-    if decode_address(member).1 != joining.address && joining.address.len() > MOVED_ADDRESS_MAX {
+    if member.address != joining.address && joining.address.len() > RingMember::MOVED_ADDRESS_MAX {
         return Err(ConfigError(format!(
-            "the new join.address has {} bytes\nhelp: shorten it to at most {MOVED_ADDRESS_MAX} bytes",
-            joining.address.len()
+            "the new join.address has {} bytes\nhelp: shorten it to at most {} bytes",
+            joining.address.len(),
+            RingMember::MOVED_ADDRESS_MAX
         )));
     }
     match joining.replaces.filter(|replaced| member.replaces != Some(*replaced)) {

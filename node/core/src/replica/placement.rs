@@ -8,26 +8,26 @@ use alloc::format;
 use alloc::string::String;
 
 use super::cluster::{Cluster, ring_fingerprint};
+use super::migrate;
 use crate::common::hash::first_bytes;
 use crate::common::types::NodeId;
 use crate::config::zones::ZoneReplication;
 use crate::config::{ClusterConfig, ConfigError, Conflict};
-use crate::membership::view_change::view_fingerprint;
 use crate::ring::TokenSet;
-use crate::ring::topology::{MemberMap, Topology, View};
+use crate::ring::topology::{MemberMap, Topology};
 use crate::storage::batch::{RecoveredState, WriteBatch};
 use crate::storage::recovery;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Placement {
+pub(super) struct Placement {
     /// A hash of the initial members and the zones.
-    founders: u32,
-    vnodes: u16,
-    replication: u8,
+    pub(super) founders: u32,
+    pub(super) vnodes: u16,
+    pub(super) replication: u8,
 }
 
 impl Placement {
-    fn of(config: &ClusterConfig, zones: &ZoneReplication) -> Placement {
+    pub(super) fn of(config: &ClusterConfig, zones: &ZoneReplication) -> Placement {
         let only_members = ClusterConfig { vnodes: 0, replication: 0, ..config.clone() };
         let founders = u32::from_be_bytes(first_bytes(&zones.extend_digest(ring_fingerprint(&only_members))));
         Placement { founders, vnodes: config.vnodes, replication: config.replication }
@@ -39,23 +39,6 @@ impl Placement {
 
     fn decode(bits: u64) -> Placement {
         Placement { founders: (bits >> 32) as u32, vnodes: (bits >> 8) as u16, replication: bits as u8 }
-    }
-
-    /// Finds the placement of a store from an earlier release, which recorded only the fingerprint of the
-    /// ring in which the node had caught up.
-    fn of_fingerprint(fingerprint: [u8; 32], config: &ClusterConfig, view: View) -> Option<Placement> {
-        let (mut candidate, no_zones) = (config.clone(), ZoneReplication::default());
-        for vnodes in [config.vnodes].into_iter().chain(1..=ClusterConfig::VNODES_MAX) {
-            for replication in 1..=ClusterConfig::REPLICATION_MAX {
-                (candidate.vnodes, candidate.replication) = (vnodes, replication);
-                if view_fingerprint(&ring_fingerprint(&candidate), view) == fingerprint {
-                    return Some(Placement::of(&candidate, &no_zones));
-                }
-            }
-        }
-        // After a ring change, the fingerprint may belong to an earlier view instead of other members.
-        let current = Placement::of(config, &no_zones);
-        (view == View::INITIAL).then_some(Placement { founders: !current.founders, ..current })
     }
 
     /// Returns the reason why a store with this placement cannot be used with `new`.
@@ -117,7 +100,7 @@ impl Cluster {
 
         let members: &MemberMap = content.ring.as_ref().unwrap_or(self.topology.members());
         let topology = |replication| Topology::new(members.clone(), &config.members, config.vnodes, replication);
-        let derived = || Placement::of_fingerprint(content.caught_up?, config, topology(config.replication).view());
+        let derived = || migrate::infer_placement(content.caught_up?, config, topology(config.replication).view());
         let previous = previous.map(Placement::decode).or_else(derived).unwrap_or(current);
         if let Some(message) = previous.refusal(current) {
             return Err(ConfigError(message));

@@ -3,7 +3,6 @@
 use super::Replica;
 use crate::api::io::Lane;
 use crate::api::peer::PeerMessage;
-use crate::api::peer::protocol::PeerProtocol;
 use crate::api::peer::recovery::{CrashVector, RecoveryMessage};
 use crate::common::types::NodeId;
 use crate::planted;
@@ -13,24 +12,8 @@ use crate::ring::topology::Phase;
 
 impl Replica {
     /// Names the process at the other end of a new link. A driver calls this before it reports that the link is up.
-    /// Otherwise the peer is treated as a node of an earlier release.
-    pub fn on_hello(&mut self, peer: NodeId, incarnation: u64, protocol: PeerProtocol) {
-        self.membership.on_hello(peer, incarnation, protocol);
-    }
-
-    /// Numbers the marks of the dot log as earlier releases do, so that their simulated runs replay. This is
-    /// unsafe after a restore, so a real node never calls it.
-    pub fn use_consecutive_marks(&mut self) {
-        if self.storage.is_dcc() {
-            self.storage.causal_mut().use_consecutive_marks();
-        }
-    }
-
-    /// Lets writes proceed without the epoch of a peer, because earlier releases cannot be asked for it.
-    pub(crate) fn trust_own_epoch(&mut self) {
-        if self.storage.is_dcc() {
-            self.with_coordinator(|coordinator, cx| coordinator.on_peer_epoch(cx, 0));
-        }
+    pub fn on_hello(&mut self, peer: NodeId, incarnation: u64) {
+        self.membership.on_hello(peer, incarnation);
     }
 
     /// Handles the epoch of a peer. A joining peer may know no more about the cluster than this node.
@@ -44,12 +27,6 @@ impl Replica {
 
     /// Handles the process at the other end of a link that came up.
     pub(super) fn on_linked_process(&mut self, peer: NodeId) {
-        if self.membership.process(peer).is_none() {
-            self.on_hello(peer, 0, PeerProtocol::Version1);
-        }
-        if self.membership.lacks_recovery(peer) {
-            self.trust_own_epoch();
-        }
         self.with_coordinator(|coordinator, cx| coordinator.on_linked(cx, peer));
         self.with_handoff(|repair, cx, handoff| repair.request_step(cx, handoff, peer));
     }

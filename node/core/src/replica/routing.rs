@@ -7,16 +7,13 @@ use alloc::vec::Vec;
 
 use super::Replica;
 use crate::api::client::{ClientRequest, ClientResponse};
-use crate::api::consistency::{ReadLevels, WriteLevels};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::io::{Input, Link, RequestId};
 use crate::api::peer::PeerMessage;
 use crate::api::peer::causal::CausalMessage;
-use crate::api::write_options::split_context;
 use crate::common::types::{NodeId, Now};
 use crate::context::timers::Timer;
-use crate::coordination::ClientWrite;
-use crate::coordination::local_scan;
+use crate::coordination::{ClientWrite, local_scan};
 use crate::gossip::Gossip;
 use crate::gossip::dissemination::{Dissemination, DisseminationInput};
 use crate::planted;
@@ -46,7 +43,10 @@ impl Replica {
     }
 
     fn on_client(&mut self, request_id: RequestId, request: ClientRequest) {
-        let is_admin = matches!(request, ClientRequest::Ring | ClientRequest::Leave | ClientRequest::Status);
+        let is_admin = matches!(
+            request,
+            ClientRequest::Ring | ClientRequest::Leave | ClientRequest::Status | ClientRequest::QuickStatus
+        );
         if self.membership.topology().phase(self.node.identity) == Some(Phase::Left) && !is_admin {
             self.node.counters.requests_refused += 1;
             let message = format!("{} has left the cluster: ask another node", self.node.identity);
@@ -55,30 +55,25 @@ impl Replica {
         }
 
         let mut write = |key, value, options, context| {
-            let write = ClientWrite { key, value, options: WriteLevels::decode(options), context };
+            let write = ClientWrite { key, value, options, context };
             self.with_coordinator(|coordinator, cx| coordinator.on_client_write(cx, request_id, write));
         };
         let response = match request {
             ClientRequest::Put { key, value, level } => return write(key, Some(value), level.into(), Vec::new()),
             ClientRequest::Delete { key, level } => return write(key, None, level.into(), Vec::new()),
             ClientRequest::PutWith { key, value, options } => return write(key, value, options, Vec::new()),
-            ClientRequest::Write { key, value, level, context } => {
-                let (options, context) = split_context(level, context);
-                return write(key, value, options, context);
-            }
+            ClientRequest::Write { key, value, options, context } => return write(key, value, options, context),
             ClientRequest::Get { key, level } => {
-                return self.with_coordinator(|coordinator, cx| {
-                    coordinator.on_client_read(cx, request_id, key, ReadLevels::decode(level.into()))
-                });
+                return self
+                    .with_coordinator(|coordinator, cx| coordinator.on_client_read(cx, request_id, key, level.into()));
             }
             ClientRequest::GetWith { key, options } => {
-                return self.with_coordinator(|coordinator, cx| {
-                    coordinator.on_client_read(cx, request_id, key, ReadLevels::decode(options))
-                });
+                return self
+                    .with_coordinator(|coordinator, cx| coordinator.on_client_read(cx, request_id, key, options));
             }
             ClientRequest::Scan { range, limit, level } => {
                 return self.with_coordinator(|coordinator, cx| {
-                    coordinator.on_client_scan(cx, request_id, range, limit, level.into())
+                    coordinator.on_client_scan(cx, request_id, range, limit, level)
                 });
             }
             ClientRequest::Repair => return self.on_repair_request(request_id),
@@ -106,6 +101,7 @@ impl Replica {
                 Err(error) => ClientResponse::Failed(error),
             },
             ClientRequest::Status => ClientResponse::Status(self.status()),
+            ClientRequest::QuickStatus => ClientResponse::Status(self.quick_status(self.node.now)),
             ClientRequest::Locate { key } => ClientResponse::Replicas(self.membership.ring().replicas(&key).to_vec()),
             ClientRequest::LocalScan { limit: 0, .. } => {
                 self.node.counters.refusal("the limit of the scan is 0: ask for at least one entry")

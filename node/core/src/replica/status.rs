@@ -146,8 +146,8 @@ impl Replica {
         let overlay = self.gossip.overlay_report(&self.node, 1).filter(|report| !report.is_full).map(Box::new);
         let topology = self.membership.topology();
         let zones = topology.zones();
-        let zone = (!zones.is_empty()).then(|| zones.name(topology.zone_of(self.node.identity)));
-        StatusReport { keys: keys as u64, state_digest, counters, overlay, ..self.brief_status() }.with_zone(zone)
+        let zone = (!zones.is_empty()).then(|| zones.name(topology.zone_of(self.node.identity)).into());
+        StatusReport { zone, keys: keys as u64, state_digest, counters, overlay, ..self.brief_status() }
     }
 
     /// Returns the status with empty storage, counter and overlay fields.
@@ -162,6 +162,7 @@ impl Replica {
         let (keys, state_digest, merkle_roots, counters, overlay) = Default::default();
         StatusReport {
             node,
+            zone: None,
             incarnation,
             wall,
             ready,

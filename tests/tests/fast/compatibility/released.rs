@@ -23,11 +23,11 @@ fn a_released_run_can_be_checked_and_replayed() {
     workdir.run(&["run", "--sim", "--plan", &format!("{run}/plan.yaml")]).expect_code(0);
 }
 
-/// Current nodes exchange further messages after a restore, which would change the history.
+/// Current nodes exchange further messages after a restore, which changes the history.
 #[test]
 fn a_released_run_with_restores_can_be_traced() {
     let run = released_directory().join("restores").display().to_string();
-    TestDirectory::new().run(&["trace", &run, "--around", "k1"]).expect_code(0);
+    TestDirectory::new().run(&["trace", &run, "--around", "k1"]).expect_code(0).expect_text("only a build of commit");
 }
 
 /// Node processes that are killed when the test ends.

@@ -172,7 +172,7 @@ impl Collections {
 fn replacement(key: &str, value: Option<Value>, context: Option<Vec<u8>>, level: Level) -> ClientRequest {
     let key = Key(key.as_bytes().to_vec());
     match (context, value) {
-        (Some(context), value) => ClientRequest::Write { key, value, level, context },
+        (Some(context), value) => ClientRequest::Write { key, value, options: level.into(), context },
         (None, Some(value)) => ClientRequest::Put { key, value, level },
         (None, None) => ClientRequest::Delete { key, level },
     }

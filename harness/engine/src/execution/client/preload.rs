@@ -64,7 +64,7 @@ impl PreloadClient for NodeClient<'_> {
                 let options = WriteOptions { level: write_level, primaries: write_primaries, durable: None };
                 match std::mem::take(&mut self.context) {
                     context if context.is_empty() => ClientRequest::PutWith { key, value, options },
-                    context => ClientRequest::write(key, value, options, context),
+                    context => ClientRequest::Write { key, value, options, context },
                 }
             }
         };

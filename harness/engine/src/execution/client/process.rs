@@ -120,7 +120,7 @@ impl ClientProcess {
         let stored_key = Key(key.as_bytes().to_vec());
         let get = |key| ClientRequest::Get { key, level: read_level };
         let mut change = |value: Option<Value>, stored_key| match (self.contexts.remove(&key), value) {
-            (Some(context), value) => ClientRequest::write(stored_key, value, options, context),
+            (Some(context), value) => ClientRequest::Write { key: stored_key, value, options, context },
             (None, value) if write_primaries.is_some() => ClientRequest::PutWith { key: stored_key, value, options },
             (None, Some(value)) => ClientRequest::Put { key: stored_key, value, level: write_level },
             (None, None) => ClientRequest::Delete { key: stored_key, level: write_level },

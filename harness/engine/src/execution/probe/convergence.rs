@@ -222,6 +222,7 @@ mod tests {
                 peers: Vec::new(),
                 keys: 0,
                 state_digest: [0; 32],
+                zone: None,
                 merkle_roots: Vec::new(),
                 counters: pending.map(|records| ("hints_pending".to_owned(), records)).into_iter().collect(),
                 overlay: None,

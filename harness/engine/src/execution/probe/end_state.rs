@@ -157,6 +157,7 @@ mod tests {
                     peers: Vec::new(),
                     keys: 0,
                     state_digest: [0; 32],
+                    zone: None,
                     merkle_roots: Vec::new(),
                     counters: [("causal_dots_logged".to_owned(), logged)].into_iter().collect(),
                     overlay: None,

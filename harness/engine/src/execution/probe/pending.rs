@@ -244,6 +244,7 @@ mod tests {
         let peers = (1..=3).filter(|&peer| peer != node);
         StatusReport {
             node: n(node),
+            zone: None,
             incarnation: 1,
             wall: WallTime(0),
             ready: true,

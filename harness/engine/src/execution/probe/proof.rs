@@ -168,6 +168,7 @@ mod tests {
             peers: peers.map(|peer| PeerStatus { peer: n(peer), linked: true, alive: true }).collect(),
             keys: 0,
             state_digest: [0; 32],
+            zone: None,
             merkle_roots: Vec::new(),
             counters: BTreeMap::new(),
             overlay: None,

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{OperationId, ReadAnswer, ScanAnswer, SyncMessage};
 use crate::api::error::ClientError;
+use crate::api::level::Level;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, Value};
 use crate::storage::causal::{Container, ExchangeMessage, Update, VersionVector};
@@ -60,8 +61,9 @@ pub enum CausalMessage {
         value: Option<Value>,
         /// The client's causal context. `None` stands for everything that the receiver has.
         seen: Option<VersionVector>,
-        /// Acknowledgements to wait for, or the number of a level that counts zones.
-        needed: u8,
+        /// The acknowledgments to wait for, as a count or as a level that counts zones.
+        #[serde(with = "crate::api::wire::count")]
+        needed: Level,
         /// The number of acknowledgments required from the key's own replicas.
         primaries: u8,
     },

@@ -13,13 +13,11 @@
 pub(crate) mod causal;
 pub(crate) mod dissemination;
 pub(crate) mod metadata;
-pub(crate) mod protocol;
 pub(crate) mod proximity;
 pub(crate) mod rateless;
 pub(crate) mod recovery;
 pub(crate) mod retirement;
 pub(crate) mod swim;
-pub(crate) mod version1;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -44,7 +42,7 @@ use crate::ring::topology::{MemberMap, View};
 pub struct OperationId(pub u64);
 
 /// A message between two nodes. A new variant goes last, because its position is its tag on the
-/// wire, and needs a new [`protocol::PeerProtocol`].
+/// wire, and needs a new protocol version.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum PeerMessage {
     /// Shows that the sender is alive. Sent as a datagram, or on the control lane if datagrams are
@@ -160,9 +158,9 @@ pub enum PeerMessage {
     },
     /// A message about the members of the ring.
     Ring(RingMessage),
-    /// The progress of retiring former actors under `dcc`. Bulk lane. Since protocol version 2.
+    /// The progress of retiring former actors under `dcc`. Bulk lane.
     Retirement(RetirementReport),
-    /// Tags a replica's answer to a coordinator with a crash vector. Since protocol version 2.
+    /// Tags a replica's answer to a coordinator with a crash vector.
     Answer {
         /// The processes that the sender knew when it answered.
         vector: CrashVector,
@@ -170,9 +168,9 @@ pub enum PeerMessage {
         #[serde(with = "inner")]
         message: Box<PeerMessage>,
     },
-    /// A message about lost data. Since protocol version 2.
+    /// A message about lost data.
     Recovery(RecoveryMessage),
-    /// A probe of `detection: swim`, which travels like a heartbeat. Since protocol version 2.
+    /// A probe of `detection: swim`, which travels like a heartbeat.
     Swim(SwimMessage),
 }
 

@@ -1,6 +1,6 @@
 //! The messages of `detection: swim`. They travel as datagrams.
 //!
-//! Two nodes link only if they agree on `detection`, so a release without SWIM never receives them.
+//! Two nodes link only if they agree on `detection`, so a node without SWIM never receives them.
 
 use alloc::vec::Vec;
 

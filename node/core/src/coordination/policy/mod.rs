@@ -18,8 +18,8 @@ use core::fmt::Debug;
 use super::context::Context;
 use super::{Coordinator, Requests, StartResult};
 use crate::api::client::ClientResponse;
-use crate::api::consistency::WriteLevels;
 use crate::api::io::Lane;
+use crate::api::level::WriteOptions;
 use crate::api::peer::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
 use crate::common::hash::Digest;
 use crate::common::key_range::{KeyBound, KeyRange};
@@ -50,7 +50,7 @@ pub(super) use by_policy;
 pub(crate) struct ClientWrite {
     pub(crate) key: Key,
     pub(crate) value: Option<Value>,
-    pub(crate) options: WriteLevels,
+    pub(crate) options: WriteOptions,
     /// The encoded causal context that an earlier read returned to the client.
     pub(crate) context: Vec<u8>,
 }

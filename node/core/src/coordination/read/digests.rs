@@ -15,7 +15,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::LazyCell;
 
-use crate::api::consistency::{Consistency, ReadLevels};
+use crate::api::level::{Level, ReadOptions};
 use crate::api::peer::ReadAnswer;
 use crate::common::types::{Key, NodeId, NodeMap};
 use crate::coordination::zone_quorum::ZoneQuorum;
@@ -262,9 +262,9 @@ impl<V: Joinable> ReadState<V> {
     }
 
     /// Returns the options with which to restart this read.
-    pub(in crate::coordination) fn options(&self) -> ReadLevels {
-        let level = |count| self.zones.level().unwrap_or(Consistency::of(count));
-        ReadLevels { level: level(self.needed), primaries: (self.primaries > 0).then(|| level(self.primaries)) }
+    pub(in crate::coordination) fn options(&self) -> ReadOptions {
+        let level = |count| self.zones.level().unwrap_or(Level::of(count));
+        ReadOptions { level: level(self.needed), primaries: (self.primaries > 0).then(|| level(self.primaries)) }
     }
 
     pub(in crate::coordination) fn timeout_message(&self) -> String {
@@ -344,7 +344,7 @@ mod tests {
             work.answers.insert(C, Answer::DigestAsked);
             work
         };
-        assert_eq!(with_fallback().options().primaries, Some(Consistency::of(2)));
+        assert_eq!(with_fallback().options().primaries, Some(Level::of(2)));
         assert!(with_fallback().is_quorum(&[A, C].into()) && !with_fallback().is_quorum(&[A, B].into()));
         let agreed = Step::Agreed(Some(version(5)));
         check(&mut with_fallback(), vec![(A, full(5), Step::Wait), (B, digest(5), Step::Wait), (C, digest(5), agreed)]);

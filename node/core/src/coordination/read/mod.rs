@@ -43,7 +43,7 @@ use super::policy::{DataMessage, Policy, send_data};
 use super::zone_quorum::ZoneQuorum;
 use super::{Coordinator, Operation, Requester, StartResult, Work};
 use crate::api::client::ClientResponse;
-use crate::api::consistency::{Consistency, ReadLevels, ZoneLevel};
+use crate::api::level::{Level, ReadOptions};
 use crate::api::peer::{OperationId, ReadAnswer};
 use crate::common::collect::node_map;
 use crate::common::coverage::CoverageProbe;
@@ -59,7 +59,7 @@ impl Coordinator {
         cx: &mut Context<'_>,
         requester: Requester,
         key: Key,
-        options: ReadLevels,
+        options: ReadOptions,
     ) {
         cx.node.counters.reads_coordinated += 1;
         self.read_for_client::<P>(cx, requester, key, options);
@@ -71,9 +71,9 @@ impl Coordinator {
         cx: &mut Context<'_>,
         requester: Requester,
         key: Key,
-        options: ReadLevels,
+        options: ReadOptions,
     ) {
-        let ReadLevels { level, primaries } = options;
+        let ReadOptions { level, primaries } = options;
         let conditions = RequestedLevels { level, primaries, durable: None, is_write: false };
         let begun = self
             .admit(cx, &key, conditions)
@@ -89,7 +89,7 @@ impl Coordinator {
         cx: &mut Context<'_>,
         requester: Requester,
         key: Key,
-        options: ReadLevels,
+        options: ReadOptions,
         admitted: Admitted,
     ) -> StartResult {
         let Admitted { token, replicas, needed, mut primaries } = admitted;
@@ -104,8 +104,7 @@ impl Coordinator {
         let mut fallbacks =
             if planted!(cx.node.planted, StandInNotRead) { Vec::new() } else { choose_fallbacks(cx, &key, &replicas) };
         let mut uncontacted: Vec<NodeId> = replicas.into_iter().filter(|node| *node != cx.node.identity).collect();
-        let is_ignored = planted!(cx.node.planted, LocalReadLeavesZone)
-            && options.level == Consistency::Zoned(ZoneLevel::LocalQuorum);
+        let is_ignored = planted!(cx.node.planted, LocalReadLeavesZone) && options.level == Level::LOCAL_QUORUM;
         let zones = if is_ignored { ZoneQuorum::default() } else { ZoneQuorum::of(cx, options.level) };
         if zones.level().is_some() {
             uncontacted.retain(|node| zones.includes(*node));

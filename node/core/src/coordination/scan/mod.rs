@@ -42,8 +42,8 @@ use super::serving::{ROWS_MAX, scan_page};
 use super::zone_quorum::ZoneQuorum;
 use super::{Coordinator, Requester, StartResult, Work};
 use crate::api::client::ClientResponse;
-use crate::api::consistency::{Consistency, ReadLevels};
 use crate::api::error::{ClientError, ClientErrorKind};
+use crate::api::level::{Level, ReadOptions};
 use crate::api::peer::{OperationId, ScanAnswer};
 use crate::common::collect::{sort_nodes_by, sorted_distinct};
 use crate::common::coverage::CoverageProbe;
@@ -62,7 +62,7 @@ const MEMBERS_MAX: usize = 256;
 #[derive(Debug)]
 pub(super) struct ScanState<P: Policy> {
     pub(super) pages: ScanPages<P>,
-    level: Consistency,
+    level: Level,
     /// The maximum number of rows to return.
     limit: usize,
     /// The number of pages received so far.
@@ -108,7 +108,7 @@ impl Coordinator {
         client: Requester,
         range: KeyRange,
         limit: u32,
-        level: Consistency,
+        level: Level,
     ) {
         cx.node.counters.scans_coordinated += 1;
         if let Err(error) = self.begin_scan::<P>(cx, client, range, limit, level) {
@@ -123,7 +123,7 @@ impl Coordinator {
         requester: Requester,
         range: KeyRange,
         limit: u32,
-        level: Consistency,
+        level: Level,
     ) -> StartResult {
         let needed = self.admit_scan(cx, &range, limit, level)?;
         let (lists, candidates) = (preference_lists(cx), self.scan_candidates(cx));
@@ -160,7 +160,7 @@ impl Coordinator {
         cx: &mut Context<'_>,
         range: &KeyRange,
         limit: u32,
-        level: Consistency,
+        level: Level,
     ) -> Result<usize, ClientError> {
         let members = cx.membership.ring().members().count();
         let refusal = if limit == 0 {
@@ -330,7 +330,7 @@ impl Coordinator {
             let replicas = cx.membership.ring().replicas_at(token).to_vec();
             // The read replaces the pages of primary replicas, so the answer of a fallback replica must not count.
             let admitted = Admitted { token, replicas, needed, primaries: needed };
-            let options = ReadLevels { level, primaries: Some(level) };
+            let options = ReadOptions { level, primaries: Some(level) };
             if let Err(error) = self.begin_read::<P>(cx, Requester::Scan(id), key, options, admitted) {
                 return self.finish::<P>(cx, id, ClientResponse::Failed(error));
             }

@@ -19,9 +19,9 @@ use alloc::vec::Vec;
 
 use super::{check_reachable_again, reachable_replicas};
 use crate::api::client::ClientResponse;
-use crate::api::consistency::ZoneLevel;
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::io::Lane;
+use crate::api::level::Level;
 use crate::api::peer::OperationId;
 use crate::api::peer::causal::CausalMessage;
 use crate::common::coverage::CoverageProbe;
@@ -76,9 +76,8 @@ impl Coordinator {
         cx.node.counters.hit(CoverageProbe::WriteFromOutside);
         let Some(to) = choose_forwarding_target(cx, &key, reach.usable) else { return Err(no_dot_creator_error(cx)) };
         let operation = self.start_operation::<Siblings>(cx, requester, key.clone(), Work::Forwarded(to));
-        let count = |count| u8::try_from(count).expect("the count is at most the replication factor");
-        let primaries = count(needed.primaries);
-        let needed = needed.zone_level.map_or_else(|| count(needed.all), ZoneLevel::to_byte);
+        let primaries = u8::try_from(needed.primaries).expect("the count is at most the replication factor");
+        let needed = needed.zone_level.map_or(Level::of(needed.all), Level::Zoned);
         cx.send_causal(to, Lane::Data, CausalMessage::Forward { operation, key, value, seen, needed, primaries });
         Ok(())
     }

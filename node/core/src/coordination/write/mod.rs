@@ -35,8 +35,8 @@ use super::policy::{ClientWrite, DataMessage, Policy, send_data};
 use super::zone_quorum::ZoneQuorum;
 use super::{Coordinator, Operation, Requester, StartResult, Work};
 use crate::api::client::ClientResponse;
-use crate::api::consistency::{Consistency, WriteLevels};
 use crate::api::error::{ClientError, ClientErrorKind};
+use crate::api::level::{Level, WriteOptions};
 use crate::api::peer::OperationId;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, NodeMap, Time, Value, Version};
@@ -168,9 +168,9 @@ impl Coordinator {
             return Err(cx.node.counters.refuse(CoverageProbe::SizeRefused, message));
         }
 
-        let WriteLevels { level, primaries, durable } = write.options;
+        let WriteOptions { level, primaries, durable } = write.options;
         let admitted = self.admit(cx, &write.key, RequestedLevels { level, primaries, durable, is_write: true })?;
-        let any = level == Consistency::Any && primaries.is_none() && durable.is_none();
+        let any = level == Level::Any && primaries.is_none() && durable.is_none();
         let zone_level = level.by_zone();
         let mut needed = RequiredAcks { all: admitted.needed, primaries: admitted.primaries, any, zone_level };
         let reach = classify_replicas(cx, &write.key, &admitted.replicas);
@@ -206,7 +206,7 @@ impl Coordinator {
         let is_hinted = hinted > 0 || planted!(cx.node.planted, AnyWithoutHint);
         if reach.count() == 0 && !is_hinted {
             cx.node.counters.hit(CoverageProbe::WriteUnavailable);
-            let level = if needed.any { Consistency::Any } else { Consistency::of(needed.all) };
+            let level = if needed.any { Level::Any } else { Level::of(needed.all) };
             return Err(unavailable(cx, level, "", needed.all, 0));
         }
 
@@ -434,16 +434,16 @@ fn classify_replicas(cx: &Context<'_>, key: &Key, replicas: &[NodeId]) -> Reacha
 
 /// Repeats [`check_reachable`] for a write that was admitted earlier or by another node.
 fn check_reachable_again(cx: &mut Context<'_>, write: &AdmittedWrite) -> StartResult {
-    let level = Consistency::of(write.needed.all);
-    let primaries = Some(Consistency::of(write.needed.primaries));
-    check_reachable(cx, &write.reach, WriteLevels { level, primaries, durable: None }, write.needed)
+    let level = Level::of(write.needed.all);
+    let primaries = Some(Level::of(write.needed.primaries));
+    check_reachable(cx, &write.reach, WriteOptions { level, primaries, durable: None }, write.needed)
 }
 
 /// Returns an error unless enough nodes are reachable for a write.
 fn check_reachable(
     cx: &mut Context<'_>,
     reach: &ReachableReplicas,
-    options: WriteLevels,
+    options: WriteOptions,
     needed: RequiredAcks,
 ) -> StartResult {
     let fallbacks = reach.fallbacks.iter().filter(|_| needed.primaries == 0).map(|fallback| fallback.node);

@@ -46,7 +46,7 @@ fn write(cluster: &mut TestCluster, node: NodeId, key: &Key, level: Level) {
     let (key, value) = (key.clone(), Value(alloc::vec![b'v'; VALUE_BYTES]));
     let request = match cluster.config.conflict {
         Conflict::Lww => ClientRequest::Put { key, value, level },
-        Conflict::Dcc => ClientRequest::Write { key, value: Some(value), level, context: Vec::new() },
+        Conflict::Dcc => ClientRequest::Write { key, value: Some(value), options: level.into(), context: Vec::new() },
     };
     let answer = cluster.call(node, request);
     assert!(matches!(answer, Some(ClientResponse::Written { .. })), "{answer:?}");
@@ -131,7 +131,7 @@ pub(super) fn deleted_values_do_not_reach_a_joining_node(planted: Planted) -> bo
     cluster.run_until("it has caught up", 60_000, |cluster| stores_key(cluster, away, last));
 
     let Some(ClientResponse::Siblings { context, .. }) = cluster.get(owner, last, Level::All) else { return false };
-    cluster.call(owner, ClientRequest::Write { key: last.clone(), value: None, level: Level::All, context });
+    cluster.call(owner, ClientRequest::Write { key: last.clone(), value: None, options: Level::All.into(), context });
     cluster.run_until("the delete is forgotten", 60_000, |cluster| {
         let forgotten = |node: &NodeId| {
             cluster.causal_store(*node).is_some_and(|store| store.bare_len() == 0 && store.log().is_empty())
@@ -350,7 +350,8 @@ fn losing_and_regaining_a_range_while_down_resurrects_nothing() {
     cluster.crash(sleeper);
     cluster.run_ms(8_000);
     let Some(ClientResponse::Siblings { context, .. }) = cluster.get(owner, &deleted, Level::All) else { panic!() };
-    cluster.call(owner, ClientRequest::Write { key: deleted.clone(), value: None, level: Level::All, context });
+    cluster
+        .call(owner, ClientRequest::Write { key: deleted.clone(), value: None, options: Level::All.into(), context });
     cluster.run_ms(8_000);
     enter(&mut cluster, second);
     for node in [owner, first] {

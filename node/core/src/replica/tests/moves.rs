@@ -1,7 +1,6 @@
 //! Tests of a member that restarts with another `join.address`.
 
 use super::cluster::{TestCluster, config};
-use crate::membership::moves::decode_address;
 use crate::replica::tests::prelude::*;
 use crate::ring::topology::Phase;
 
@@ -9,7 +8,7 @@ const NEW: NodeId = NodeId(4);
 
 fn knows(cluster: &TestCluster, node: NodeId, address: &str) -> bool {
     let member = cluster.topology(node).members().get(&NEW);
-    member.is_some_and(|member| member.phase == Phase::Normal && decode_address(member).1 == address.as_bytes())
+    member.is_some_and(|member| member.phase == Phase::Normal && member.address == address.as_bytes())
 }
 
 fn start_at(cluster: &mut TestCluster, address: &str) {

@@ -4,7 +4,6 @@ use alloc::vec;
 
 use super::cluster::{TestCluster, config};
 use crate::api::peer::PeerMessage;
-use crate::api::peer::protocol::PeerProtocol;
 use crate::api::peer::swim::{ProbeStep, Standing, SwimMessage};
 use crate::replica::tests::prelude::*;
 
@@ -130,7 +129,4 @@ fn nodes_without_swim_refuse_its_messages() {
     cluster.deliver(B, A, suspicion(C, 0));
     cluster.run_ms(10);
     assert_eq!(cluster.counter(A, "messages_invalid"), 1);
-
-    assert_eq!(PeerProtocol::Version1.downgrade(&suspicion(C, 0)), Some(PeerMessage::Heartbeat));
-    assert!(PeerProtocol::Version1.upgrade(suspicion(C, 0)).is_err());
 }

@@ -68,6 +68,7 @@
 //! Limitation: the IDs of departed nodes are retained forever (5 bytes each) and never reused.
 //! Otherwise, a node that missed a join and a leave could mistake its old view for the current one.
 
+mod encoding;
 #[cfg(test)]
 mod tests;
 
@@ -77,6 +78,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use self::encoding::EncodedMember;
 use super::{RangeId, Ring, Token, TokenRange};
 use crate::common::collect::{by_insertion, sorted_distinct};
 use crate::common::hash::first_bytes;
@@ -124,23 +126,27 @@ impl Phase {
 
 /// A member of the ring.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "EncodedMember", into = "EncodedMember")]
 pub struct RingMember {
     /// The member's lifecycle phase.
     pub phase: Phase,
     /// The dead member whose tokens it takes.
     pub replaces: Option<NodeId>,
     /// The member's address, which is opaque to the core. Empty if the configured address applies.
-    #[serde(with = "serde_bytes")]
     pub address: Vec<u8>,
+    /// The number of times that the member has changed its address.
+    pub moves: u32,
 }
 
 impl RingMember {
     /// Longest address, in bytes.
     pub const ADDRESS_MAX: usize = 64;
+    /// The longest address to which a member can move. The number of its moves takes the other bytes.
+    pub(crate) const MOVED_ADDRESS_MAX: usize = RingMember::ADDRESS_MAX - 5;
 
     /// A member of the configuration.
     pub fn founder() -> RingMember {
-        RingMember { phase: Phase::Normal, replaces: None, address: Vec::new() }
+        RingMember { phase: Phase::Normal, replaces: None, address: Vec::new(), moves: 0 }
     }
 
     /// Merges `other` into this member, keeping the later phase. Returns whether anything changed.
@@ -149,8 +155,8 @@ impl RingMember {
         let newer = order(other) > order(self);
         if newer {
             *self = other.clone();
-        } else if order(other) == order(self) && other.address > self.address {
-            self.address = other.address.clone();
+        } else if order(other) == order(self) && (other.moves, &other.address) > (self.moves, &self.address) {
+            self.clone_from(other);
             return true;
         }
         newer
@@ -185,7 +191,8 @@ pub fn is_usable(members: &MemberMap) -> bool {
     let serves = |member: &&RingMember| matches!(member.phase, Phase::Entering | Phase::Normal | Phase::Leaving);
     let bounded = |(node, member): (&NodeId, &RingMember)| {
         node.0 > 0
-            && member.address.len() <= RingMember::ADDRESS_MAX
+            && member.address.len()
+                <= if member.moves == 0 { RingMember::ADDRESS_MAX } else { RingMember::MOVED_ADDRESS_MAX }
             && member.replaces.is_none_or(|replaced| replaced.0 > 0 && replaced != *node)
     };
     members.len() <= IDS_MAX
@@ -393,7 +400,8 @@ impl Topology {
     pub fn with_addresses_of(&mut self, members: &MemberMap) {
         for (node, member) in Arc::make_mut(&mut self.members) {
             if let Some(existing) = members.get(node) {
-                member.address = existing.address.clone();
+                member.address.clone_from(&existing.address);
+                member.moves = existing.moves;
             }
         }
     }

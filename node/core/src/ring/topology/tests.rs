@@ -21,7 +21,7 @@ fn founding_members() -> MemberMap {
 }
 
 fn member(phase: Phase, replaces: Option<u16>) -> RingMember {
-    RingMember { phase, replaces: replaces.map(NodeId), address: Vec::new() }
+    RingMember { phase, replaces: replaces.map(NodeId), address: Vec::new(), moves: 0 }
 }
 
 /// The founders, with these changes.
@@ -57,7 +57,7 @@ fn any_map() -> impl Strategy<Value = MemberMap> {
         for (index, (phase, replaces, address)) in members.into_iter().enumerate() {
             let node = NodeId(3 + index as u16); // some of the founders, too
             let replaces = replaces.map(NodeId).filter(|_| node.0 > FOUNDERS);
-            map.insert(node, RingMember { phase, replaces, address });
+            map.insert(node, RingMember { phase, replaces, address, moves: index as u32 % 2 });
         }
         map
     })

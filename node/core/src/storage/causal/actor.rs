@@ -1,13 +1,12 @@
 //! Dots, which identify writes, and the actors that create them.
 //!
-//! A *dot* is the unique ID of a write. A *view* is one version of the member list.
+//! A *dot* is the unique ID of a write.
 
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use crate::common::types::NodeId;
-use crate::ring::topology::View;
 
 /// The creator of a sequence of dots. A node becomes a new actor at each start, because its disk may
 /// have forgotten its last counter, and reusing a counter would silently drop a write.
@@ -21,13 +20,10 @@ pub struct ActorId {
 
 /// The number of low bits of `life` that are random. The bits above them hold the epoch.
 const DRAWN_BITS: u32 = 35;
+/// The highest bit of `life` is reserved.
+const LIFE_MAX: u64 = u64::MAX >> 1;
 /// The epoch of the actors that are never retired.
-pub(super) const EPOCH_MAX: u64 = !PROXY >> DRAWN_BITS;
-/// The bit of `life` with which earlier releases mark a proxy actor.
-const PROXY: u64 = 1 << 63;
-/// The number of low bits of `life` that identify a proxy actor. The bits above them identify its
-/// view.
-const PROXY_BITS: u32 = 48;
+pub(super) const EPOCH_MAX: u64 = LIFE_MAX >> DRAWN_BITS;
 
 impl ActorId {
     /// The entry of a clock or vector that covers all dots of the actors whose epoch is below its counter.
@@ -37,9 +33,8 @@ impl ActorId {
         ActorId { node, life: epoch.min(EPOCH_MAX) << DRAWN_BITS | drawn & ((1 << DRAWN_BITS) - 1) }
     }
 
-    /// Any result is safe for an actor of an earlier release, because it has stopped before the first floor.
     pub(crate) fn epoch(self) -> u64 {
-        if self.is_proxy() { 0 } else { self.life >> DRAWN_BITS }
+        if self.predates_epochs() { 0 } else { self.life >> DRAWN_BITS }
     }
 
     /// Returns whether a floor covers this actor.
@@ -49,28 +44,7 @@ impl ActorId {
 
     /// Returns the actor of a node's store. `life` must not have been used before.
     pub fn of_store(node: NodeId, life: u64) -> ActorId {
-        ActorId { node, life: life & !PROXY }
-    }
-
-    /// Returns an actor that writes on behalf of the unreachable `node` in `view`. `drawn` must not
-    /// have been used before.
-    pub fn proxy(node: NodeId, view: View, drawn: u64) -> ActorId {
-        ActorId { node, life: PROXY | ActorId::view_bits(view) | (drawn & ((1 << PROXY_BITS) - 1)) }
-    }
-
-    /// Returns whether this actor comes from [`ActorId::proxy`].
-    pub fn is_proxy(self) -> bool {
-        self.life & PROXY != 0
-    }
-
-    /// Returns whether this is a proxy actor of another view, which creates no more dots. One in
-    /// 32,768 such actors goes undetected.
-    pub fn is_proxy_of_the_past(self, view: View) -> bool {
-        self.is_proxy() && (self.life & !PROXY) >> PROXY_BITS << PROXY_BITS != ActorId::view_bits(view)
-    }
-
-    fn view_bits(view: View) -> u64 {
-        (view.0 & !PROXY) >> PROXY_BITS << PROXY_BITS
+        ActorId { node, life: life & LIFE_MAX }
     }
 }
 

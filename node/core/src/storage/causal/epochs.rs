@@ -59,11 +59,6 @@ impl CausalStore {
         }
     }
 
-    /// Numbers the marks of the dot log as earlier releases do, so that their simulated runs replay.
-    pub(crate) fn use_consecutive_marks(&mut self) {
-        self.log.set_gap(0);
-    }
-
     /// Returns the lowest epoch in which this node may create dots.
     pub(crate) fn entered_epoch(&self) -> u64 {
         self.epochs.entered

@@ -55,8 +55,7 @@ const EXAMINED_MAX: usize = 65_536;
 const PAYLOAD_MAX: usize = 256 * 1024;
 /// The approximate encoded size of one entry of a version vector.
 const VECTOR_ENTRY_BYTES: usize = 20;
-/// The mark with which a request to vouch also asks for the unstripped containers. Release 0.1.0 neither
-/// sends nor examines it.
+/// The mark with which a request to vouch also asks for the unstripped containers.
 const WITH_UNSTRIPPED: u64 = 1;
 /// A question unanswered for this long ends its exchange.
 pub(super) const ANSWER_TIMEOUT_MS: u64 = 5_000;

@@ -41,10 +41,6 @@ impl RangeClocks {
         RangeClocks([(0, vector)].into())
     }
 
-    pub(crate) fn as_uniform(&self) -> Option<&VersionVector> {
-        if let [(0, vector)] = &self.0[..] { Some(vector) } else { None }
-    }
-
     /// Returns the vector that applies to `token`.
     pub(super) fn vector_at(&self, token: Token) -> Option<&VersionVector> {
         self.0[..self.0.partition_point(|(first, _)| *first <= token.0)].last().map(|(_, vector)| vector)

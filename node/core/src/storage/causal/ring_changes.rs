@@ -60,7 +60,7 @@
 //! durable.
 //!
 //! Limitations:
-//! - If all holders of a key are lost or run an earlier release when they are replaced, the hints of an absent
+//! - If all holders of a key are lost when they are replaced, the hints of an absent
 //!   member may contain values that were deleted on those holders (see `repair::deletes`).
 //! - After a ring change, any node may have created dots for a key. Vectors are then filled with
 //!   every actor of the clock, which costs a few bytes per node.

@@ -14,7 +14,7 @@
 //! ```
 //!
 //! **Mixed clusters.** The opening request is a valid Merkle request with a marker in place of a
-//! root hash. A peer without symbols, or of a release without this protocol, answers that the root
+//! root hash. A peer without symbols answers that the root
 //! differs, and the session continues as a Merkle exchange. Such a peer never receives a message
 //! that it cannot decode.
 //!

@@ -578,7 +578,18 @@ impl TestCluster {
         }
     }
 
+    fn exchange_hellos(&mut self, a: NodeId, b: NodeId) {
+        for (node, peer) in [(a, b), (b, a)] {
+            let incarnation = self.nodes[&peer].replica.as_ref().expect("the peer runs").node.incarnation;
+            let replica = self.nodes.get_mut(&node).and_then(|node| node.replica.as_mut());
+            replica.expect("the node runs").on_hello(peer, incarnation);
+        }
+    }
+
     fn link_changed(&mut self, a: NodeId, b: NodeId, state: Link) {
+        if state == Link::Up {
+            self.exchange_hellos(a, b);
+        }
         for (node, peer) in [(a, b), (b, a)] {
             if self.is_paused(node) {
                 assert!(state == Link::Down, "a stopped node makes no link");

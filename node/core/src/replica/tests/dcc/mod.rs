@@ -21,7 +21,7 @@ fn dcc(members: u16) -> ClusterConfig {
 
 fn write(cluster: &mut TestCluster, node: u16, value: Option<&str>, context: &[u8], level: Level) -> ClientResponse {
     let value = value.map(|value| Value(value.as_bytes().to_vec()));
-    let request = ClientRequest::Write { key: key("k"), value, level, context: context.to_vec() };
+    let request = ClientRequest::Write { key: key("k"), value, options: level.into(), context: context.to_vec() };
     cluster.call(NodeId(node), request).expect("an answer")
 }
 

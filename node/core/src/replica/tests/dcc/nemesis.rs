@@ -152,7 +152,7 @@ fn run_with(config: ClusterConfig, seed: u64, extra: Extra) -> Result<Run, Strin
                     let any = hinting && !sloppy && rng.random_bool(0.3);
                     let (level, any) = if any { (Level::Any, true) } else { (level, sloppy || restores) };
                     run.writes.push(Write { key: key_index, deletes, seen, any, acknowledged: false, refused: false });
-                    let id = cluster.request(node, ClientRequest::Write { key, value, level, context });
+                    let id = cluster.request(node, ClientRequest::Write { key, value, options: level.into(), context });
                     in_flight.insert(id, InFlight::Write(index));
                 }
             }

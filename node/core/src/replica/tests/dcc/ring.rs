@@ -142,7 +142,7 @@ impl Run {
         let index = self.writes.len();
         let value = (!deletes).then(|| Value(index.to_string().into_bytes()));
         self.writes.push(Write { key: key_index, deletes, seen, acknowledged: false, refused: false });
-        let id = self.cluster.request(node, ClientRequest::Write { key, value, level, context });
+        let id = self.cluster.request(node, ClientRequest::Write { key, value, options: level.into(), context });
         self.in_flight.insert(id, InFlight::Write(index));
     }
 

@@ -65,7 +65,7 @@ fn a_scan_gives_the_siblings_of_every_key_in_order_and_contexts_to_write_with() 
     let rows = scan(&mut cluster, A, KeyRange::prefix(b"key0007"), 9);
     let (key, level, context) = (name(7), Level::Quorum, rows[0].1.clone());
     let value = Some(Value(b"both".to_vec()));
-    cluster.call(A, ClientRequest::Write { key, value, level, context });
+    cluster.call(A, ClientRequest::Write { key, value, options: level.into(), context });
     assert_eq!(names(&scan(&mut cluster, B, KeyRange::prefix(b"key0007"), 9)), ["key0007=both"]);
     assert!(scan(&mut cluster, B, KeyRange::prefix(b"x"), 9).is_empty());
 }

@@ -25,7 +25,7 @@ fn write(
     level: Level,
 ) -> Option<ClientResponse> {
     let value = value.map(|value| Value(value.as_bytes().to_vec()));
-    cluster.call(node, ClientRequest::Write { key: key("k"), value, level, context: context.to_vec() })
+    cluster.call(node, ClientRequest::Write { key: key("k"), value, options: level.into(), context: context.to_vec() })
 }
 
 fn is_written(response: Option<ClientResponse>) -> bool {

@@ -24,7 +24,7 @@ fn up(cluster: &TestCluster) -> Vec<NodeId> {
 }
 
 fn write(cluster: &mut TestCluster, node: NodeId, key: &Key, value: Option<Value>, level: Level, context: Vec<u8>) {
-    let answer = cluster.call(node, ClientRequest::Write { key: key.clone(), value, level, context });
+    let answer = cluster.call(node, ClientRequest::Write { key: key.clone(), value, options: level.into(), context });
     assert!(matches!(answer, Some(ClientResponse::Written { .. })), "{answer:?}");
 }
 

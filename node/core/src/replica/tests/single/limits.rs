@@ -46,7 +46,7 @@ fn a_request_is_taken_at_its_limit_and_refused_beyond() {
             ClientRequest::Get { key: Key(bytes(Key::LENGTH_MAX + beyond).0), level },
             ClientRequest::Get { key: key("k"), level: Level::Count(3 + beyond as u8) },
             ClientRequest::Put { key: key("k"), value: bytes(Value::LENGTH_MAX + beyond), level },
-            ClientRequest::Write { key: key("k"), value: None, level, context: bytes(beyond).0 },
+            ClientRequest::Write { key: key("k"), value: None, options: level.into(), context: bytes(beyond).0 },
             ClientRequest::Scan { range: KeyRange { from: long.clone(), to: None }, limit: 1, level },
             ClientRequest::Scan { range: KeyRange { to: Some(long), ..all.clone() }, limit: 1, level },
             ClientRequest::Scan { range: all, limit, level },
@@ -167,7 +167,14 @@ fn a_forwarded_write_asks_for_one_replica_at_least_and_for_all_at_most() {
     for (needed, primaries, is_possible) in [(0, 0, false), (1, 0, true), (3, 3, true), (4, 0, false), (1, 4, false)] {
         let mut node = Single::new(ClusterConfig { conflict: Conflict::Dcc, ..config() }, &[]);
         let value = Some(bytes(1));
-        let forward = CausalMessage::Forward { operation: ID, key: key("k"), value, seen: None, needed, primaries };
+        let forward = CausalMessage::Forward {
+            operation: ID,
+            key: key("k"),
+            value,
+            seen: None,
+            needed: Level::Count(needed),
+            primaries,
+        };
         assert_eq!(is_invalid(&mut node, A, PeerMessage::Causal(forward)), !is_possible, "{needed}, {primaries}");
     }
 }

@@ -73,6 +73,9 @@ impl Single {
         let mut single = Single::boot(config, entries);
         for peer in single.others() {
             single.input(Input::Link { peer, state: Link::Up });
+            if single.replica.storage.is_dcc() {
+                single.peer(peer, PeerMessage::Recovery(crate::RecoveryMessage::Epoch(0)));
+            }
         }
         single
     }
@@ -84,9 +87,16 @@ impl Single {
         Single::of(replica)
     }
 
+    /// Returns the output without the crash vectors of its answers.
     fn input(&mut self, input: Input) -> Output {
         let now = Now { time: Time(self.ms * MS), wall: WallTime(WALL + self.ms * MS) };
-        self.replica.step(now, input)
+        let mut output = self.replica.step(now, input);
+        for send in &mut output.send {
+            if let PeerMessage::Answer { message, .. } = &send.message {
+                send.message = (**message).clone();
+            }
+        }
+        output
     }
 
     fn client(&mut self, request: ClientRequest) -> Output {

@@ -8,7 +8,7 @@ pub(super) const NEW: NodeId = NodeId(4);
 
 pub(super) fn receive_member_update(node: &mut Single, member: NodeId, phase: Phase, address: &[u8]) -> Output {
     let mut members = node.replica.membership.topology().members().clone();
-    members.insert(member, RingMember { phase, replaces: None, address: address.to_vec() });
+    members.insert(member, RingMember { phase, replaces: None, address: address.to_vec(), moves: 0 });
     node.peer(A, PeerMessage::Ring(RingMessage::Members(members)))
 }
 

@@ -76,7 +76,7 @@ fn only_the_replica_that_a_write_was_forwarded_to_decides_it() {
 fn impossible_messages_are_counted_and_do_nothing() {
     let forward = |key, length| {
         let value = Some(Value(vec![7; length]));
-        CausalMessage::Forward { operation: ID, key, value, seen: None, needed: 1, primaries: 0 }
+        CausalMessage::Forward { operation: ID, key, value, seen: None, needed: Level::Count(1), primaries: 0 }
     };
     let unasked = ExchangeMessage::CompareFirst { question: 1, actor: ActorId::of_store(A, 5), mark: 0 };
     let mut node = Single::new(dcc(3, Hints::None), &[]);

@@ -2,10 +2,9 @@
 
 use crate::storage::causal::context::ContextError;
 use alloc::collections::BTreeSet;
-use alloc::format;
 use alloc::sync::Arc;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
 
 use crate::common::types::{Key, NodeId, Value};
 use crate::planted::Planted;
@@ -211,7 +210,7 @@ fn store_actor_is_never_a_proxy() {
     let [own, next] = [View(u64::MAX), View(1 << 48)];
     let actors: Vec<ActorId> = vec![ActorId::of_store(A, 9), ActorId::of_store(A, u64::MAX), ActorId::proxy(A, own, 9)];
     for (actor, is_proxy) in actors.into_iter().zip([false, false, true]) {
-        assert_eq!([actor.is_proxy(), actor.is_proxy_of_the_past(next)], [is_proxy; 2]);
+        assert_eq!([actor.predates_epochs(), actor.is_proxy_of_the_past(next)], [is_proxy; 2]);
         assert!(!actor.is_proxy_of_the_past(own));
     }
     assert_eq!(ActorId::of_store(A, 9).life, 9);
