@@ -16,7 +16,8 @@ pub const COMMAND: &str = "command";
 pub const ASSERTIONS: &str = "assertions";
 
 /// The command workload.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct CommandWorkload {
     /// The programs and their settings.
     pub spec: CommandSpec,

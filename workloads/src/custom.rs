@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::contention::by_time;
 use crate::register::{RegisterSpec, Weighted, key_name};
-use crate::{Action, CommandSpec, GeneratedOperation, stream};
+use crate::{Action, GeneratedOperation, stream};
 
 /// The name of the checker that runs the user's model program.
 pub const MODEL_PROGRAM: &str = "model-program";
@@ -29,9 +29,6 @@ pub struct CustomSpec {
     pub directory: PathBuf,
     /// The operations, in the order of the campaign.
     pub operations: Vec<CustomOperation>,
-    /// The encoded command workload. Only plan files and the released `WorkloadSpec` set this field.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) command: Option<Box<CommandSpec>>,
 }
 
 /// One kind of operation of a custom workload.
@@ -168,7 +165,7 @@ impl CustomSpec {
         directory: PathBuf,
         operations: Vec<CustomOperation>,
     ) -> CustomSpec {
-        CustomSpec { load, model, directory, operations, command: None }
+        CustomSpec { load, model, directory, operations }
     }
 
     /// Returns whether each key is a separate object. If arguments contain keys, an operation can

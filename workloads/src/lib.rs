@@ -26,7 +26,6 @@ mod register;
 mod scan;
 mod scripts;
 mod settings;
-mod stored;
 mod stream;
 mod subjects;
 mod workload;
@@ -37,7 +36,8 @@ pub use collections::{CounterSpec, SetSpec};
 pub use command::{ASSERTIONS, COMMAND, CommandSpec, CommandWorkload, DriverStop, JUNIT_PARAMETER, ResultSource};
 pub use custom::{Call, CustomOperation, CustomSpec, Generator, MODEL_PROGRAM};
 pub use data::{
-    DEFINITIONS, DataOperation, DataSpec, DataType, Definition, MaelstromSpec, MaelstromWorkload, single_append_steps,
+    DEFINITIONS, DataOperation, DataSpec, DataType, Definition, MaelstromSpec, MaelstromWorkload, neighbours, scramble,
+    single_append_steps,
 };
 pub use expectation::{Expectation, LIMITS, RECOVERY, RESTARTS};
 pub use hearsay_checkers::STALENESS;

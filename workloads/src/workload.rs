@@ -21,7 +21,7 @@ pub const OPERATIONS_MAX: u64 = 2_000_000;
 
 /// A workload with its parameters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(remote = "Self", rename_all = "kebab-case")]
+#[serde(rename_all = "kebab-case")]
 pub enum WorkloadSpec {
     /// Registers: put, get and delete on a few keys.
     Register(RegisterSpec),
@@ -42,7 +42,6 @@ pub enum WorkloadSpec {
     /// Operations that the campaign defines.
     Custom(CustomSpec),
     /// The user's own load drivers and checks.
-    #[serde(skip)]
     Command(Box<CommandWorkload>),
 }
 

@@ -267,6 +267,7 @@ impl Registers {
                 completed: (op.completed != OPEN).then(|| op.completed * unit),
                 outcome: op.outcome,
                 node: None,
+                siblings: Box::default(),
                 error: None,
             }
         });

@@ -23,7 +23,7 @@ pub(super) fn siblings(entry: &FinalEntry) -> Option<Vec<u64>> {
     Some(values.into_iter().collect())
 }
 
-/// Returns whether a final state lists siblings. Early releases stored only the largest one.
+/// Returns whether a final state lists siblings. Otherwise it has only the largest one.
 pub(super) fn are_listed(state: &FinalState, options: &CheckOptions) -> bool {
     state.entries.iter().any(|entry| siblings(entry).is_some()) || (options.siblings && state.entries.is_empty())
 }

@@ -8,7 +8,6 @@ use crate::checker::case::Case;
 use crate::cluster::final_state::final_reads_start;
 use crate::history::event::{Function, History, OpIndex, Operation, Outcome};
 use crate::history::recording::datum::Datum;
-use crate::history::siblings::encode_siblings;
 
 /// A publish, a write or a delete.
 #[derive(Debug)]
@@ -60,7 +59,8 @@ fn operations(case: &Case) -> Vec<Operation> {
             completed: (outcome != Outcome::Info).then(|| operation.ended_at().unwrap_or(invoked)),
             outcome,
             node: operation.invocation.node.as_ref().map(ToString::to_string),
-            error: (values.len() > 1).then(|| encode_siblings(&values)),
+            error: None,
+            siblings: if values.len() > 1 { values.into() } else { Box::default() },
         }
     });
     operations.collect()

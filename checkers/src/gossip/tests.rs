@@ -109,6 +109,7 @@ impl Script {
             completed,
             outcome,
             node,
+            siblings: Box::default(),
             error: None,
         });
         self.changes = Changes::of(&Case { history, ..Case::default() });

@@ -132,6 +132,7 @@ impl HistoryBuilder {
             f: event.f,
             key: event.key,
             value,
+            siblings: Box::default(),
             invoked: event.time,
             completed: None,
             outcome: Outcome::Info,
@@ -203,7 +204,9 @@ impl HistoryBuilder {
         if event.node.is_some() {
             operation.node = event.node;
         }
-        if event.error.is_some() {
+        if let Some(values) = super::siblings::parse(event.error.as_deref()) {
+            operation.siblings = values.into();
+        } else if event.error.is_some() {
             operation.error = event.error;
         }
 

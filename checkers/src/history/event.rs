@@ -157,7 +157,7 @@ pub struct Event {
     pub items: Option<Items>,
     /// The node that coordinated the request, such as `n3`.
     pub node: Option<String>,
-    /// The reason why the operation failed or is indeterminate.
+    /// The reason why the operation failed or is indeterminate, or the siblings that a read returned.
     pub error: Option<String>,
 }
 
@@ -187,6 +187,8 @@ pub struct Operation {
     /// The value written or read. `None` means that the register is absent, or that the read did
     /// not succeed.
     pub value: Option<u64>,
+    /// The concurrent values that a read returned, if it returned several. `value` is one of them.
+    pub siblings: Box<[u64]>,
     /// The invocation time, in nanoseconds.
     pub invoked: u64,
     /// The completion time in nanoseconds, or `None` for [`Outcome::Info`].
@@ -200,6 +202,15 @@ pub struct Operation {
 }
 
 impl Operation {
+    /// Returns the error or the siblings, as a history file states them.
+    pub fn remark(&self) -> Option<String> {
+        if self.siblings.is_empty() {
+            self.error.clone()
+        } else {
+            Some(super::siblings::encode_siblings(&self.siblings))
+        }
+    }
+
     /// Returns the completion time if the operation succeeded.
     pub fn acknowledged(&self) -> Option<u64> {
         if self.outcome == Outcome::Ok { self.completed } else { None }

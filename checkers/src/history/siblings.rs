@@ -18,5 +18,5 @@ pub(crate) fn parse(text: Option<&str>) -> Option<Vec<u64>> {
 
 /// Returns all values that a successful read returned.
 pub(crate) fn values_read(read: &Operation) -> Vec<u64> {
-    parse(read.error.as_deref()).unwrap_or_else(|| read.value.into_iter().collect())
+    if read.siblings.is_empty() { read.value.into_iter().collect() } else { read.siblings.to_vec() }
 }

@@ -130,7 +130,7 @@ impl<'c> RenderedOperations<'c> {
         let spans = history.operations.iter().map(span).collect();
         let label = move |at: usize| {
             let operation = &history.operations[at];
-            OperationText { text: register_text(operation), error: operation.error.clone() }
+            OperationText { text: register_text(operation), error: operation.remark() }
         };
         Some(RenderedOperations { spans, label: Box::new(label) })
     }

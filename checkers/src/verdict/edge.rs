@@ -1,7 +1,6 @@
 //! The edges of a verdict's dependency cycle.
 //!
-//! Other crates construct a [`Verdict`] from its fields, so a new field would break them. Like the
-//! reason of an unknown verdict, the edges are therefore stored in [`Verdict::evidence`].
+//! The JSON output lists them in [`Verdict::evidence`], as `edge:A:B`.
 
 use hearsay_support::OrderBy;
 
@@ -39,7 +38,7 @@ impl Verdict {
     }
 
     /// Records an edge, unless the explanation omits its sentence.
-    pub(crate) fn add_edge(&mut self, from: OpIndex, to: OpIndex, sentence: &str) {
+    pub fn add_edge(&mut self, from: OpIndex, to: OpIndex, sentence: &str) {
         if let Some(position) = self.explanation.iter().position(|explained| explained == sentence) {
             self.count(format!("{PREFIX}{}:{}", from.0, to.0), position as u64);
         }

@@ -139,7 +139,7 @@ impl Verdict {
     }
 
     /// Returns the reason for an unknown verdict. Returns `None` for other verdicts, and for
-    /// verdicts stored by releases that recorded no reason.
+    /// stored verdicts without a reason.
     ///
     /// ```
     /// use hearsay_checkers::{CheckOptions, Reason, dsl, judge};

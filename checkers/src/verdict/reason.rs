@@ -4,8 +4,7 @@
 //!
 //! Code must branch on the [`Reason`], never on the verdict's explanation, whose wording may
 //! change. A verdict's *evidence* is a list of named numbers. The reason is stored there as the
-//! number 1 under [`Reason::name`], so serialized verdicts include it. Verdicts from older releases
-//! may have no reason.
+//! number 1 under [`Reason::name`], so serialized verdicts include it.
 
 /// The reason why a verdict is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -33,7 +33,9 @@ impl Run {
             let suffix = |prefix| words.get(3)?.strip_prefix(prefix)?.parse::<u64>().ok();
             semantics.sessions.insert(operation.index, ProcessId(operation.process.0 % 10));
             versions.extend(suffix('v').map(|version| (operation.index, version)));
-            operation.error = suffix('+').map(|other| format!("2 siblings: [{other}, {}]", operation.value.unwrap()));
+            if let Some(other) = suffix('+') {
+                operation.siblings = [other.to_string().parse().unwrap(), operation.value.unwrap()].into();
+            }
         }
         semantics.versions = versions.into_iter().collect();
         Run { case, semantics, options: CheckOptions::default() }

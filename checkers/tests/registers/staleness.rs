@@ -96,7 +96,7 @@ fn each_read_gets_the_class_that_the_history_proves() {
 fn siblings_are_as_fresh_as_the_newest_and_may_survive_a_delete() {
     let mut case =
         case("p0 w x=2 [0..1]; p1 w x=1 [2..3]; p2 r x=2 [4..5]; p2 r x=2 [6..7]; p1 d x [8..9]; p2 r x=2 [10..11]");
-    case.history.operations[2].error = Some("2 siblings: [1, 2]".to_owned());
+    case.history.operations[2].siblings = [1, 2].into();
     assert_eq!(classes(&case), [1, 1, 1]);
 }
 

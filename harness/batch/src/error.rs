@@ -135,6 +135,6 @@ pub enum FormatError {
     #[error("the file does not contain {0}: its format is `{1}`")]
     Format(&'static str, String),
     /// The file has another version. The fields are the actual and the supported version.
-    #[error("the file has format version {0}, but this release reads version {1}; use the release that wrote it")]
+    #[error("the file has format version {0}, but this release reads versions up to {1}; upgrade Hearsay")]
     Version(u32, u32),
 }

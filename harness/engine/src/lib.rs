@@ -55,7 +55,6 @@ pub use report::about::about;
 pub use report::coverage::{Coverage, Gap, ModelCoverage, describe_opportunities};
 pub use report::curves::{Curve, curves};
 pub use report::expectations::outcome_of;
-pub use report::migrate::reports_data_loss;
 pub use report::onset::{Onset, explains_each_kind};
 pub use report::recoveries::{Elapsed, RecoveryTimes};
 pub use report::results::{Results, StalenessMeasurement};

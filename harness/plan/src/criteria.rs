@@ -72,11 +72,16 @@ impl Plan {
             .unwrap_or_default()
     }
 
+    /// Returns whether Hearsay's clients read and write keys.
+    pub(crate) fn has_keys(&self) -> bool {
+        use WorkloadSpec::{Broadcast, Command, Membership, Options};
+        !matches!(self.workload, Broadcast(_) | Options(_) | Membership(_) | Command(_))
+    }
+
     /// Returns the evidence that a pass of this plan needs.
     pub fn pass_criteria(&self) -> PassCriteria {
         let coverage = !self.is_scenario();
-        // The plans of earlier releases have no settings, and keep their verdicts.
-        let relies_on_reads = !self.abilities().lists_entries && !self.workload.load().settings.is_empty();
+        let relies_on_reads = !self.abilities().lists_entries && self.has_keys() && !self.waives_read_evidence;
         // Maelstrom runs one client per node by default, and its exercises start with one node.
         let is_maelstrom = self.subject.as_ref().is_some_and(|subject| subject.maelstrom().is_some());
         // A lock refuses most acquires, and the user's own operations may have any condition.

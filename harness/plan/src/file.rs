@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use serde::Deserialize;
+use serde_json::Value;
 
-use crate::Plan;
+use crate::{Plan, migrate};
 use hearsay_faults::reading::{cut_lines, read_text};
 
-/// The format that this version reads and writes.
-pub const FORMAT: u32 = 1;
+/// The format that this version writes.
+pub const FORMAT: u32 = 2;
 
 /// The maximum size of a plan file, in bytes.
 const FILE_SIZE_MAX: u64 = 256 << 20;
@@ -33,10 +33,10 @@ pub enum PlanError {
         /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// The file has a different format version.
+    /// The file has an unknown format version.
     #[error(
-        "the plan {} has format {found}, but this version reads format {FORMAT}\nhelp: use the version that saved it, \
-         or generate the plan again from its campaign and seed", path.display()
+        "the plan {} has format {found}, but this version reads formats up to {FORMAT}\nhelp: upgrade Hearsay, or \
+         generate the plan again from its campaign and seed", path.display()
     )]
     Format {
         /// The file.
@@ -70,7 +70,7 @@ impl Plan {
     ///
     /// # Errors
     ///
-    /// Returns an error if the file cannot be read, has a different format version, or contains a
+    /// Returns an error if the file cannot be read, has an unknown format version, or contains a
     /// malformed or invalid plan.
     pub fn load(path: &Path) -> Result<Plan, PlanError> {
         let unreadable = |source| PlanError::Unreadable { path: path.to_owned(), source };
@@ -88,24 +88,22 @@ impl Plan {
     ///
     /// # Errors
     ///
-    /// Returns an error if the plan has a different format version, or is malformed or invalid.
+    /// Returns an error if the plan has an unknown format version, or is malformed or invalid.
     pub fn from_yaml(path: &Path, text: &str) -> Result<Plan, PlanError> {
         hearsay_yaml::refuse_tags(text).map_err(|mistake| PlanError::Malformed {
             path: path.to_owned(),
             message: format!("line {}: {}\nhelp: put the entire value in quotes", mistake.place.line, mistake.what),
         })?;
-        let plan = hearsay_yaml::deserialize::<Plan>(text, yaml_options()).map_err(|error| {
-            // A plan in another format may fail to parse in any way, so report the format as the
-            // cause.
-            match detect_other_format(text) {
-                Some(found) => PlanError::Format { path: path.to_owned(), found },
-                None => PlanError::Malformed { path: path.to_owned(), message: cut_lines(&error.to_string()) },
-            }
-        })?;
-        if plan.format != FORMAT {
-            return Err(PlanError::Format { path: path.to_owned(), found: plan.format.into() });
+        let mut plan = match hearsay_yaml::deserialize::<Plan>(text, yaml_options()) {
+            Ok(plan) => plan,
+            Err(error) => parse_other_format(path, text)?.ok_or_else(|| malformed(path, &error))?,
+        };
+        match plan.format {
+            FORMAT => {}
+            migrate::OLD_FORMAT => migrate::upgrade(&mut plan),
+            found => return Err(PlanError::Format { path: path.to_owned(), found: found.into() }),
         }
-        let plan = plan.upgraded();
+
         let mut problems = plan.validate();
         problems.extend(
             plan.unknown_lasting_fault().map(|id| {
@@ -135,14 +133,22 @@ impl Plan {
     }
 }
 
-/// Returns the format version of a plan if it differs from [`FORMAT`].
-fn detect_other_format(text: &str) -> Option<u64> {
-    #[derive(Deserialize)]
-    struct Head {
-        format: u64,
+fn malformed(path: &Path, error: &dyn std::error::Error) -> PlanError {
+    PlanError::Malformed { path: path.to_owned(), message: cut_lines(&error.to_string()) }
+}
+
+/// Parses a plan that lacks the current layout. Returns `None` if its format does not explain that.
+fn parse_other_format(path: &Path, text: &str) -> Result<Option<Plan>, PlanError> {
+    let Ok(mut stored) = hearsay_yaml::deserialize::<Value>(text, yaml_options()) else { return Ok(None) };
+    match stored["format"].as_u64() {
+        Some(found) if found > FORMAT.into() => Err(PlanError::Format { path: path.to_owned(), found }),
+        Some(found) if found == u64::from(migrate::OLD_FORMAT) && migrate::move_keys(&mut stored) => {
+            // JSON is YAML, so this needs no second instance of the deserializer.
+            let plan = hearsay_yaml::deserialize(&stored.to_string(), yaml_options());
+            plan.map(Some).map_err(|error| malformed(path, &error))
+        }
+        _ => Ok(None),
     }
-    let head: Head = hearsay_yaml::deserialize(text, yaml_options()).ok()?;
-    (head.format != u64::from(FORMAT)).then_some(head.format)
 }
 
 /// Raises the parser's limits, which are meant for small files. The file size already bounds a

@@ -28,6 +28,7 @@ mod log_patterns;
 mod make;
 mod manual_fault;
 mod measures;
+mod migrate;
 mod node_logs;
 mod preload;
 pub mod promises;

@@ -52,6 +52,7 @@ pub(crate) fn unchecked_plan(campaign: &Campaign, seed: u64) -> Plan {
         preload: None,
         phases: campaign.phases,
         expect: campaign.expect.clone(),
+        waives_read_evidence: false,
         limits: campaign.limits.clone(),
         log_patterns: campaign.log_patterns.clone(),
         planted: None,

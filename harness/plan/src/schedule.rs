@@ -31,7 +31,7 @@ use hearsay_core::NodeId;
 use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::{ActiveFaults, Endpoint, Target, Trigger};
 use hearsay_support::{OrderBy, SortedMap};
-use hearsay_workloads::{Setting, stream};
+use hearsay_workloads::stream;
 use rand::{Rng, RngExt};
 
 use super::Phases;
@@ -78,9 +78,7 @@ pub(super) fn generate_faults(schedule: &FaultSchedule, campaign: &Campaign, see
     }
     let mut timeline = place_required(schedule, phases, &required);
     fill(schedule, &mut sampler, &mut timeline, (FAULTS_MAX - all.len()) / schedule.faults_per_entry());
-    // With `cold_keys: 0`, a seed of Hearsay's node keeps the plan of earlier releases.
-    let has_cold_keys = campaign.workload.load().settings.get(Setting::ColdKeys) > Some(0);
-    if expects_convergence(&campaign.expect) && (campaign.subject.is_some() || has_cold_keys) {
+    if expects_convergence(&campaign.expect) {
         repairs::end_with_partition(&mut timeline, schedule, campaign, required.len());
     }
     background::move_out_of_outages(&mut all, &timeline);

@@ -62,6 +62,10 @@ pub struct Plan {
     pub phases: Phases,
     /// The expected verdict of each checker: `holds`, `violated` or `any`.
     pub expect: BTreeMap<String, hearsay_workloads::Expectation>,
+    /// Whether a subject can pass without final reads of every key, and without opportunities for anomalies. Only the
+    /// migration of a stored plan sets this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waives_read_evidence: bool,
     /// The minimum and maximum of each [`Measure`](crate::Measure), and of each counter summed over all
     /// processes of all nodes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -205,12 +209,6 @@ impl Plan {
     pub fn disk_size(&self) -> DiskSize {
         let bytes = self.preload.map_or(0, |preload| u64::from(preload.keys) * (u64::from(preload.value_bytes) + 100));
         self.disk.size.unwrap_or(DiskSize::for_data(bytes))
-    }
-
-    /// Moves the values that earlier releases stored elsewhere.
-    pub(crate) fn upgraded(mut self) -> Plan {
-        self.zones.move_near_neighbors(&mut self.cluster);
-        self
     }
 
     /// Returns a copy to which `change` is applied.

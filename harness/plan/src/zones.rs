@@ -26,10 +26,6 @@ pub struct Zones {
     /// The time that clients need to notice that a zone is down or back, or `None` if they never move.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failover_ms: Option<u64>,
-    /// The number of gossip neighbors that each of Hearsay's own nodes chooses by round-trip time.
-    // Only released types and their files set this field. Current code uses `ClusterConfig::near_neighbors`.
-    #[serde(skip_serializing_if = "crate::types::is_zero")]
-    pub near_neighbors: u8,
 }
 
 /// One zone.
@@ -103,13 +99,6 @@ impl Zones {
     /// Returns an error if the configuration is invalid or does not fit the zones.
     pub fn build_cluster(&self, config: &ClusterConfig) -> Result<Cluster, ConfigError> {
         Cluster::new(config.clone())?.with_zones(self.replication()?)
-    }
-
-    /// Moves `near_neighbors` from its place in release 0.1.1 to the settings of the cluster.
-    pub(crate) fn move_near_neighbors(&mut self, config: &mut ClusterConfig) {
-        if self.near_neighbors > 0 && !self.is_empty() {
-            config.near_neighbors = std::mem::take(&mut self.near_neighbors);
-        }
     }
 
     pub(crate) fn replication(&self) -> Result<ZoneReplication, ConfigError> {

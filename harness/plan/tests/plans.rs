@@ -308,7 +308,7 @@ fn a_saved_plan_is_the_same_when_loaded() {
     plan.save(&path).expect("it is written");
     assert_eq!(Plan::load(&path).expect("it is read"), plan);
     let text = std::fs::read_to_string(&path).expect("it is there");
-    assert!(text.starts_with("format: 1\ncampaign: ten-thousand\nseed: 1\n"), "{}", &text[..200]);
+    assert!(text.starts_with("format: 2\ncampaign: ten-thousand\nseed: 1\n"), "{}", &text[..200]);
 }
 
 fn small_plan() -> Plan {
@@ -466,13 +466,13 @@ fn invalid_plan_files_are_rejected_with_a_reason() {
     let path = Path::new("some/plan.yaml");
     let text = small_plan().to_yaml();
     let error = |text: &str| Plan::from_yaml(path, text).expect_err("it is refused").to_string();
-    let newer = error(&text.replace("format: 1\n", "format: 2\nshiny: new\n"));
+    let newer = error(&text.replace("format: 2\n", "format: 3\nshiny: new\n"));
     assert!(
-        newer.starts_with("the plan some/plan.yaml has format 2, but this version reads format 1\nhelp: "),
+        newer.starts_with("the plan some/plan.yaml has format 3, but this version reads formats up to 2\nhelp: "),
         "{newer}"
     );
-    let newer = error(&text.replace("format: 1\n", "format: 2\n"));
-    assert!(newer.contains("has format 2"), "{newer}");
+    let newer = error(&text.replace("format: 2\n", "format: 3\n"));
+    assert!(newer.contains("has format 3"), "{newer}");
     let unknown = error(&text.replace("seed: 1\n", "seed: 1\nsneed: 2\n"));
     assert!(unknown.contains("some/plan.yaml") && unknown.contains("sneed") && unknown.contains("line 4"), "{unknown}");
     let bad = error(&text.replacen(" read k", " peek k", 1));

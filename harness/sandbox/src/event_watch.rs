@@ -194,7 +194,7 @@ impl EventWatch {
                 let text = Password::redact_all(String::from_utf8_lossy(&mem::take(line)).trim_end());
                 let (visible, raw) = (Event::Log(visible_text(&text)), Event::Log(text));
 
-                // A pattern from an earlier release may contain the escape sequences.
+                // The pattern of a stored plan may contain the escape sequences.
                 let mut state = self.lock();
                 let matches_raw = state.armed.as_ref().is_some_and(|armed| armed.matcher.matches(&raw, None));
                 self.observe(&mut state, node, if matches_raw { &raw } else { &visible }, None);

@@ -45,7 +45,11 @@ fn a_trigger_is_armed_before_the_restart_and_is_untested_if_it_never_fires() {
     assert_eq!(run.down_when_armed, [[1, 2, 3].map(NodeId)]);
 
     // The provoking crash does not count.
-    assert!(run.expect_problems(&[ProblemKind::FaultDidNotBite]).report.faults[1].is_unfired());
+    assert!(
+        run.expect_problems(&[ProblemKind::FaultDidNotBite]).report.faults[1]
+            .bit_evidence
+            .starts_with("untested: its trigger")
+    );
 }
 
 #[test]

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::DataType;
 use super::definition::{DataOperation, DataSpec, Definition, read_key};
-use super::values::{argument, call, list, number, scramble, written};
+use super::values::{argument, call, number, written};
 use crate::contention::by_time;
 use crate::keys::{READ, VALUE_BYTES, WEIGHT, ZIPF_KEYS, writes_per_key};
 use crate::{Action, Call, GeneratedOperation, mix_key, stream, workload_keys};
@@ -85,13 +85,7 @@ fn operation(_: DataType, action: &Action, _keys: u32) -> DataOperation {
         );
     }
 
-    // In the plans of releases up to `de60aa7`, the number of a write determines the change.
-    let Some(value) = written(action) else { return probe(action.key(), None) };
-    let (hash, to) = (scramble(value), number(value % VALUES));
-    match hash % 3 {
-        0 => DataOperation::keyed("write", action.key(), to),
-        _ => DataOperation::keyed("cas", action.key(), list([number(hash / 3 % VALUES), to])),
-    }
+    probe(action.key(), written(action))
 }
 
 pub(super) fn probe(key: &str, value: Option<u64>) -> DataOperation {

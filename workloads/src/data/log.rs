@@ -14,8 +14,7 @@ use super::DataType;
 use super::definition::{DataOperation, DataSpec, Definition, read_key};
 use super::values::{argument, call, list, number, written};
 use crate::contention::{KeyPool, by_time, slot_of};
-use crate::keys::writes_per_key;
-use crate::keys::{VALUE_BYTES, WEIGHT};
+use crate::keys::{VALUE_BYTES, WEIGHT, writes_per_key};
 use crate::register::key_name;
 use crate::{Action, Call, GeneratedOperation, mix_key, stream, workload_keys};
 
@@ -77,16 +76,13 @@ fn allows_call(_: DataType, call: &Call) -> bool {
     }
 }
 
-fn operation(_: DataType, action: &Action, keys: u32) -> DataOperation {
+fn operation(_: DataType, action: &Action, _keys: u32) -> DataOperation {
     let key = action.key();
     let send = |message| ("send", list([list([Datum::text("send"), Datum::text(key), message])]));
     let (f, value) = match action {
         Action::Call(call) if call.name == "send" => send(argument(&call.value)),
         Action::Call(call) => ("assign", argument(&call.value)),
-        Action::Write { value, .. } => match super::stored::assigned_logs(key, keys, *value) {
-            Some(logs) => ("assign", logs),
-            None => send(number(*value)),
-        },
+        Action::Write { value, .. } => send(number(*value)),
         _ => ("poll", list([list([Datum::text("poll")])])),
     };
     DataOperation::keyed(f, key, value)

@@ -11,7 +11,6 @@ mod log;
 mod maelstrom;
 mod queue;
 mod revision;
-mod stored;
 #[cfg(test)]
 mod tests;
 mod transactions;
@@ -24,6 +23,7 @@ use serde::{Deserialize, Serialize};
 pub use self::definition::{DataOperation, DataSpec, Definition};
 pub use self::maelstrom::{MaelstromSpec, MaelstromWorkload};
 pub use self::transactions::single_append_steps;
+pub use self::values::{neighbours, scramble};
 
 /// The data type that a workload exercises.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -14,30 +14,6 @@ fn write(key: &str, value: u64) -> Action {
 }
 
 #[test]
-fn a_stored_write_appends_its_value_once_and_reads_other_lists() {
-    let operations = (1..200).map(|value| DataType::ListAppend.operation(&write("k4", value), 5));
-    let texts: Vec<String> = operations.map(|operation| operation.value.to_string()).collect();
-    for (value, text) in (1..).zip(&texts) {
-        assert_eq!(text.matches(&format!(r#"["append" "k4" {value}]"#)).count(), 1, "{text}");
-    }
-    assert!(texts.iter().any(|text| text.contains(r#"["r" "k0" nil]"#)), "it goes around: {texts:?}");
-    assert!(
-        texts.iter().any(|text| text.starts_with(r#"[["append""#)) && texts.iter().any(|t| t.starts_with(r#"[["r""#))
-    );
-    let read = DataType::ListAppend.operation(&Action::Read { key: "k1".to_owned() }, 5);
-    assert!(read.value.to_string().starts_with(r#"[["r" "k1" nil]"#), "{}", read.value);
-}
-
-#[test]
-fn cas_workloads_mix_writes_and_compare_and_set() {
-    let count = |f: &str| {
-        let all = (1..300).map(|value| DataType::Cas.operation(&write("k0", value), 5));
-        all.filter(|operation| operation.f == f).count()
-    };
-    assert!(count("write") > 50 && count("cas") > 100, "{} {}", count("write"), count("cas"));
-}
-
-#[test]
 fn money_stays_in_its_bank() {
     for keys in [1, 2, 5] {
         let accounts: Vec<String> = (keys..2 * keys).map(|key| format!("k{key}")).collect();

@@ -14,8 +14,7 @@ use super::DataType;
 use super::definition::{DataOperation, DataSpec, Definition};
 use super::values::{argument, call, list, written};
 use crate::contention::{KeyPool, by_time, slot_of};
-use crate::keys::writes_per_key;
-use crate::keys::{ISOLATION, TXN_LENGTH, VALUE_BYTES, WEIGHT, ZIPF_KEYS};
+use crate::keys::{ISOLATION, TXN_LENGTH, VALUE_BYTES, WEIGHT, ZIPF_KEYS, writes_per_key};
 use crate::register::{Weighted, key_name};
 use crate::settings::Setting;
 use crate::{Action, Call, GeneratedOperation, mix_key, stream, workload_keys};
@@ -83,6 +82,8 @@ const ISOLATION_MODELS: &[&str] = &[
     "strict-serializable",
 ];
 
+/// The maximum number of keys in a transaction of a client with `transactions: single-append`.
+const SINGLE_APPEND_KEYS_MAX: usize = 3;
 /// One in this many steps returns to the key of an earlier step, however many keys there are.
 const STEPS_PER_REPEATED_KEY: u32 = 5;
 
@@ -171,17 +172,11 @@ fn allows_call(data: DataType, call: &Call) -> bool {
     call.name == "txn" && call.key.is_empty() && has_steps
 }
 
-fn operation(data: DataType, action: &Action, keys: u32) -> DataOperation {
-    let (key, value) = (action.key(), written(action));
-    let value = match (action, data) {
-        (Action::Call(call), _) => argument(&call.value),
-        (_, DataType::ListAppend) => super::stored::list_transaction(key, keys, value),
-        (_, DataType::Maelstrom(spec)) => {
-            super::stored::maelstrom_transaction(write_function(data), spec.txn_length_max, key, keys, value)
-        }
-        _ => return probe(data, key, value),
-    };
-    DataOperation { f: "txn", key: None, value }
+fn operation(data: DataType, action: &Action, _keys: u32) -> DataOperation {
+    match action {
+        Action::Call(call) => DataOperation { f: "txn", key: None, value: argument(&call.value) },
+        _ => probe(data, action.key(), written(action)),
+    }
 }
 
 fn final_read(data: DataType, key: &str) -> Option<Action> {
@@ -198,7 +193,7 @@ pub fn single_append_steps(steps: &[Value]) -> Vec<Value> {
     let append = steps.iter().find(|step| step[0] != "r");
     let mut keys: BTreeSet<_> = append.iter().map(|step| step[1].as_str()).collect();
     let kept = steps.iter().filter(|&step| {
-        let has_capacity = (keys.len() as u64) < super::stored::LISTS_MAX;
+        let has_capacity = keys.len() < SINGLE_APPEND_KEYS_MAX;
         Some(step) == append || (step[0] == "r" && has_capacity && keys.insert(step[1].as_str()))
     });
     kept.cloned().collect()

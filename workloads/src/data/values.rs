@@ -32,7 +32,7 @@ pub(super) fn list(items: impl IntoIterator<Item = Datum>) -> Datum {
 }
 
 /// Returns up to `count` keys that follow `key`, wrapping around within its generation of keys.
-pub(super) fn neighbours(key: &str, keys: u32, count: u64) -> impl Iterator<Item = String> {
+pub fn neighbours(key: &str, keys: u32, count: u64) -> impl Iterator<Item = String> {
     let number = key_number(key);
     let (generation, position) = (number / u64::from(keys), number % u64::from(keys));
     let count = count.min(u64::from(keys) - 1);
@@ -45,7 +45,7 @@ pub(super) fn number(value: u64) -> Datum {
 
 /// Scrambles a number with SplitMix64's finalizer, so that consecutive inputs give unrelated
 /// results.
-pub(super) fn scramble(number: u64) -> u64 {
+pub fn scramble(number: u64) -> u64 {
     let number = (number ^ number >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let number = (number ^ number >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
     number ^ number >> 31

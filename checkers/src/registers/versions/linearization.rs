@@ -150,6 +150,7 @@ mod tests {
                 completed,
                 outcome: if completed.is_some() { Outcome::Ok } else { Outcome::Info },
                 node: None,
+                siblings: Box::default(),
                 error: None,
             });
         }

@@ -40,7 +40,7 @@ impl Anomaly {
             Anomaly::Violation { checker, kind } if kind.is_empty() => {
                 matches!(&found.anomaly, Anomaly::Violation { checker: other, .. } if other == checker)
             }
-            // Earlier releases named a failure after its program instead of its test.
+            // The kind may name the program of a failed test instead of that test.
             Anomaly::Violation { checker, kind } if checker == COMMAND && found.anomaly != *self => {
                 matches!(&found.anomaly, Anomaly::Violation { checker, .. } if checker == COMMAND)
                     && facts.programs.iter().any(|exit| exit.failure_kind() == *kind && !exit.failed_tests().is_empty())

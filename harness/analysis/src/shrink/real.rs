@@ -242,7 +242,7 @@ fn stored_witness(plan: &Plan, directory: &RunDirectory, report: &RunReport, ano
     }
     let case = load_case(directory.path()).ok();
     if let Anomaly::NodeDied { .. } = anomaly {
-        let facts = Facts::read_or_infer(directory, report).ok()?;
+        let facts = Facts::load(directory, report).ok()?;
         return anomaly.is_found_in(report, &facts).then(|| witness_of_exit(plan, case.as_ref()));
     }
 

@@ -68,7 +68,7 @@ pub fn witness_with_records(
     let load_ms = plan.phases.load_ms();
     match anomaly {
         Anomaly::NodeDied { words } => {
-            let facts = records.facts.clone().unwrap_or_else(|| Facts::from_old_results(&[], problems));
+            let facts = records.facts.clone().unwrap_or_else(|| Facts::infer([], problems));
             let has_died = problems.iter().any(|problem| problem.kind == ProblemKind::NodeDied);
             (has_died && has_crash(&facts, words)).then(|| witness_of_exit(plan, case))
         }

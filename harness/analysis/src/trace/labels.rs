@@ -115,7 +115,7 @@ pub(super) fn event(event: &NodeEvent) -> String {
 
 /// Describes an operation in one line.
 pub(super) fn operation(operation: &Operation) -> String {
-    let Operation { index, process, f, key, value, invoked, completed, outcome, node, error } = operation;
+    let Operation { index, process, f, key, value, invoked, completed, outcome, node, .. } = operation;
     let value = match (f, value, outcome) {
         (Function::Write | Function::Add, Some(value), _) => format!("={value}"),
         (Function::Read, Some(value), Outcome::Ok) => format!(" -> {value}"),
@@ -124,7 +124,7 @@ pub(super) fn operation(operation: &Operation) -> String {
     };
     let node = node.as_ref().map_or(String::new(), |node| format!(" at {node}"));
     let ended = completed.map_or(String::new(), |time| format!(" to {}", seconds(time)));
-    let error = error.as_ref().map_or(String::new(), |error| format!(": {error}"));
+    let error = operation.remark().map_or(String::new(), |error| format!(": {error}"));
     let kind = match outcome {
         Outcome::Ok => EventType::Ok,
         Outcome::Fail => EventType::Fail,

@@ -14,7 +14,7 @@ use crate::reports::read_versioned;
 
 /// The value of the file's `format` field.
 const FORMAT: &str = "hearsay-exploration";
-/// The format version. It increases when an older release would misread the file.
+/// The format version. It increases whenever the layout or the meaning of the file changes.
 const VERSION: u32 = 1;
 /// A site is forgotten if this many searches have not seen it, because the system has changed.
 const SEARCHES_UNSEEN_MAX: u32 = 5;

@@ -16,7 +16,7 @@ use crate::BatchError;
 
 /// The value of the file's `format` field.
 const FORMAT: &str = "hearsay-known-findings";
-/// The format version. It increases when an older release would misread the file.
+/// The format version. It increases whenever the layout or the meaning of the file changes.
 const VERSION: u32 = 1;
 
 /// The JSON content of the file.

@@ -3,6 +3,7 @@
 mod fingerprint;
 mod known;
 pub(crate) mod merge;
+mod migrate;
 mod outputs;
 mod reserved;
 mod results;

@@ -23,8 +23,8 @@ use crate::{BatchError, FormatError};
 const NAME_AFFIXES: (&str, &str) = ("hearsay-", ".json");
 /// The value of the file's `format` field.
 const FORMAT: &str = "hearsay-results";
-/// The format version. It increases when an older release would misread the file.
-const VERSION: u32 = 1;
+/// The format version. It increases whenever the layout or the meaning of the file changes.
+const VERSION: u32 = 2;
 /// The maximum file size, in bytes.
 const FILE_SIZE_MAX: u64 = 64 << 20;
 /// The maximum search depth. CI artifacts are often extracted into one subdirectory each.
@@ -43,7 +43,7 @@ pub(super) struct Results {
     pub(super) seeds: Option<String>,
     /// A hash of each campaign's text, by name.
     pub(super) campaigns: BTreeMap<String, String>,
-    /// The fingerprint of each campaign, by name. Plan files and earlier releases have none.
+    /// The fingerprint of each campaign, by name. A plan file has none.
     #[serde(default)]
     pub(super) fingerprints: BTreeMap<String, Fingerprint>,
     /// The tallies of the batch. The field name is part of the file format.
@@ -137,7 +137,9 @@ fn hash_campaign(plan: Option<&Path>, chosen: &Chosen) -> String {
 /// # Errors
 /// Returns an error if the file is damaged or has another format or version.
 pub(super) fn read(path: &Path) -> Result<Results, FormatError> {
-    read_versioned(path, (FORMAT, VERSION), "results")
+    let mut results: Results = read_versioned(path, (FORMAT, VERSION), "results")?;
+    super::migrate::upgrade(results.version, &mut results.night);
+    Ok(results)
 }
 
 /// Reads a JSON file that states its format and version. `contents` describes the file in errors.
@@ -159,7 +161,7 @@ pub(crate) fn read_versioned<T: DeserializeOwned>(
     if head.format != format {
         return Err(FormatError::Format(contents, head.format));
     }
-    if head.version != supported_version {
+    if !(1..=supported_version).contains(&head.version) {
         return Err(FormatError::Version(head.version, supported_version));
     }
     Ok(serde_json::from_slice(&text)?)

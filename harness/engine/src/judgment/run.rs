@@ -31,7 +31,6 @@ pub(crate) struct Run<'a> {
     /// The history, which is empty if the workload never started.
     pub(crate) case: &'a Case,
     pub(crate) records: &'a Records,
-    /// The facts. Those of an earlier release are inferred from its messages.
     pub(crate) facts: Cow<'a, Facts>,
     /// Whether the entire run is judged, and not only some of its models.
     pub(crate) is_entire: bool,
@@ -49,13 +48,12 @@ pub(super) struct Views<'a> {
 
 impl<'a> Run<'a> {
     pub(crate) fn new(plan: Option<&'a Plan>, record: &'a RunRecord<'a>) -> Run<'a> {
-        let inferred = || Cow::Owned(Facts::infer(record.given.iter(), &record.outcome.problems));
         Run {
             plan,
             record,
             case: record.case.as_deref().unwrap_or(&NO_CASE),
             records: &record.records,
-            facts: record.records.facts.as_ref().map_or_else(inferred, Cow::Borrowed),
+            facts: record.facts(),
             is_entire: false,
             chosen_options: BTreeMap::new(),
             views: Views::default(),
@@ -86,7 +84,13 @@ impl<'a> Run<'a> {
     }
 
     pub(crate) fn spans(&self) -> &[Span<'a>] {
-        self.views.spans.get_or_init(|| spans(self.case))
+        self.views.spans.get_or_init(|| {
+            let mut spans = spans(self.case);
+            if let Some(plan) = self.plan {
+                self.records.classify_errors(plan, &mut spans);
+            }
+            spans
+        })
     }
 
     /// Returns the time of the first fault, or the end of the warm-up if there was none.

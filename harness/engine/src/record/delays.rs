@@ -98,7 +98,7 @@ impl Delays {
         self.periods.is_empty() && !self.extension_exhausted && self.overload.is_none()
     }
 
-    /// Returns whether the machine was overloaded at unknown times, as in runs of earlier releases.
+    /// Returns whether the machine was overloaded at unknown times, because the run stored only the summary.
     pub(crate) fn lacks_times(&self) -> bool {
         self.overload.is_some() && self.ended == 0
     }

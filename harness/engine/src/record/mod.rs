@@ -6,6 +6,7 @@ pub mod facts;
 pub(crate) mod faults;
 pub(crate) mod histories;
 pub mod metrics;
+mod migrate;
 pub(crate) mod observation;
 pub(crate) mod outcome;
 pub mod overload;
@@ -48,9 +49,7 @@ pub(crate) use outcome::{
 };
 pub(crate) use overload::{NOTE_PREFIX, Overload};
 pub(crate) use problem::{Problem, ProblemKind};
-pub(crate) use reply_error::{
-    CANNOT_CONNECT, CORRUPT_AT_NODE, NO_RESPONSE, PROGRAM_ENDED, ReplyError, is_unsent, is_unsupported,
-};
+pub(crate) use reply_error::{CANNOT_CONNECT, ReplyError, is_unsent, is_unsupported};
 pub(crate) use resources::{ResourceSample, UsagePoint, usage};
 pub(crate) use semantics::derive_semantics;
 pub(crate) use semantics::replicas::facts_of;
@@ -117,7 +116,7 @@ pub struct Records {
     pub delays: Delays,
     /// The versions in the history.
     pub versions: ReportedVersions,
-    /// The facts, unless the run is from an earlier release or has not finished.
+    /// The facts, if the run has stored them.
     pub facts: Option<Facts>,
     /// The history files of the programs of the `command` workload.
     pub(crate) histories: Vec<ProgramHistory>,

@@ -1,7 +1,7 @@
 //! The kinds of client errors on which verdicts depend.
 //!
-//! A history has a single text field for an operation's error, and stores the kind as a prefix of that
-//! text. Only this module writes and reads the prefixes.
+//! In a history, the text of such an error starts with a code, such as `[no-response]`. Only this module writes and
+//! reads the codes.
 
 use std::fmt::Display;
 
@@ -45,6 +45,13 @@ impl ReplyError {
         format!("{}{detail}", self.prefix())
     }
 
+    /// Returns the kind and the detail of a stored error, if it starts with a code.
+    pub(crate) fn parse(error: &str) -> Option<(ReplyError, &str)> {
+        use ReplyError::{BrokenConnection, ClientEnded, CorruptReply, MalformedResult, NoResponse};
+        let kinds = [CorruptReply, MalformedResult, NoResponse, ClientEnded, BrokenConnection];
+        kinds.into_iter().find_map(|kind| Some((kind, kind.decode(error)?)))
+    }
+
     /// Returns the detail of a stored error, if the error has this kind.
     pub fn decode(self, error: &str) -> Option<&str> {
         error.strip_prefix(self.prefix())
@@ -61,8 +68,3 @@ impl ReplyError {
         }
     }
 }
-
-// The beginnings of these errors in the histories of earlier releases, which have no prefixes.
-pub(crate) const NO_RESPONSE: &str = "no response within ";
-pub(crate) const PROGRAM_ENDED: &str = "the client program ";
-pub(crate) const CORRUPT_AT_NODE: &str = "the node answered with ";

@@ -7,6 +7,7 @@ use hearsay_checkers::{Case, OpIndex, Operation, Outcome, ProcessId};
 use hearsay_plan::Plan;
 use hearsay_workloads::WorkloadSpec;
 
+use super::reply_error::ReplyError;
 use crate::schedule::final_reads::PHASE;
 
 /// The operations of the built-in workloads that change no data.
@@ -25,6 +26,8 @@ pub(crate) struct Span<'a> {
     pub(crate) process: Option<ProcessId>,
     pub(crate) outcome: Outcome,
     pub(crate) error: Option<&'a str>,
+    /// The kind and the detail of the error, if verdicts depend on that kind.
+    pub(crate) reply_error: Option<(ReplyError, &'a str)>,
     /// The steps, if the operation is a transaction.
     pub(crate) steps: &'a [Datum],
 }
@@ -40,6 +43,7 @@ impl<'a> Span<'a> {
             process: Some(operation.process),
             outcome: operation.outcome,
             error: operation.error.as_deref(),
+            reply_error: operation.error.as_deref().and_then(ReplyError::parse),
             steps: &[],
         }
     }
@@ -47,6 +51,7 @@ impl<'a> Span<'a> {
     fn of_records(operation: RecordedOperation<'a>) -> Span<'a> {
         let steps = operation.argument().items().filter(|_| operation.f() == "txn").unwrap_or_default();
         let invoked = operation.invoked_at().unwrap_or(0);
+        let error = operation.completion.and_then(|record| record.error.as_ref()?.as_name());
         Span {
             index: operation.index(),
             f: operation.f(),
@@ -55,9 +60,15 @@ impl<'a> Span<'a> {
             node: operation.invocation.node.as_deref(),
             process: if let Process::Client(number) = operation.process() { Some(ProcessId(*number)) } else { None },
             outcome: operation.outcome,
-            error: operation.completion.and_then(|record| record.error.as_ref()?.as_name()),
+            error,
+            reply_error: error.and_then(ReplyError::parse),
             steps,
         }
+    }
+
+    /// Returns the detail of the error if it has this kind.
+    pub(crate) fn error_of(&self, kind: ReplyError) -> Option<&'a str> {
+        self.reply_error.filter(|(found, _)| *found == kind).map(|(_, detail)| detail)
     }
 
     pub(crate) fn is_ok(&self) -> bool {

@@ -1,29 +1,52 @@
-//! Recovers facts from sentences, for runs without `facts.json` and for the released functions that
-//! receive only a report. The constants are the wording of earlier releases, and must not change.
+//! Completes the reports of earlier releases, which stored some values only as sentences. The constants are the
+//! wording of those releases, and must not change.
 
 use std::path::Path;
 
-use hearsay_checkers::{Judgement, Verdict};
-use hearsay_core::NodeId;
-use hearsay_workloads::RESTARTS;
+use hearsay_checkers::{Judgement, OpIndex, Staleness, Verdict};
 
-use super::JudgedVerdict;
 use super::types::RunReport;
-use crate::record::{Cause, CrashLog, Exit, Facts, FaultReport, Incident, NOTE_PREFIX, Problem, ProblemKind};
+use crate::record::{Facts, NOTE_PREFIX};
 use crate::store::{RunDirectory, StoreError};
 
-const EXITED: [&str; 2] = [" exited unexpectedly", " ended by itself"];
-const KILLED: &str = "Hearsay cut a shutdown short";
-const HARNESS_FAILED: [&str; 2] = ["the store is full", "a node could not be launched"];
 const UNFIRED: &str = "untested: its trigger";
 
+/// Fills in the fields that a stored report lacks.
+pub(super) fn upgrade(report: &mut RunReport) {
+    report.overloaded |= report.notes.iter().any(|note| note.starts_with(NOTE_PREFIX));
+    for judged in &mut report.verdicts {
+        add_edges(&mut judged.verdict);
+    }
+}
+
+/// Derives the edges of a cycle from sentences like `Op 1 must come before op 4, because ...`.
+fn add_edges(verdict: &mut Verdict) {
+    if verdict.judgement != Judgement::Violated || !verdict.edges().is_empty() {
+        return;
+    }
+    let index = |name: &str| name.rsplit(' ').next()?.parse().ok().map(OpIndex);
+    for sentence in verdict.explanation.clone() {
+        if let Some((before, rest)) = sentence.split_once(" must come before ")
+            && let Some((after, _)) = rest.split_once(", because ")
+            && let Some((from, to)) = index(before).zip(index(after))
+        {
+            verdict.add_edge(from, to, &sentence);
+        }
+    }
+}
+
+/// Returns whether a verdict of the `staleness` model counted reads, but stored no figures.
+pub(super) fn lacks_figures(verdict: &Verdict) -> bool {
+    verdict.evidence.get("reads_judged") > Some(&0.0) && Staleness::of(verdict).is_none()
+}
+
 impl Facts {
-    /// Returns the facts of a stored run of any release.
+    /// Returns the facts of a stored run.
     ///
     /// # Errors
     /// Returns an error if the file is unreadable or damaged.
-    pub fn read_or_infer(run: &RunDirectory, report: &RunReport) -> Result<Facts, StoreError> {
-        Ok(Facts::recorded(run)?.unwrap_or_else(|| Facts::infer_from(report)))
+    pub fn load(run: &RunDirectory, report: &RunReport) -> Result<Facts, StoreError> {
+        Ok(Facts::recorded(run)?.unwrap_or_else(|| infer_facts(report)))
     }
 
     /// Returns the facts of a run that has just ended, and is therefore where its report says.
@@ -32,80 +55,36 @@ impl Facts {
     /// Returns an error if the file is unreadable or damaged.
     pub fn for_report(report: &RunReport) -> Result<Facts, StoreError> {
         match report.directory.as_str() {
-            "" => Ok(Facts::infer_from(report)),
-            directory => Facts::read_or_infer(&RunDirectory::open(Path::new(directory)), report),
+            "" => Ok(infer_facts(report)),
+            directory => Facts::load(&RunDirectory::open(Path::new(directory)), report),
         }
     }
+}
 
-    /// Recovers the facts from the sentences of a report. Prefer [`Facts::read_or_infer`].
-    pub fn infer_from(report: &RunReport) -> Facts {
-        let unfired = report.faults.iter().filter(|fault| fault.is_unfired()).map(|fault| fault.id.clone());
-        Facts { unfired_triggers: unfired.collect(), ..Facts::from_old_results(&report.verdicts, &report.problems) }
-    }
-
-    /// Recovers the exits and incidents like [`Facts::from_old_report`].
-    pub fn from_old_results(verdicts: &[JudgedVerdict], problems: &[Problem]) -> Facts {
-        Facts::infer(verdicts.iter().map(|judged| &judged.verdict), problems)
-    }
-
-    pub(crate) fn infer<'a>(verdicts: impl Iterator<Item = &'a Verdict>, problems: &[Problem]) -> Facts {
-        let of_kind = |kind| problems.iter().filter(move |it| it.kind == kind).map(|it| it.message.as_str());
-        let restarts = verdicts.filter(|it| it.checker == RESTARTS && it.judgement == Judgement::Violated);
-        let judged = restarts.flat_map(|verdict| &verdict.explanation).map(String::as_str);
-
-        let mut exits: Vec<Exit> = of_kind(ProblemKind::NodeDied).chain(judged).map(exit).collect();
-        if exits.is_empty() {
-            let withheld = of_kind(ProblemKind::DidNotEnd).chain(of_kind(ProblemKind::SyncNotHonored));
-            exits.extend(withheld.map(exit).filter(|exit| exit.node.is_some()));
-        }
-
-        let incident =
-            |problem: &Problem| Some(Incident { cause: cause(problem)?, time: None, problem: problem.clone() });
-        let mut incidents = Vec::from_iter(problems.iter().filter_map(incident));
-        // The further problems of this kind are the exits that it explains.
-        incidents.dedup_by(|next, first| (next.cause, first.cause) == (Cause::SyncNotHonored, Cause::SyncNotHonored));
-        Facts { exits, incidents, ..Facts::default() }
+fn infer_facts(report: &RunReport) -> Facts {
+    let unfired = report.faults.iter().filter(|fault| fault.left_out && fault.bit_evidence.starts_with(UNFIRED));
+    let verdicts = report.verdicts.iter().map(|judged| &judged.verdict);
+    Facts {
+        unfired_triggers: unfired.map(|fault| fault.id.clone()).collect(),
+        ..Facts::infer(verdicts, &report.problems)
     }
 }
 
-/// Parses `n1 exited unexpectedly (STATUS)` with the excerpt below it, or `n1 exited unexpectedly: PANIC`.
-fn exit(message: &str) -> Exit {
-    let parts = EXITED.iter().filter_map(|words| message.split_once(words)).min_by_key(|(start, _)| start.len());
-    let (start, rest) = parts.unwrap_or(("", message));
-    let node = start.rsplit(' ').next().and_then(|name| name.strip_prefix('n')?.parse().ok()).map(NodeId);
-    let (log, message) = (rest.split_once('\n').map_or("", |(_, log)| log), message.to_owned());
+#[cfg(test)]
+mod tests {
+    use hearsay_checkers::{CheckOptions, dsl, judge};
 
-    let exit = match (rest.strip_prefix(": "), rest.split_once('(')) {
-        (None, Some((_, status))) => Exit::of_process(NodeId(0), status, &CrashLog::new(log), log, message),
-        (panic, _) => Exit::of_panic(NodeId(0), panic.unwrap_or_default(), message),
-    };
-    // The excerpt may lack the frames of a signature.
-    Exit { node, signature: String::new(), ..exit }
-}
+    use super::*;
 
-fn cause(problem: &Problem) -> Option<Cause> {
-    let begins_with = |prefix: &str| problem.message.starts_with(prefix);
-    match problem.kind {
-        ProblemKind::SyncNotHonored => Some(Cause::SyncNotHonored),
-        ProblemKind::DidNotEnd if begins_with(KILLED) => Some(Cause::KilledAtStop),
-        ProblemKind::Harness if HARNESS_FAILED.into_iter().any(begins_with) => Some(Cause::HarnessFailed),
-        _ => None,
-    }
-}
-
-/// Returns whether the notes of a report say that the machine was overloaded.
-pub(crate) fn mention_overload(notes: &[String]) -> bool {
-    notes.iter().any(|note| note.starts_with(NOTE_PREFIX))
-}
-
-/// Returns whether a problem says that the harness may have destroyed data of a node.
-pub fn reports_data_loss(problem: &Problem) -> bool {
-    cause(problem).is_some_and(Cause::loses_data)
-}
-
-impl FaultReport {
-    /// Returns whether the fault waited for an event that did not occur. Prefer [`Facts::unfired_triggers`].
-    pub fn is_unfired(&self) -> bool {
-        self.left_out && self.bit_evidence.starts_with(UNFIRED)
+    #[test]
+    fn the_edges_of_a_cycle_are_recovered_from_its_sentences() {
+        let skew = "p0 txn r(x)=[] append(y,1) [0..10]\np1 txn r(y)=[] append(x,1) [0..10]\n\
+                    p2 txn r(x)=[1] r(y)=[1] [20..30]";
+        let verdict = judge(&dsl::case(skew).unwrap(), &["serializable"], &CheckOptions::default()).unwrap().remove(0);
+        let mut stored = verdict.clone();
+        stored.evidence.clear();
+        add_edges(&mut stored);
+        assert_eq!(stored.edges().len(), 2);
+        assert_eq!(stored.edges(), verdict.edges());
     }
 }

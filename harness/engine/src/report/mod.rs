@@ -4,13 +4,13 @@ pub(crate) mod about;
 pub(crate) mod coverage;
 pub(crate) mod curves;
 pub(crate) mod expectations;
+mod json;
 pub mod marks;
-pub(crate) mod migrate;
+mod migrate;
 pub(crate) mod onset;
 pub(crate) mod operations;
 pub(crate) mod recoveries;
 pub(crate) mod results;
-pub(crate) mod stored;
 pub(crate) mod types;
 
 pub use crate::record::outcome::{FaultReport, Simulation, VersionSpan};

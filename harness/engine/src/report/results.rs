@@ -75,8 +75,10 @@ impl StalenessMeasurement {
 
     /// Returns the figures of the `staleness` model, if one of the verdicts belongs to it.
     pub fn of_model<'a>(verdicts: impl IntoIterator<Item = &'a Verdict>) -> Option<StalenessMeasurement> {
-        // Earlier releases counted reads, but stored no figures.
-        let is_old = |it: &Verdict| it.evidence.get("reads_judged") > Some(&0.0) && Staleness::of(it).is_none();
-        verdicts.into_iter().find(|verdict| verdict.checker == STALENESS && !is_old(verdict)).cloned().map(Self::new)
+        verdicts
+            .into_iter()
+            .find(|verdict| verdict.checker == STALENESS && !super::migrate::lacks_figures(verdict))
+            .cloned()
+            .map(Self::new)
     }
 }

@@ -138,8 +138,8 @@ pub(crate) fn is_scanned(plan: &Plan) -> bool {
     plan.abilities().lists_entries && !plan.workload.kind().is_fully_replicated()
 }
 
-/// Returns whether each key's final reads go through its replicas. The plan of a large cluster lacks `routing`
-/// only if an earlier release made it, and the process numbers of its history depend on the number of readers.
+/// Returns whether each key's final reads go through its replicas. The process numbers of a stored history
+/// depend on the result, because it determines the number of readers.
 pub(crate) fn reads_through_replicas(plan: &Plan) -> bool {
     plan.cluster.members.len() > SMALL_CLUSTER_MAX && plan.workload.load().settings.routing().is_some()
 }

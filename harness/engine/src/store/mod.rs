@@ -236,8 +236,8 @@ pub fn write_json<T: Serialize>(path: &Path, value: &T) -> Result<(), StoreError
     write_atomically(path, &text)
 }
 
-/// Renames a directory that occupies the name of the link. Earlier releases created such a
-/// directory for a campaign named `latest`.
+/// Renames a directory that occupies the name of the link. It holds the runs of a campaign named
+/// `latest`.
 fn free_latest_name(store: &Path) -> Result<(), StoreError> {
     let latest = store.join(LATEST);
     let is_directory = latest.symlink_metadata().is_ok_and(|metadata| metadata.is_dir());

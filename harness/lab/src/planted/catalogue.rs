@@ -35,7 +35,7 @@ pub fn case(bug: Bug) -> Option<&'static Case> {
     CASES.iter().find(|case| case.bug == bug)
 }
 
-/// The cases of all planted bugs. A new case goes last, because the released lists are prefixes.
+/// The cases of all planted bugs.
 pub const CASES: &[Case] = &[
     // A node replies before the state that it reports is on disk.
     Case {

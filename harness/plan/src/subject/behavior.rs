@@ -111,8 +111,8 @@ fn is_causal(order: &WriteOrder) -> bool {
 }
 
 impl Subject {
-    /// Returns whether a dead machine sends nothing. The plans of earlier releases lack this key, and their dead
-    /// machines close and refuse connections.
+    /// Returns whether a dead machine sends nothing. Unless planning has stored that choice, a dead machine closes
+    /// and refuses connections.
     pub fn has_silent_power_cuts(&self) -> bool {
         self.levels.behavior.silent_power_cuts == Some(true)
     }

@@ -21,7 +21,7 @@ use crate::batch::tally::{BatchTally, CampaignTally};
 const FINDINGS_MAX: usize = 10_000;
 
 /// The field of an entry that lists the kinds of faults which the finding has followed. [`KnownFinding`] keeps it among
-/// the user's fields, and so do earlier releases.
+/// the user's fields, because users edit it.
 const AFTER_FAULTS: &str = "after_faults";
 
 /// The findings of earlier batches, sorted by name.

@@ -12,7 +12,6 @@ pub(crate) mod markdown;
 pub mod matrix;
 mod run_link;
 pub mod sites;
-pub(crate) mod stored;
 pub(crate) mod tally;
 
 pub use known::{KnownFinding, KnownFindings};

@@ -16,7 +16,6 @@ use serde::{Deserialize, Serialize};
 use super::causes::Causes;
 use super::coverage::CoverageTally;
 use super::labels::label;
-use super::stored::StoredTally;
 use crate::unavailable::clause;
 
 /// The maximum number of seeds recorded per finding.
@@ -42,7 +41,6 @@ pub struct BatchTally {
 
 /// The aggregate results of all runs of one campaign.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(from = "StoredTally", into = "StoredTally")]
 pub struct CampaignTally {
     /// The campaign's name.
     pub campaign: String,
@@ -61,10 +59,13 @@ pub struct CampaignTally {
     /// Problems that no checker covers, by kind, such as `a node died`. Also contains [`RUNS`].
     pub problems: BTreeMap<String, Check>,
     /// For each assertion that a run should reach, the number of runs that reached it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub goals: BTreeMap<String, u64>,
     /// The account of what the runs tested.
+    #[serde(default, skip_serializing_if = "CoverageTally::is_empty")]
     pub coverage: CoverageTally,
     /// The kinds of faults that the findings followed.
+    #[serde(default, skip_serializing_if = "Causes::is_empty")]
     pub causes: Causes,
 }
 

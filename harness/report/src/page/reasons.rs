@@ -88,30 +88,9 @@ fn has_element(read: &PageOperation, element: &str) -> Option<bool> {
 
 /// Returns the arrows of a verdict's cycle of transactions.
 pub(super) fn cycle_arrows(operations: &[PageOperation], shown: &[usize], verdict: &Verdict) -> Vec<Arrow> {
-    let edges = verdict.edges();
-    if edges.is_empty() {
-        return released_cycle_arrows(operations, shown, &verdict.explanation);
-    }
-
     let position = |index: OpIndex| shown.iter().copied().find(|at| operations[*at].index == index.0);
     let arrow = |edge: Edge<'_>| {
         Some(Arrow { from: position(edge.from)?, to: position(edge.to)?, why: edge.sentence.to_owned() })
     };
-    edges.into_iter().filter_map(arrow).collect()
-}
-
-/// Earlier releases stored a cycle only as sentences like `Op 1 must come before op 4, because ...`.
-fn released_cycle_arrows(operations: &[PageOperation], shown: &[usize], explanation: &[String]) -> Vec<Arrow> {
-    let position = |name: &str| {
-        let index: u64 = name.rsplit(' ').next()?.parse().ok()?;
-        shown.iter().copied().find(|at| operations[*at].index == index)
-    };
-    let arrow = |sentence: &String| {
-        let (before, rest) = sentence.split_once(" must come before ")?;
-        let (after, why) = rest.split_once(", because ")?;
-        let (from, to) = (position(before)?, position(after)?);
-        let why = why.trim_end_matches(": a contradiction.").trim_end_matches('.');
-        Some(Arrow { from, to, why: format!("op {} before {after}: {why}.", operations[from].index) })
-    };
-    explanation.iter().filter_map(arrow).collect()
+    verdict.edges().into_iter().filter_map(arrow).collect()
 }

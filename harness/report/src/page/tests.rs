@@ -285,9 +285,6 @@ fn arrows_of_transactions_are_those_of_their_cycle() {
     let verdict = judge(&case, &["serializable"], &CheckOptions::default()).expect("a level").remove(0);
     let operations: Vec<PageOperation> =
         verdict.operations.iter().map(|index| of_key(index.0, "txn", "[]", (index.0, 10))).collect();
-    // A verdict of an earlier release has only the sentences.
-    explains(&operations, &verdict.explanation, &["op 0 before op 1: op 0 read x", "op 1 before op 0: op 1 read y"]);
-
     let explanation = verdict.explanation.iter().map(|sentence| sentence.replace("must come before", "precedes"));
     let reworded = Verdict { explanation: explanation.collect(), ..verdict };
     let arrows = super::reasons::cycle_arrows(&operations, &[0, 1], &reworded);

@@ -158,7 +158,7 @@ pub(crate) fn unjudged_exits(run: &RunDirectory) -> Vec<Problem> {
 
 /// Returns the name of the first node that exited unexpectedly.
 fn exited_node(run: &RunDirectory, report: &RunReport) -> Option<String> {
-    Some(Facts::read_or_infer(run, report).ok()?.exits.first()?.node?.to_string())
+    Some(Facts::load(run, report).ok()?.exits.first()?.node?.to_string())
 }
 
 fn find_operations(run: &RunDirectory, indexes: &SortedSet<u64>) -> Result<Vec<LogEntry>, StoreError> {

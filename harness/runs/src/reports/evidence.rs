@@ -1,4 +1,4 @@
-//! Reads the data for a run's HTML page from its directory. Runs of all releases are supported.
+//! Reads the data for a run's HTML page from its directory.
 
 use std::path::Path;
 

@@ -56,7 +56,7 @@ impl NodeStatus {
     }
 
     /// Returns one byte per group of keys. The bytes of all nodes sum to zero if the group's
-    /// replicas are equal. Earlier releases report no such bytes.
+    /// replicas are equal.
     fn balance(&self) -> impl Iterator<Item = u8> {
         self.counters.iter().filter(|(name, _)| name.starts_with("balance_")).flat_map(|(_, bytes)| bytes.to_be_bytes())
     }
@@ -276,7 +276,7 @@ mod tests {
         };
         let link_samples = samples_from_rounds(&[on_links(1, 100), on_links(2, 300)].map(|line| round(&[line])), 3);
         assert_eq!(link_samples[1].sent, BTreeMap::from([("n1→n2".to_owned(), 200), ("n1→n3".to_owned(), 0)]));
-        // Nodes of earlier releases report only a digest of their entire state.
+        // These nodes report only a digest of their entire state.
         assert_eq!((samples[1].differing, samples[1].states, samples[1].hints), (None, Some(1), Some(3)));
     }
 }

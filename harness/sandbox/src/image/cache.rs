@@ -70,7 +70,7 @@ pub fn fetch(reference: &str, directory: &Path, announce: impl Fn(&str)) -> Resu
     fetch_unless_cached(reference, directory, false, announce)
 }
 
-/// Like [`fetch`], but fetches the image again if a role needs settings that an earlier release did not cache.
+/// Like [`fetch`], but fetches the image again if a role needs settings that the cached copy lacks.
 ///
 /// # Errors
 /// Returns an error if the image cannot be fetched, unpacked or stored.

@@ -19,10 +19,9 @@ mod sharing;
 mod users;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::Deserialize;
 
@@ -40,7 +39,7 @@ pub struct Image {
     digest: String,
     rootfs: PathBuf,
     process: Process,
-    /// Missing if an earlier release cached the image.
+    /// The settings that the image declares, unless the cached copy lacks them.
     declared: Option<container::Declared>,
     /// The directories that are on the node's disk.
     volumes: BTreeSet<PathBuf>,

@@ -83,7 +83,8 @@ fn seen_before(run: &Simulated, until_ms: u64) -> Vec<String> {
     let seen = begun.cloned().map(|mut operation| {
         operation.completed = operation.completed.filter(|completed| *completed < until_ms * MILLISECOND);
         if operation.completed.is_none() {
-            (operation.value, operation.error) = (None, None);
+            operation.value = None;
+            operation.siblings = Box::default();
             operation.outcome = hearsay_checkers::Outcome::Info;
         }
         format!("{operation:?}")

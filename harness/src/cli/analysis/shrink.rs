@@ -311,7 +311,7 @@ fn load_target(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget,
     let real = report.as_ref().is_some_and(|report| report.simulation.is_none());
     let (facts, report) = match report {
         Some(report) => {
-            (Facts::read_or_infer(&RunDirectory::open(&plan_dir), &report).map_err(|error| error.to_string())?, report)
+            (Facts::load(&RunDirectory::open(&plan_dir), &report).map_err(|error| error.to_string())?, report)
         }
         None if plan.can_be_simulated().is_err() => {
             return Err(format!(

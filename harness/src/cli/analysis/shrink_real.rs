@@ -390,7 +390,7 @@ impl Shrink<'_> {
         let mut runs = FinalRuns::default();
         let ended = self.workers.collect(|| stores.next(), |store: PathBuf| real.run_plan_file(file, &store));
         for (directory, report) in ended.into_iter().flatten() {
-            let facts = Facts::read_or_infer(&directory, &report);
+            let facts = Facts::load(&directory, &report);
             let reproduces = facts.is_ok_and(|facts| self.anomaly.is_found_in(&report, &facts));
             runs.runs += 1;
             runs.reproduced += u32::from(reproduces);

@@ -11,7 +11,7 @@ use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::{RunDirectory, StoreError, load_case, load_json};
 use hearsay_engine::{
     AppliedRule, Coverage, Expectations, KeyViolation, Records, Request, Results, RunOutcome, RunRecord, RunReport,
-    can_be_checked_again, judge, options_of, reports_data_loss, validate, violating_keys,
+    can_be_checked_again, judge, options_of, validate, violating_keys,
 };
 use hearsay_inputs::model_program;
 use hearsay_plan::{Plan, PlanError};
@@ -257,9 +257,8 @@ fn restore_outcome(record: &mut RunRecord<'_>, stored: Option<&RunReport>, model
         record.unavailable.kinds = stored.map(|stored| stored.unavailable.kinds.clone()).unwrap_or_default();
         return;
     };
-    // Data that the harness of an earlier release lost must not count against any model.
-    let is_old = record.records.facts.is_none();
-    let loss = outcome.problems.iter().find(|problem| is_old && reports_data_loss(problem)).cloned();
+    // Data that the harness lost must not count against any model.
+    let loss = outcome.problems.iter().find(|problem| record.records.needs_problem(problem)).cloned();
     outcome.problems.retain(|problem| problem.kind == ProblemKind::NodeDied && models.contains_key(RESTARTS));
     outcome.problems.extend(loss);
     // Without a stored verdict, the problems stand for the exits.

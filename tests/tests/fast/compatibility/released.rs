@@ -27,7 +27,8 @@ fn a_released_run_can_be_checked_and_replayed() {
 #[test]
 fn a_released_run_with_restores_can_be_traced() {
     let run = released_directory().join("restores").display().to_string();
-    TestDirectory::new().run(&["trace", &run, "--around", "k1"]).expect_code(0).expect_text("only a build of commit");
+    let output = TestDirectory::new().run(&["trace", &run, "--around", "k1"]);
+    assert!(output.expect_code(0).stdout.contains("only a build of commit"), "{}", output.stdout);
 }
 
 /// Node processes that are killed when the test ends.

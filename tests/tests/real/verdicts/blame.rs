@@ -211,7 +211,7 @@ fn shrinking_keeps_the_same_crash_whatever_the_report_says() {
     let run = RunDirectory::open(&place.latest());
     let mut report: RunReport = load_json(&run.verdict()).unwrap().unwrap();
     report.verdicts.iter_mut().for_each(|judged| judged.verdict.explanation = vec!["Reworded.".to_owned()]);
-    let crash = choose("the run", &report, &Facts::read_or_infer(&run, &report).unwrap(), &Default::default()).unwrap();
+    let crash = choose("the run", &report, &Facts::load(&run, &report).unwrap(), &Default::default()).unwrap();
     assert_eq!(crash.to_string(), "a node died: KeyError at server.py:3");
 
     let trial = RealProcesses::new(hearsay_tests::program(), (1, 1), None, place.path().to_owned());

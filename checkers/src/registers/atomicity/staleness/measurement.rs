@@ -8,7 +8,6 @@ use super::order::{Key, Span};
 use super::reads::{Reads, Sample, Siblings, classify};
 use crate::checker::case::Case;
 use crate::history::registers::Registers;
-use crate::history::siblings;
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -38,7 +37,7 @@ impl<'h> Measurement<'h> {
     ) -> Measurement<'h> {
         let operations = case.history.operations.iter();
         let lists: Siblings =
-            operations.filter_map(|op| Some((op.index, siblings::parse(op.error.as_deref())?))).collect();
+            operations.filter(|op| !op.siblings.is_empty()).map(|op| (op.index, op.siblings.to_vec())).collect();
         let has_siblings = options.siblings || !lists.is_empty();
         let keys = Key::all(registers, spans);
         let reads = classify(registers, &keys, has_siblings.then_some(&lists));

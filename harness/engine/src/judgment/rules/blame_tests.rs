@@ -87,7 +87,7 @@ fn outcome(subject: &str, delays: &Delays, verdict: Option<JudgedVerdict>, mut p
 
     let mut verdicts = Vec::from_iter(verdict);
     let outcome = judge(None, verdicts.clone(), problems.clone());
-    let mut facts = Facts::from_old_results(&verdicts, &problems);
+    let mut facts = Facts::infer(verdicts.iter().map(|judged| &judged.verdict), &problems);
     for wording in ["", "the store is full", "n1 exited unexpectedly (signal: 11)"] {
         let messages = problems.iter_mut().chain(facts.incidents.iter_mut().map(|incident| &mut incident.problem));
         let messages = messages.map(|it| &mut it.message).chain(facts.exits.iter_mut().map(|it| &mut it.message));

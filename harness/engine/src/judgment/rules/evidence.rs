@@ -35,7 +35,6 @@ pub(super) fn no_repair(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
         && !verdict.evidence.contains_key(MERGED_WITNESSES);
     let plan =
         run.plan.filter(|plan| lacks_repair && !plan.abilities().lists_entries && plan.pass_criteria().coverage)?;
-    // Earlier releases planned no cold keys for collections.
     let has_cold_keys = plan.workload.load().settings.get(Setting::ColdKeys) > Some(0);
     let reason = || if witnesses(plan, run.case).is_empty() { NO_WITNESS } else { ONLY_AFTER_READS };
     (has_cold_keys && has_partitioned_add(plan, run.case)).then(|| verdict.clone().unknown(Reason::TooLittle, reason()))

@@ -30,12 +30,11 @@ pub fn checks_final_state(plan: &Plan) -> bool {
 /// Returns whether the final reads must show every acknowledged change although the workload's
 /// models do not require it. For example, most isolation levels allow a read of any old state.
 ///
-/// Maelstrom has no such requirement. A plan without settings comes from a release that did not wait
-/// for late commits, so its stored history cannot show that a commit is lost.
+/// Maelstrom has no such requirement.
 pub(super) fn checks_commits(plan: &Plan) -> bool {
     let WorkloadSpec::Data(spec) = &plan.workload else { return false };
     matches!(spec.data, DataType::ListAppend | DataType::RwRegister | DataType::Bank | DataType::Log | DataType::Watch)
-        && !spec.load.settings.is_empty()
+        && !plan.waives_read_evidence
 }
 
 /// Returns whether a kind of violation disappears if the system applies a write later.

@@ -171,8 +171,7 @@ fn without_doubtful_reads(case: &Case, from: u64, neighbors: &BTreeSet<NodeId>, 
             request: (it.f.as_str(), &it.key),
             node: it.node.as_deref().unwrap_or_default(),
             is_final: it.invoked >= from,
-            // The field `error` of a successful read holds its siblings.
-            result: it.acknowledged().map(|_| (it.value, &it.error)),
+            result: it.acknowledged().map(|_| (it.value, &it.siblings)),
         });
         let mut doubts = find_doubts(&Vec::from_iter(attempts), &neighbors, agreement)?.into_iter();
         reliable.history.operations.retain(|_| doubts.next() != Some(true));

@@ -12,17 +12,13 @@ use hearsay_workloads::Expectation;
 
 use crate::judgment::Run;
 use crate::judgment::models::properties;
-use crate::record::{CORRUPT_AT_NODE, ReplyError, Span};
+use crate::record::{ReplyError, Span};
 use crate::report::JudgedVerdict;
 
 /// Makes the models violated that a corrupt reply affects, and at least one model.
 pub(super) fn corrupt_replies(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
     let Some(plan) = run.plan_with_clients() else { return };
-    let is_old = plan.abilities().has_known_protocol;
-    let decode = |error| {
-        ReplyError::CorruptReply.decode(error).or_else(|| error.strip_prefix(CORRUPT_AT_NODE).filter(|_| is_old))
-    };
-    let Some(corrupt) = Marked::find(run, decode) else { return };
+    let Some(corrupt) = Marked::find(run, ReplyError::CorruptReply) else { return };
     // The client of a subject discards the rest of a corrupt collection, which a model would report as lost.
     let discards_data =
         plan.subject.is_some() && (run.case.history.operations.is_empty() || run.case.history.has_collections);
@@ -56,8 +52,7 @@ pub(super) fn corrupt_replies(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
 }
 
 pub(super) fn malformed_results(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
-    let malformed =
-        run.plan_with_clients().and_then(|_| Marked::find(run, |error| ReplyError::MalformedResult.decode(error)));
+    let malformed = run.plan_with_clients().and_then(|_| Marked::find(run, ReplyError::MalformedResult));
     let Some(Marked { all, name, detail }) = malformed else { return };
     let help = "See docs/reference/client-protocol.md.";
     let sentence = format!("{name} has a malformed result ({} in total): {detail}. {help}", all.len());
@@ -86,8 +81,8 @@ struct Marked<'a> {
 }
 
 impl<'a> Marked<'a> {
-    fn find(run: &Run<'a>, decode: impl Fn(&'a str) -> Option<&'a str>) -> Option<Marked<'a>> {
-        let marked = run.spans().iter().filter_map(|span| Some((span, decode(span.error?)?)));
+    fn find(run: &Run<'a>, kind: ReplyError) -> Option<Marked<'a>> {
+        let marked = run.spans().iter().filter_map(|span| Some((span, span.error_of(kind)?)));
         let (Span { f, key, node, index, .. }, detail) = marked.clone().next()?;
         let key = key.map(|key| format!(" of {key}")).unwrap_or_default();
         let name = format!("The `{f}`{key} at {} ({index})", node.unwrap_or("a node"));

@@ -99,8 +99,6 @@ pub const RULES: &[Rule] = &[
         "A fault did not take effect, or every fault of one kind was skipped."),
     rule("unverified-recovery", RefusesPass, Recorded(HealNotProven),
         "The recovery from a fault was not verified within its limit, or a change of the members did not happen."),
-    rule("refused-writes", RefusesPass, Recorded(OperationNeverSucceeded),
-        "In a run of an earlier release, a fault began after a wait for writes had reached its limit."),
     rule("failed-sidecar", RefusesPass, Recorded(SidecarFailed),
         "A sidecar of a node exited with an error."),
     rule("protocol-error", RefusesPass, Recorded(ProtocolError),

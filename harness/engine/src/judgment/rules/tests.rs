@@ -281,9 +281,6 @@ const BOUNDARIES: &[Boundary] = &[
     }),
     boundary("ineffective-fault", [Unknown, AsExpected], |applies| recorded(ProblemKind::FaultDidNotBite, applies)),
     boundary("unverified-recovery", [Unknown, AsExpected], |applies| recorded(ProblemKind::HealNotProven, applies)),
-    boundary("refused-writes", [Unknown, AsExpected], |applies| {
-        recorded(ProblemKind::OperationNeverSucceeded, applies)
-    }),
     boundary("failed-sidecar", [Unknown, AsExpected], |applies| recorded(ProblemKind::SidecarFailed, applies)),
     boundary("protocol-error", [Unknown, AsExpected], |applies| recorded(ProblemKind::ProtocolError, applies)),
     boundary("missed-probe", [Unknown, AsExpected], |applies| recorded(ProblemKind::MarksNotHit, applies)),

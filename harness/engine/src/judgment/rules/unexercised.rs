@@ -212,6 +212,7 @@ mod tests {
             process: None,
             outcome,
             error: None,
+            reply_error: None,
             steps: &[],
         }
     }

@@ -66,7 +66,7 @@ pub struct Facts {
     /// The assertions that the nodes and those programs reported.
     #[serde(skip_serializing_if = "Assertions::is_empty")]
     pub assertions: Assertions,
-    /// The packets of the drivers. Earlier releases did not record them.
+    /// The packets of the drivers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub driver_traffic: Option<DriverTraffic>,
     /// The results of the preload.
@@ -81,7 +81,7 @@ pub struct Facts {
     /// The period in which the backup of each `restore` was made, by the id of that fault.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub backups: BTreeMap<String, Range<u64>>,
-    /// The conditions of the waits for a recovery. Earlier releases did not record them.
+    /// The conditions of the waits for a recovery.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<RecoveryFacts>,
     /// The reports of each node of a subject with `pending_work`.

@@ -17,7 +17,7 @@ use write_order::orders_writes_by_time;
 /// Returns the sessions of a run and the knowledge about its order of writes.
 pub(crate) fn derive_semantics(plan: &Plan, case: &Case, records: &Records) -> Semantics {
     let mut semantics = Semantics::default();
-    semantics.sessions = sessions::sessions(plan, case, records.facts.is_none());
+    semantics.sessions = sessions::sessions(plan, case, records);
     semantics.real_time_writes = orders_writes_by_time(plan);
     semantics.clock_faults = write_order::clock_faults(plan, case);
     if plan.subject.as_ref().is_none_or(|subject| subject.write_order() == WriteOrder::Version) {

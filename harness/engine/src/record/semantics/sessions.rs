@@ -11,7 +11,7 @@ use hearsay_plan::Plan;
 use hearsay_plan::subject::{Client, SessionScope};
 use hearsay_support::{SortedMap, SortedSet};
 
-use crate::record::{NO_RESPONSE, PROGRAM_ENDED, ReplyError, Span, spans};
+use crate::record::{Records, ReplyError, Span, spans};
 use crate::schedule::Load;
 
 /// The sessions that an operation ends.
@@ -24,30 +24,33 @@ enum Ends {
 }
 
 /// Returns the session of each operation that is not in the session of its process.
-pub(super) fn sessions(plan: &Plan, case: &Case, is_old_run: bool) -> BTreeMap<OpIndex, ProcessId> {
+pub(super) fn sessions(plan: &Plan, case: &Case, records: &Records) -> BTreeMap<OpIndex, ProcessId> {
     let Some(subject) = &plan.subject else { return clients(plan, case) };
+    let mut steps = steps(case);
+    records.classify_errors(plan, &mut steps);
     match subject.session_scope() {
-        None => group(plan, case, false, |step| lost_state(&subject.client, step, is_old_run)),
+        None => group(plan, &steps, false, |step| lost_state(&subject.client, step)),
         Some(SessionScope::Connection) => {
-            group(plan, case, true, |step| if step.outcome == Outcome::Ok { Ends::Nothing } else { Ends::OwnSession })
+            group(plan, &steps, true, |step| if step.outcome == Outcome::Ok { Ends::Nothing } else { Ends::OwnSession })
         }
-        Some(_) => clients(plan, case),
+        Some(_) => group(plan, &steps, false, |_| Ends::Nothing),
     }
 }
 
 /// Returns the sessions if nothing ends them.
 pub(crate) fn clients(plan: &Plan, case: &Case) -> BTreeMap<OpIndex, ProcessId> {
-    group(plan, case, false, |_| Ends::Nothing)
+    group(plan, &steps(case), false, |_| Ends::Nothing)
 }
 
-fn lost_state(client: &Client, step: &Span<'_>, is_old_run: bool) -> Ends {
-    let error = step.error.unwrap_or_default();
-    let of_test_read = ReplyError::BrokenConnection.decode(error);
-    let error = of_test_read.or(ReplyError::MalformedResult.decode(error)).unwrap_or(error);
-    let has =
-        |kind: ReplyError, old_words| kind.decode(error).is_some() || (is_old_run && error.starts_with(old_words));
-    let has_ended = has(ReplyError::ClientEnded, PROGRAM_ENDED);
-    let was_killed = has_ended || has(ReplyError::NoResponse, NO_RESPONSE);
+fn lost_state(client: &Client, step: &Span<'_>) -> Ends {
+    let of_test_read = step.error_of(ReplyError::BrokenConnection);
+    // The detail of these errors is another error.
+    let cause = match of_test_read.or(step.error_of(ReplyError::MalformedResult)) {
+        Some(detail) => ReplyError::parse(detail),
+        None => step.reply_error,
+    };
+    let has_ended = matches!(cause, Some((ReplyError::ClientEnded, _)));
+    let was_killed = has_ended || matches!(cause, Some((ReplyError::NoResponse, _)));
     match client {
         _ if step.outcome != Outcome::Info && of_test_read.is_none() => Ends::Nothing,
         Client::Program { shared: true, .. } if has_ended => Ends::AllSessions,
@@ -100,8 +103,12 @@ pub fn likely_sessions(case: &Case) -> BTreeMap<OpIndex, ProcessId> {
 }
 
 /// Numbers each session like its first process, unless an earlier session has that number.
-fn group(plan: &Plan, case: &Case, per_node: bool, ends: impl Fn(&Span<'_>) -> Ends) -> BTreeMap<OpIndex, ProcessId> {
-    let steps = steps(case);
+fn group(
+    plan: &Plan,
+    steps: &[Span<'_>],
+    per_node: bool,
+    ends: impl Fn(&Span<'_>) -> Ends,
+) -> BTreeMap<OpIndex, ProcessId> {
     let slots = Load::from_plan(plan).slots();
     let first_reader = plan.sessions();
     let mut highest = steps.iter().map(|step| process_of(step)).max().unwrap_or(0);
@@ -110,7 +117,7 @@ fn group(plan: &Plan, case: &Case, per_node: bool, ends: impl Fn(&Span<'_>) -> E
     let mut sessions = BTreeMap::new();
     // The clients that were waiting for a shared program when it ended, and have not continued yet.
     let mut interrupted = SortedSet::new();
-    for step in &steps {
+    for step in steps {
         // Each round of final reads has new clients, which matters if they can hold a session token.
         let slot = process_of(step) % slots;
         let client = if plan.abilities().has_known_protocol || slot < first_reader { slot } else { process_of(step) };

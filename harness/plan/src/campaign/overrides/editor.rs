@@ -3,8 +3,7 @@
 use hearsay_faults::reading::{Key, Mistake, Mistakes, Node, Place, Value};
 use hearsay_support::OrderBy;
 
-use super::key_history::{FIRST_RELEASE, added_in};
-use super::paths::{Paths, Step, assign, dotted, entry, switched_workload};
+use super::paths::{FIXED_KEYS, Paths, Step, assign, dotted, entry, switched_workload};
 use crate::campaign::load::{Source, find, load};
 use crate::campaign::parse::{parse_tree, with_implied_workload};
 use crate::campaign::{Campaign, CampaignError};
@@ -44,8 +43,8 @@ fn load_edited(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Re
     };
     let mut editor = Editor { source, overrides, is_swarm, root, applied: Vec::new() };
     // The top-level keys, such as `workload` and `subject`, determine which other keys exist.
-    // Those of later releases wait for the second pass, because a parameter may have their name.
-    let is_top_level = |index: &usize| added_in("", overrides[*index].key()) == FIRST_RELEASE;
+    // The others wait for the second pass, because a parameter may have their name.
+    let is_top_level = |index: &usize| FIXED_KEYS.contains(&overrides[*index].key());
     let (top_level, nested): (Vec<usize>, Vec<usize>) = (0..overrides.len()).partition(is_top_level);
     for (index, path) in editor.resolve(&top_level, &[])? {
         editor.apply(index, &path)?;

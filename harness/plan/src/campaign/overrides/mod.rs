@@ -6,7 +6,6 @@
 
 mod arguments;
 pub(super) mod editor;
-mod key_history;
 mod paths;
 #[cfg(test)]
 mod tests;

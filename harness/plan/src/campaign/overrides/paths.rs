@@ -2,16 +2,12 @@
 //!
 //! The possible paths come from the key tables and from the file. Only the workload and the kinds of
 //! faults that the file uses contribute keys.
-//!
-//! A name is resolved among the keys of each release in turn, oldest first. It therefore keeps the
-//! meaning that it had when it first worked, whatever keys were added later.
 
 #[cfg(test)]
 mod tests;
 
 use hearsay_faults::reading::{Key, KeySpec, Node, Omitted, Place, Shape, Value, join};
 
-use super::key_history::{FIRST_RELEASE, HISTORY, Release, added_in};
 use crate::campaign::keys::CAMPAIGN_KEYS;
 use crate::campaign::keys::cluster::{CLUSTER_KEYS, SUBJECT_CLUSTER_KEYS};
 use crate::campaign::keys::workload::WORKLOAD_KEYS;
@@ -19,7 +15,34 @@ use crate::campaign::keys::workload::WORKLOAD_KEYS;
 /// The maximum number of components of a path.
 const DEPTH_MAX: usize = 8;
 /// The sections whose keys take precedence over other keys with the same last component.
-const MAIN_SECTIONS: [&str; 6] = ["cluster", "workload", "phases", "faults", "disk", "parameters"];
+const MAIN_SECTIONS: [&str; 5] = ["cluster", "workload", "phases", "faults", "disk"];
+
+/// The top-level keys that no name of the user hides. They include those that determine which other keys exist.
+#[rustfmt::skip]
+pub(super) const FIXED_KEYS: [&str; 14] = [
+    "campaign", "about", "subject", "parameters", "cluster", "disk", "workload", "phases", "faults", "expect", "limits",
+    "forbidden_logs", "allowed_logs", "swarm",
+];
+/// The keys that lose their short name to any other key, or to a role or an operation.
+#[rustfmt::skip]
+const YIELDING_KEYS: [&str; 13] = [
+    "faults.kinds.links.quiet", "faults.kinds.partition.protocol", "preload.clients", "zones.latency", "workload.bursts",
+    "workload.deletes", "workload.hold", "workload.isolation", "workload.lease", "workload.page", "workload.routing",
+    "workload.sessions", "faults.lasting",
+];
+
+/// How well a name matches a path. The first is the best.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Match {
+    CompletePath,
+    Parameter,
+    TopLevelKey,
+    MainSection,
+    /// A name that the user chose, such as that of a role or an operation.
+    UsersName,
+    OtherKey,
+    YieldingKey,
+}
 
 /// One component of a path.
 #[derive(Clone, Debug)]
@@ -105,16 +128,11 @@ impl Paths {
     pub(super) fn resolve(&self, key: &str, may_add: bool) -> Result<Vec<Step>, String> {
         let names: Vec<&str> = key.split('.').collect();
         let (last, parents) = names.split_last().expect("splitting gives at least one part");
-        let mut matches = Vec::new();
-        for release in self.first_release_for(&names)..=HISTORY.releases.len() {
-            matches = self.best_matches(&names, release);
-            match (matches.as_slice(), self.best_matches(parents, release).as_slice()) {
-                ([path], _) => return Ok(path.to_vec()),
-                ([], [parent]) if may_add && has_open_keys(parent) => {
-                    return Ok([*parent, &[Step::named(last)]].concat());
-                }
-                _ => {}
-            }
+        let matches = self.best_matches(&names);
+        match (matches.as_slice(), self.best_matches(parents).as_slice()) {
+            ([path], _) => return Ok(path.to_vec()),
+            ([], [parent]) if may_add && has_open_keys(parent) => return Ok([*parent, &[Step::named(last)]].concat()),
+            _ => {}
         }
 
         if matches.is_empty() {
@@ -124,47 +142,10 @@ impl Paths {
         Err(format!("the key `{key}` is ambiguous\nhelp: write one of {}", paths.join(", ")))
     }
 
-    /// Returns the oldest release in which to look for `names`. A release that lacks a matching
-    /// workload or kind of fault could not load the campaign, and is skipped. Otherwise `for` would
-    /// silently select the older of two faults. Nothing is skipped for a subject's parameter.
-    fn first_release_for(&self, names: &[&str]) -> Release {
-        let mut first = FIRST_RELEASE;
-        for path in self.all.iter().filter(|path| precedence(path, names).is_some()) {
-            let length = match Vec::from_iter(path.iter().map(|step| step.name.as_str()))[..] {
-                ["parameters", _] => return FIRST_RELEASE,
-                ["workload", _, ..] => 2,
-                ["faults", "kinds", _, ..] => 3,
-                _ => continue,
-            };
-            first = first.max(self.release_of(&path[..length], names));
-        }
-        first
-    }
-
-    /// Returns the first release that had a path, with the aliases that `names` uses. A name that
-    /// the user chose is as old as the map that contains it.
-    fn release_of(&self, path: &[Step], names: &[&str]) -> Release {
-        let releases = path.iter().enumerate().filter_map(|(index, step)| {
-            let name = step.spec?.alias.filter(|alias| names.contains(alias)).unwrap_or(&step.name);
-            Some(added_in(&self.map_name(&path[..index]), name))
-        });
-        releases.max().unwrap_or(FIRST_RELEASE)
-    }
-
-    /// Returns the name that `key_history.txt` has for the map at `path`.
-    fn map_name(&self, path: &[Step]) -> String {
-        let names = path.iter().map(|step| match step.name.as_str() {
-            _ if step.spec.is_none() => "*",
-            "cluster" if self.has_subject => "subject-cluster",
-            name => name,
-        });
-        Vec::from_iter(names).join(".")
-    }
-
-    /// Returns the paths of a release that match `names` and have the highest precedence.
-    fn best_matches(&self, names: &[&str], release: Release) -> Vec<&[Step]> {
-        let ranked = self.all.iter().filter_map(|path| Some((precedence(path, names)?, path.as_slice())));
-        let ranked = Vec::from_iter(ranked.filter(|(_, path)| self.release_of(path, names) <= release));
+    /// Returns the paths that match `names` and have the highest precedence.
+    fn best_matches(&self, names: &[&str]) -> Vec<&[Step]> {
+        let ranked =
+            Vec::from_iter(self.all.iter().filter_map(|path| Some((precedence(path, names)?, path.as_slice()))));
         let best = ranked.iter().map(|(rank, _)| *rank).min();
         ranked.into_iter().filter(|(rank, _)| Some(*rank) == best).map(|(_, path)| path).collect()
     }
@@ -180,7 +161,7 @@ impl Paths {
             settable().filter(|path| path.len() == 2 && path[0].name == "parameters").map(name_of).collect();
         let help = match hearsay_checkers::nearest(last, names.iter().map(String::as_str)) {
             Some(name) => {
-                let first_match = || self.best_matches(&[name], Release::MAX).first().map(|path| path.to_vec());
+                let first_match = || self.best_matches(&[name]).first().map(|path| path.to_vec());
                 let path = self.resolve(name, false).ok().or_else(first_match);
                 let path = path.map_or(format!("swarm.{name}"), |path| dotted(&path));
                 format!("did you mean `{path}`?")
@@ -218,9 +199,8 @@ fn has_open_keys(path: &[Step]) -> bool {
         )
 }
 
-/// Returns how well `names` matches the path, or `None` if it does not. Lower is better: a complete
-/// path, then a key of a main section, then any other key.
-fn precedence(path: &[Step], names: &[&str]) -> Option<u8> {
+/// Returns how well `names` matches the path, or `None` if it does not.
+fn precedence(path: &[Step], names: &[&str]) -> Option<Match> {
     let ends_with_names = |path: &[Step]| {
         (1..=path.len()).contains(&names.len())
             && path.iter().rev().zip(names.iter().rev()).all(|(step, name)| step.matches(name))
@@ -229,10 +209,24 @@ fn precedence(path: &[Step], names: &[&str]) -> Option<u8> {
     // The name of the workload can be omitted, as in `workload.rate`.
     let short = if section == "workload" && path.len() > 2 { [&path[..1], &path[2..]].concat() } else { path.to_vec() };
     if [path, &short].iter().any(|path| path.len() == names.len() && ends_with_names(path)) {
-        return Some(0);
+        let can_be_hidden = path.len() == 1 && !FIXED_KEYS.contains(&section);
+        return Some(if can_be_hidden { Match::TopLevelKey } else { Match::CompletePath });
     }
-    let is_main = short.len() == 2 && MAIN_SECTIONS.contains(&section);
-    (section != "swarm" && ends_with_names(path)).then_some(if is_main { 1 } else { 2 })
+    if section == "swarm" || !ends_with_names(path) {
+        return None;
+    }
+
+    Some(if section == "parameters" {
+        Match::Parameter
+    } else if YIELDING_KEYS.contains(&dotted(&short).as_str()) {
+        Match::YieldingKey
+    } else if short.len() == 2 && MAIN_SECTIONS.contains(&section) {
+        Match::MainSection
+    } else if path[path.len() - 1].spec.is_none() {
+        Match::UsersName
+    } else {
+        Match::OtherKey
+    })
 }
 
 /// Returns the entries of a map, or of a list whose items are maps with one key.

@@ -112,7 +112,7 @@ pub(super) fn read_faults(
         return None;
     }
 
-    // Earlier releases accept every phase of up to an hour, even if its faults end early.
+    // A phase of up to an hour is always accepted, even if its faults end early.
     if phase_ms > DURATION_MAX_MS && schedule.most_faults(phase_ms) > FAULTS_MAX as u64 {
         let gap_ms =
             (phase_ms * schedule.lanes()).div_ceil((FAULTS_MAX as u64 - required).max(1)).next_multiple_of(1000);

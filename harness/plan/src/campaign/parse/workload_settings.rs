@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use hearsay_faults::reading::{Fields, KeySpec, Reader, Shape};
-use hearsay_workloads::keys::MAX_STALENESS;
 use hearsay_workloads::{Expectation, Setting, Settings, WorkloadSpec};
 
 use crate::Phases;
@@ -44,10 +43,7 @@ pub(super) fn read_settings(
             continue;
         }
 
-        let number: Option<u64> = fields.number(key.name, reader);
-        // Plans for Hearsay's own node omit the settings that are off, so earlier releases can read them.
-        let is_off = number == Some(0) && ![MAX_STALENESS.name, Setting::ColdKeys.name()].contains(&key.name);
-        if let Some(number) = number.filter(|_| is_subject || !is_off) {
+        if let Some(number) = fields.number(key.name, reader) {
             settings.set_number(key.name, number);
         }
     }

@@ -24,7 +24,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>, service: &Service) 
         places.for_each(|place| reads.entry((place, attempt.key)).or_default().push(span));
     }
     let is_failure = |span: &&Span<'a>| {
-        let is_malformed = span.error.is_some_and(|error| ReplyError::MalformedResult.decode(error).is_some());
+        let is_malformed = span.error_of(ReplyError::MalformedResult).is_some();
         !is_malformed && service.baseline(span.kind()).is_some_and(|baseline| !baseline.is_served(&attempt_of(span)))
     };
     reads.retain(|_, spans| spans.len() as u64 >= FAILURES_MIN && spans.iter().all(is_failure));

@@ -5,17 +5,16 @@ use hearsay_checkers::{KindCount, Reason, Verdict};
 use hearsay_workloads::Expectation;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::migrate::mention_overload;
 use super::results::Results;
 use super::types::RunReport;
-use super::{JudgedVerdict, StalenessMeasurement};
+use super::{JudgedVerdict, StalenessMeasurement, migrate};
 use crate::exit::Outcome;
 use crate::record::{FAULT_INJECTION, UnavailableFault, UnavailableFaults};
 
 /// The evidence that marks a measurement.
 const MEASURED_ONLY: &str = "measured_only";
 
-pub(crate) fn is_measurement(entry: &JudgedVerdict) -> bool {
+fn is_measurement(entry: &JudgedVerdict) -> bool {
     entry.expectation == Expectation::Any && entry.verdict.evidence.contains_key(MEASURED_ONLY)
 }
 
@@ -73,8 +72,9 @@ impl<'de> Deserialize<'de> for RunReport {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<RunReport, D::Error> {
         let stored = RunReport::deserialize(deserializer)?;
         let Results { verdicts, unavailable, staleness, .. } = stored.verdicts.into();
-        let overloaded = stored.overloaded || mention_overload(&stored.notes);
-        Ok(RunReport { verdicts, unavailable, staleness, overloaded, ..stored })
+        let mut report = RunReport { verdicts, unavailable, staleness, ..stored };
+        migrate::upgrade(&mut report);
+        Ok(report)
     }
 }
 
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn the_entries_keep_their_released_order_and_round_trip() {
+    fn the_entries_keep_their_order_and_round_trip() {
         for (are_required, outcome) in [(false, Outcome::AsExpected), (true, Outcome::Unknown)] {
             let entries = Vec::from(without_checks(are_required));
             let listed = Vec::from_iter(entries.iter().map(|entry| (entry.verdict.checker.as_str(), entry.outcome)));

@@ -1,0 +1,91 @@
+//! Tests the conversion of format 1. Each test rewrites a current plan into that format.
+
+use std::path::Path;
+
+use hearsay_workloads::Action;
+use serde_json::{Value, json};
+
+use crate::campaign::{load, parse};
+use crate::{Plan, make_plan};
+
+fn plan_of(campaign: &str) -> Plan {
+    make_plan(&load(campaign).unwrap(), 1)
+}
+
+fn load_as_format_1(plan: &Plan, change: impl FnOnce(&mut Value)) -> Plan {
+    let mut stored = serde_json::to_value(plan).unwrap();
+    stored["format"] = json!(1);
+    change(&mut stored);
+    Plan::from_yaml(Path::new("plan.yaml"), &stored.to_string()).unwrap_or_else(|error| panic!("{error}"))
+}
+
+#[test]
+fn a_plan_without_old_features_is_unchanged() {
+    for campaign in ["quickstart", "zones", "etcd-transactions", "redis-log", "serf-partitions"] {
+        let plan = plan_of(campaign);
+        assert_eq!(load_as_format_1(&plan, |_| {}), plan, "{campaign}");
+    }
+}
+
+#[test]
+fn the_command_workload_leaves_the_custom_workload() {
+    let text =
+        "campaign: c\nsubject: redis\nworkload: {command: {run: [[./load]], check: [[./check]]}}\nphases: {faults: 0s}";
+    let plan = make_plan(&parse("c.yaml", text).unwrap_or_else(|error| panic!("{error}")), 1);
+    let loaded = load_as_format_1(&plan, |stored| {
+        let Value::Object(command) = stored["workload"]["command"].take() else { panic!() };
+        stored["workload"] = json!({"custom": {
+            "load": command["probes"], "model": [], "directory": command["directory"], "operations": [],
+            "command": command["spec"],
+        }});
+    });
+    assert_eq!(loaded, plan);
+}
+
+#[test]
+fn near_neighbors_move_from_the_zones_to_the_cluster() {
+    let text = "campaign: c\ncluster: {nodes: 6, dissemination: {membership: hyparview}}\nzones: {names: [a, b]}\n\
+                workload: {broadcast: {}}\nphases: {faults: 0s}";
+    let plan = make_plan(&parse("c.yaml", text).unwrap_or_else(|error| panic!("{error}")), 1);
+    let loaded = load_as_format_1(&plan, |stored| stored["zones"]["near_neighbors"] = json!(2));
+    assert_eq!(loaded, plan.changed(|plan| plan.cluster.near_neighbors = 2));
+}
+
+#[test]
+fn a_plan_without_settings_keeps_its_verdicts() {
+    let plan = plan_of("etcd-transactions");
+    assert!(plan.pass_criteria().final_reads);
+    let loaded = load_as_format_1(&plan, |stored| stored["workload"]["data"]["load"]["settings"] = json!({}));
+    assert!(!loaded.pass_criteria().final_reads);
+    let saved = Plan::from_yaml(Path::new("plan.yaml"), &loaded.to_yaml()).unwrap();
+    assert!(!saved.pass_criteria().final_reads);
+}
+
+/// Returns the actions that writes of the values from 1 stand for.
+fn implied_by_writes(campaign: &str) -> Vec<String> {
+    let writes = Vec::from_iter((1..200).map(|value| format!("{value} c0 n1 write k1={value}")));
+    let loaded = load_as_format_1(&plan_of(campaign), |stored| stored["operations"] = json!(writes));
+    assert!(loaded.operations.iter().all(|operation| matches!(operation.action, Action::Call(_))));
+    loaded.operations.iter().map(|operation| operation.action.to_string()).collect()
+}
+
+#[test]
+fn a_write_appends_its_value_once_and_reads_other_lists() {
+    let texts = implied_by_writes("etcd-transactions");
+    for (value, text) in (1..).zip(&texts) {
+        assert_eq!(text.matches(&format!(r#"["append","k1",{value}]"#)).count(), 1, "{text}");
+    }
+    assert!(texts.iter().any(|text| text.contains(r#"[["append""#)));
+    assert!(texts.iter().any(|text| text.contains(r#"[["r","k2",null]"#)));
+}
+
+#[test]
+fn writes_stand_for_a_mix_of_operations() {
+    for (campaign, common, rare) in
+        [("etcd-partitions", "call cas", "call write"), ("redis-log", "call send", "call assign")]
+    {
+        let texts = implied_by_writes(campaign);
+        let count = |start: &str| texts.iter().filter(|text| text.starts_with(start)).count();
+        assert!(count(common) > 100 && count(rare) > 10, "{texts:?}");
+    }
+}
