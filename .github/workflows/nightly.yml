@@ -12,7 +12,7 @@ jobs:
     outputs:
       parts: ${{ steps.list.outputs.parts }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - id: list
         run: echo "parts=$(bash .ci/nightly --list | jq --null-input --raw-input --compact-output '[inputs]')" >>"$GITHUB_OUTPUT"
   part:
@@ -29,9 +29,9 @@ jobs:
       # The tests create namespaces and mounts.
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
-          # The compatibility checks build earlier releases.
+          # The rolling upgrade builds the last release.
           fetch-depth: 0
       # The scripts install Compose and other tools from conda-forge.
       - uses: mamba-org/setup-micromamba@v3

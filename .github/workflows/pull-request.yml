@@ -15,7 +15,7 @@ jobs:
       # The tests create namespaces and mounts.
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       # The scripts install Compose and other tools from conda-forge.
       - uses: mamba-org/setup-micromamba@v3
         with:

@@ -14,7 +14,7 @@ jobs:
       # The tests create namespaces and mounts.
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: bash .ci/prepare-runner
       - run: bash .ci/release
       - run: bash .ci/check-release

@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-pub use hearsay_node_config::Correction;
+pub use crate::config::Correction;
 
 /// The interval at which the file is polled for changes.
 pub const LOOK_INTERVAL: Duration = Duration::from_millis(100);

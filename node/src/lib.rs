@@ -62,6 +62,7 @@ pub mod certificates;
 pub mod cli;
 pub mod client;
 pub mod clock_correction;
+pub mod config;
 pub mod counters;
 mod driver;
 pub mod logs;
@@ -71,5 +72,4 @@ mod storage;
 pub mod tls;
 mod transport;
 
-pub use hearsay_node_config as config;
 pub use storage::store::StoreError;

@@ -4,7 +4,7 @@ use hearsay_core::NodeId;
 use rustls_pki_types::{CertificateDer, ServerName};
 use webpki::EndEntityCert;
 
-pub use hearsay_node_config::{NameError, check_label};
+pub use crate::config::{NameError, check_label};
 
 /// The holder of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]

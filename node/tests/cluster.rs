@@ -68,7 +68,7 @@ async fn the_command_line_works_against_a_cluster() {
     assert_eq!(by_config(&["put", "greeting", "hello"]), (Some(0), String::new(), String::new()));
     assert_eq!(by_address(&["get", "greeting", "--level", "all"]).1, "hello\n");
     // Flags may also follow the subcommand.
-    for time in ["--timeout=5s", "--timeout-ms=5000"] {
+    for time in ["--timeout=5s", "--timeout=5000"] {
         assert_eq!(run(&["kv", "get", "greeting", "--config", "n1.yaml", time], directory).1, "hello\n");
     }
     let both = ["kv", "get", "greeting", "--config", "n1.yaml", "--cluster", "demo"];

@@ -5,7 +5,7 @@
 
 use std::fmt::Display;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The approximate width of a character at the default size, in pixels.
 pub const LETTER: f64 = 7.0;
@@ -30,7 +30,7 @@ pub struct Panel {
     /// The height in pixels.
     pub height: f64,
     /// The elements, with the origin in the upper left corner.
-    pub body: Markup,
+    pub body: Html,
 }
 
 /// Stacks the panels vertically and returns the text of an SVG file.
@@ -69,7 +69,7 @@ pub fn heading(title: &str, sentences: &[String]) -> Panel {
 }
 
 /// Returns an arrow that follows the SVG path `route` and then runs straight from `from` to `tip`.
-pub fn arrow(route: impl Display, from: (f64, f64), tip: (f64, f64), color: &str, dashes: Option<&str>) -> Markup {
+pub fn arrow(route: impl Display, from: (f64, f64), tip: (f64, f64), color: &str, dashes: Option<&str>) -> Html {
     const HEAD: (f64, f64) = (9.0, 4.0);
     let length = (tip.0 - from.0).hypot(tip.1 - from.1).max(1.0);
     let (x, y) = ((tip.0 - from.0) / length, (tip.1 - from.1) / length);
@@ -98,8 +98,9 @@ pub fn shortened(text: &str, letters_max: usize) -> String {
 fn wrapped(sentence: &str, letters_max: usize) -> Vec<String> {
     let indent = sentence.chars().take_while(|letter| *letter == ' ').count();
     let width = letters_max.saturating_sub(indent);
-    let words = sentence.split_whitespace().map(|word| shortened(word, letters_max - 1));
-    crate::wrap::wrap_words(words, width, width).iter().map(|line| "\u{a0}".repeat(indent) + line).collect()
+    let words = Vec::from_iter(sentence.split_whitespace().map(|word| shortened(word, letters_max - 1)));
+    let options = textwrap::Options::new(width).break_words(false).word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::wrap(&words.join(" "), options).iter().map(|line| "\u{a0}".repeat(indent) + line).collect()
 }
 
 #[cfg(test)]

@@ -214,7 +214,7 @@ class Trials:
 
 def shipped(campaigns: Path) -> list[tuple[str, bool]]:
     """The campaigns for clusters of the node, and whether they draw more than faults and operations."""
-    texts = {path.stem: path.read_text() for path in sorted(campaigns.glob("*.yaml"))}
+    texts = {path.stem: path.read_text() for path in sorted([*campaigns.glob("*.yaml"), *campaigns.glob("tests/*.yaml")])}
     return [(name, "\nswarm:" in text) for name, text in texts.items() if "\nsubject:" not in text]
 
 

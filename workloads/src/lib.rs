@@ -31,7 +31,7 @@ mod subjects;
 mod workload;
 
 pub use action::{ACTIONS_ALLOWED, Action, KEY_LENGTH_MAX};
-pub use campaigns::{all_campaigns, campaign};
+pub use campaigns::{TEST_CAMPAIGNS, all_campaigns, campaign};
 pub use collections::{CounterSpec, SetSpec};
 pub use command::{ASSERTIONS, COMMAND, CommandSpec, CommandWorkload, DriverStop, JUNIT_PARAMETER, ResultSource};
 pub use custom::{Call, CustomOperation, CustomSpec, Generator, MODEL_PROGRAM};

@@ -50,7 +50,7 @@ runs:
     - name: Restore the binary from the cache
       if: inputs.archive == ''
       id: cache
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v6
       with:
         path: ~/.hearsay/bin
         key: ${{ steps.sources.outputs.key }}
@@ -64,7 +64,7 @@ runs:
     # Saved here because `actions/cache` would not save it after a job that finds a violation.
     - name: Save the binary in the cache
       if: inputs.archive == '' && steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v6
       with:
         path: ~/.hearsay/bin
         key: ${{ steps.sources.outputs.key }}
@@ -84,7 +84,7 @@ runs:
           "processes. Simulations are not affected. To lift the restriction, run: sudo sysctl -w $setting=0"
     - name: Restore the known findings
       if: inputs.known != ''
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v6
       with:
         path: ${{ inputs.known }}
         key: hearsay-known-${{ github.job }}-${{ github.run_id }}-${{ github.run_attempt }}
@@ -102,7 +102,7 @@ runs:
     - name: Save the known findings
       # A new finding fails the previous step, and must still be saved.
       if: always() && inputs.known != ''
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v6
       with:
         path: ${{ inputs.known }}
         key: hearsay-known-${{ github.job }}-${{ github.run_id }}-${{ github.run_attempt }}

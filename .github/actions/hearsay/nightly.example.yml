@@ -20,7 +20,7 @@ jobs:
       matrix:
         shard: [1, 2, 3]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/hearsay
         with:
           # The run ID gives every night a new seed that all shards share. Remove --sim and lower
@@ -28,13 +28,13 @@ jobs:
           arguments: >-
             run quickstart stale-reads --sim --seed ${{ github.run_id }} --seeds 3000 --for 1h --at-least 100
             --jobs auto --shard ${{ matrix.shard }}/3 --require-faults --results results
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: results-${{ matrix.shard }}
           path: results
           overwrite: true
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure() || cancelled()
         with:
           name: evidence-${{ matrix.shard }}
@@ -48,13 +48,13 @@ jobs:
     if: always()
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           pattern: results-*
           path: results
       # The batch report links to the report pages of these runs.
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: evidence-*
           path: store
@@ -64,7 +64,7 @@ jobs:
           arguments: merge results --shards 3 --junit junit.xml --html nightly.html
           # The summary lists new findings before known ones.
           known: known.json
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: nightly-report

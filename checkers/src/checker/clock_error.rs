@@ -5,6 +5,7 @@
 //! definite.
 
 use hearsay_support::SortedMap;
+pub(crate) use hearsay_support::durations::format_duration;
 
 use super::case::Case;
 use crate::history::event::{History, ProcessId};
@@ -15,17 +16,6 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::witness::Orders;
 use crate::verdict::{Judgement, Verdict};
-
-/// Formats a duration such as `5 ms`, `1.5 s` or `250 us`.
-pub(crate) fn format_duration(nanoseconds: u64) -> String {
-    let (unit, name) = match nanoseconds {
-        1_000_000_000.. => (1e9, "s"),
-        1_000_000.. => (1e6, "ms"),
-        1_000.. => (1e3, "us"),
-        _ => (1.0, "ns"),
-    };
-    format!("{} {name}", nanoseconds as f64 / unit)
-}
 
 /// Explains that a clock error needs timestamps. `error` is the formatted duration.
 pub(crate) fn no_timestamps_message(error: &str) -> String {

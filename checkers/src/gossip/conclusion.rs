@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+pub(crate) use hearsay_support::durations::seconds;
+
 use super::CORRUPT_KIND;
 use super::changes::Changes;
 use super::state::State;
@@ -137,9 +139,4 @@ fn doubt(state: &State) -> Option<(Reason, String)> {
         Reason::NotObserved,
         format!("The final state of {node} is unknown, because its last poll failed: {reason}."),
     ))
-}
-
-/// Formats nanoseconds as seconds.
-pub(crate) fn seconds(nanoseconds: u64) -> String {
-    format!("{:.2} s", nanoseconds as f64 / 1e9)
 }

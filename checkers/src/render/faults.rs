@@ -1,7 +1,7 @@
 //! Renders faults as shaded bands behind the operations, with their names in rows above.
 
 use hearsay_support::svg::{LETTER, px, shortened};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::checker::case::FaultWindow;
 
@@ -50,7 +50,7 @@ impl Bands {
     }
 
     /// Renders the labels starting at `top`, and the bands from below them down to `bottom`.
-    pub(super) fn render(&self, top: f64, bottom: f64) -> Markup {
+    pub(super) fn render(&self, top: f64, bottom: f64) -> Html {
         let bands_top = top + self.height();
         html! {
             @for (name, from, to, row) in &self.bands {

@@ -20,6 +20,7 @@
 use std::hash::Hash;
 
 use hearsay_support::OrderBy;
+use hearsay_support::sizes::format_size;
 
 use super::state_space::{ModelSpace, StateSpace, States, Usage};
 use super::trail::{self, EMPTY_TRAIL, Trails};
@@ -471,8 +472,8 @@ impl<'s> Search<'s> {
         (self.work, self.usage.created_bytes) = (0, 0);
         if self.usage.bytes + allocated_bytes(&self.frontier) + open.bytes() + ended.bytes() > budget.memory_bytes_max {
             let message = format!(
-                "The search reached its memory limit of {} MB. Raise `--memory`, or set a shorter `key_life` in the campaign.",
-                budget.memory_bytes_max >> 20
+                "The search reached its memory limit of {}. Raise `--memory`, or set a shorter `key_life` in the campaign.",
+                format_size(budget.memory_bytes_max)
             );
             return Err(Inconclusive::new(Reason::Memory, message));
         }

@@ -34,6 +34,7 @@ mod versions;
 
 use std::io::{self, BufRead, Read};
 
+use hearsay_support::sizes::format_size;
 use thiserror::Error;
 
 use crate::checker::case::Case;
@@ -242,9 +243,9 @@ pub fn check_stream<'r>(
                 Reason::Memory,
                 format!(
                     "Checking the complete history may need up to {} for this file of {}, but the limit is {}. Raise --memory.",
-                    size(needed),
-                    size(bytes),
-                    size(memory_max)
+                    format_size(needed),
+                    format_size(bytes),
+                    format_size(memory_max)
                 ),
             )
         };
@@ -308,10 +309,10 @@ pub fn check_stream<'r>(
         }
         if is_zero_written && verdict.checker == "linearizable" && verdict.judgement == Judgement::Violated {
             let why = "A read returned 0, which could be the initial value or a written value, so one pass cannot decide this model.";
-            let needed = size(whole_bytes(bytes, format));
+            let needed = format_size(whole_bytes(bytes, format));
             let help = format!(
                 "Checking the complete history may need up to {needed}, but the limit is {}. Raise --memory.",
-                size(memory_max)
+                format_size(memory_max)
             );
             *verdict = Verdict::new("linearizable").unknown(Reason::Memory, why).unknown(Reason::Memory, help);
         }
@@ -535,7 +536,7 @@ fn too_large(model: &str, summary: &PassSummary, memory_max: u64) -> Verdict {
     verdict.count("operations", all);
     if !can_judge(model) {
         let why = "This model needs the complete history in memory.";
-        return verdict.unknown(Reason::Memory, format!("{why} Raise --memory above {}.", size(memory_max)));
+        return verdict.unknown(Reason::Memory, format!("{why} Raise --memory above {}.", format_size(memory_max)));
     }
     let why = match &summary.linearizability {
         Linearizability::Linearizable => "One pass over the history cannot decide this model.".to_owned(),
@@ -550,14 +551,9 @@ fn too_large(model: &str, summary: &PassSummary, memory_max: u64) -> Verdict {
         Reason::Memory,
         format!(
             "Checking {scope} needs {} for {}, but the limit is {}. Raise --memory.",
-            size(needed * OPERATION_BYTES),
+            format_size(needed * OPERATION_BYTES),
             counted(needed, "operation"),
-            size(memory_max)
+            format_size(memory_max)
         ),
     )
-}
-
-/// Formats a size such as `120 kB` or `31 MB`.
-fn size(bytes: u64) -> String {
-    if bytes < 10_000_000 { format!("{} kB", bytes / 1_000) } else { format!("{} MB", bytes / 1_000_000) }
 }

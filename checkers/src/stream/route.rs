@@ -7,11 +7,10 @@
 use std::fmt;
 use std::io::{BufReader, Read};
 
+use hearsay_support::sizes::format_size;
 use thiserror::Error;
 
-use super::{
-    JudgeFileError, JudgedFile, can_judge, check_compact, check_stream, judge_jsonl, native, size, whole_bytes,
-};
+use super::{JudgeFileError, JudgedFile, can_judge, check_compact, check_stream, judge_jsonl, native, whole_bytes};
 use crate::checker::case::Case;
 use crate::formats::import::error::LoadError;
 use crate::formats::import::importer::{Description, Imported};
@@ -109,8 +108,8 @@ pub enum RouteError {
     #[error(
         "the complete history has to be in memory and needs about {}, but the limit is {}\nhelp: raise --memory; a \
          history of registers needs less memory without --strongest, --svg, --html, --known and --model-program",
-        size(*bytes),
-        size(*bytes_max)
+        format_size(*bytes),
+        format_size(*bytes_max)
     )]
     TooLarge {
         /// The estimated memory.

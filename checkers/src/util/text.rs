@@ -1,10 +1,13 @@
 //! Formats times, values and lists for explanations.
 
+use hearsay_support::durations::timestamp;
+pub(crate) use hearsay_support::shell_quoted;
+
 pub(crate) use hearsay_support::counted;
 
 /// Formats a time such as `12.301 s`.
 pub(crate) fn format_seconds(nanoseconds: u64) -> String {
-    format!("{}.{:03} s", nanoseconds / 1_000_000_000, nanoseconds / 1_000_000 % 1_000)
+    timestamp(nanoseconds, 3) + " s"
 }
 
 /// Formats a value as a number or `null`.
@@ -32,12 +35,3 @@ pub(crate) fn capitalized(text: &str) -> String {
 
 /// Times of at least this many nanoseconds (about three years) are treated as Unix times.
 pub(crate) const UNIX_TIME_MIN: u64 = 100_000_000_000_000_000;
-
-/// Quotes an argument for a shell if that is necessary.
-pub(crate) fn shell_quoted(text: &str) -> String {
-    if text.chars().all(|letter| letter.is_alphanumeric() || "=,._-/@+:".contains(letter)) {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
-}

@@ -58,7 +58,7 @@ impl Children {
         let shared = children.clone();
         // Lives as long as this process.
         thread::spawn(move || {
-            while let Ok(signal) = hearsay_signals::wait(&signals) {
+            while let Ok(signal) = hearsay_machine::signals::wait(&signals) {
                 let mut state = shared.lock();
                 state.interrupted = true;
                 for pid in &state.running {

@@ -11,7 +11,7 @@ use crate::BatchError;
 
 /// Blocks the signals that end a run, for this thread and those it starts. An ignored SIGHUP stays ignored.
 pub fn block_signals() -> Result<SigSet, BatchError> {
-    let signals = hearsay_signals::interrupts();
+    let signals = hearsay_machine::signals::interrupts();
     signals.thread_block().map_err(BatchError::Signals)?;
     Ok(signals)
 }
@@ -31,9 +31,9 @@ pub fn watch_signals_in_stages(stages: Vec<Vec<Arc<AtomicBool>>>) -> Result<(), 
     let (signals, mut stages) = (block_signals()?, stages.into_iter());
     // Lives as long as the process; the other threads inherit the blocked signals.
     thread::spawn(move || {
-        for _ in hearsay_signals::distinct(signals) {
+        for _ in hearsay_machine::signals::distinct(signals) {
             let Some(flags) = stages.next() else {
-                hearsay_signals::propagate_ctrl_c();
+                hearsay_machine::signals::propagate_ctrl_c();
                 std::process::exit(i32::from(Outcome::HarnessFailed.exit_code()));
             };
             flags.iter().for_each(|flag| flag.store(true, Ordering::Relaxed));

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
+use hearsay_support::durations::milliseconds;
 
 use super::{CLOCK_SKEW_MIN_NS, ClockSkew, Evidence};
 
@@ -93,10 +94,10 @@ fn record_readings(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u6
                 evidence.say(format!(
                     "The clock of {node} had an offset of {} before the fault and {} during it; {} was the planned skew; \
                      the measurement error is {}.",
-                    format_milliseconds(before.ahead_ns),
-                    format_milliseconds(now.ahead_ns),
-                    format_milliseconds(clock.off_ns(elapsed_ns)),
-                    format_milliseconds(i64::try_from(uncertainty_ns).unwrap_or(i64::MAX)),
+                    format_offset(before.ahead_ns),
+                    format_offset(now.ahead_ns),
+                    format_offset(clock.off_ns(elapsed_ns)),
+                    format_offset(i64::try_from(uncertainty_ns).unwrap_or(i64::MAX)),
                 ));
             }
             (Some(Err(reason)), _) | (_, Some(Err(reason))) => {
@@ -113,16 +114,16 @@ pub fn still_off(readings: &Readings) -> Vec<String> {
         Ok(reading) if reading.ahead_ns.unsigned_abs().saturating_add(reading.uncertainty_ns) < TOLERANCE_NS => None,
         Ok(reading) => Some(format!(
             "the clock of {node} is off by {}, with a measurement error of {}",
-            format_milliseconds(reading.ahead_ns),
-            format_milliseconds(i64::try_from(reading.uncertainty_ns).unwrap_or(i64::MAX)),
+            format_offset(reading.ahead_ns),
+            format_offset(i64::try_from(reading.uncertainty_ns).unwrap_or(i64::MAX)),
         )),
         Err(reason) => Some(format!("{node} did not report its clock ({reason})")),
     };
     readings.iter().filter_map(message).collect()
 }
 
-fn format_milliseconds(nanoseconds: i64) -> String {
-    format!("{:.1} ms", nanoseconds as f64 / 1e6)
+fn format_offset(nanoseconds: i64) -> String {
+    format!("{}{}", if nanoseconds < 0 { "-" } else { "" }, milliseconds(nanoseconds.unsigned_abs() / 1_000))
 }
 
 #[cfg(test)]

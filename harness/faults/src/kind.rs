@@ -6,6 +6,7 @@
 use std::fmt::Debug;
 
 use hearsay_core::NodeId;
+pub(super) use hearsay_support::durations::milliseconds;
 use rand::Rng;
 use rand::seq::SliceRandom;
 
@@ -360,9 +361,4 @@ pub(super) fn draw_nodes(size: Size, nodes: u16, random: &mut impl Rng) -> Vec<N
     all.truncate(usize::from(count));
     all.sort_unstable();
     all
-}
-
-/// Formats microseconds as milliseconds, such as `2.4 ms`.
-pub(super) fn milliseconds(microseconds: u64) -> String {
-    format!("{:.1} ms", microseconds as f64 / 1e3)
 }

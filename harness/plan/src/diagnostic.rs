@@ -19,8 +19,8 @@ impl Diagnostic {
         Diagnostic { message, help: Some(help.to_owned()) }
     }
 
-    /// Converts the error of a released interface whose type is a string, such as [`ConfigError`].
-    pub(crate) fn from_released(text: &str) -> Diagnostic {
+    /// Splits a formatted error into its message and its last `help:` line.
+    pub(crate) fn from_message(text: &str) -> Diagnostic {
         match text.rsplit_once(HELP_SEPARATOR) {
             Some((message, help)) => Diagnostic::new(message.to_owned(), help),
             None => Diagnostic { message: text.to_owned(), help: None },
@@ -43,7 +43,7 @@ impl Diagnostic {
 
 impl From<ConfigError> for Diagnostic {
     fn from(error: ConfigError) -> Diagnostic {
-        Diagnostic::from_released(&format!("invalid cluster settings: {error}"))
+        Diagnostic::from_message(&format!("invalid cluster settings: {error}"))
     }
 }
 

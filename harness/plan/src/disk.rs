@@ -10,16 +10,17 @@ use std::time::Duration;
 use hearsay_faults::key;
 use hearsay_faults::kinds::FailureMode;
 use hearsay_faults::reading::{DURATION_MAX_MS, Fields, KeySpec, Mistake, Node, Reader, Shape, Value};
+use hearsay_support::sizes::parse_size;
 use serde::{Deserialize, Serialize};
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
-const SIZES_ALLOWED: &str = "an integer with the unit MiB or GiB, from 1MiB to 1024GiB";
+const SIZES_ALLOWED: &str = "a size from 1MiB to 1024GiB, such as 512MiB or 2GB";
 const NEVER: &str = "never";
 
 /// The keys of the `disk` map.
 pub(crate) const DISK_KEYS: &[KeySpec] = &[
-    key!("size", Shape::Pattern { label: "size from 1MiB to 1024GiB", regex: "^[0-9]+ ?[MG]iB$", example: "2GiB" },
+    key!("size", Shape::Pattern { label: "size from 1MiB to 1024GiB", regex: "^[0-9.]+ ?([kKMGT]i?)?B$", example: "2GiB" },
         unset "`512MiB`, or more with a large `preload`", "The capacity of each node's disk. The disk uses memory only for data that is written."),
     key!("semantics", Shape::Word(&["ext4", "posix"]), unset "`ext4`",
         "Which changes survive a power cut. `ext4` follows ext4's default options. With `posix`, a directory entry is \
@@ -82,12 +83,7 @@ impl DiskSize {
     }
 
     fn parse(text: &str) -> Option<DiskSize> {
-        let with_unit = |(name, unit): (&str, u64)| {
-            let number = text.strip_suffix(name)?;
-            let digits = number.strip_suffix(' ').unwrap_or(number);
-            digits.parse::<u64>().ok().filter(|_| !digits.starts_with('+'))?.checked_mul(unit)
-        };
-        let bytes = [("MiB", MIB), ("GiB", GIB)].into_iter().find_map(with_unit)?;
+        let bytes = parse_size(text).ok()?;
         (MIB..=1024 * GIB).contains(&bytes).then_some(DiskSize(bytes))
     }
 
@@ -106,7 +102,10 @@ impl Default for DiskSize {
 
 impl From<DiskSize> for String {
     fn from(DiskSize(bytes): DiskSize) -> String {
-        if bytes.is_multiple_of(GIB) { format!("{}GiB", bytes / GIB) } else { format!("{}MiB", bytes / MIB) }
+        // A plan needs the exact size.
+        let (unit, name) =
+            [(GIB, "GiB"), (MIB, "MiB")].into_iter().find(|(unit, _)| bytes.is_multiple_of(*unit)).unwrap_or((1, "B"));
+        format!("{}{name}", bytes / unit)
     }
 }
 
@@ -271,8 +270,8 @@ mod tests {
     #[test]
     fn invalid_settings_are_explained_in_both_files() {
         for (setting, expected) in [
-            ("size: 2GB", "MiB or GiB"),
-            ("size: 512", "MiB or GiB"),
+            ("size: 2 disks", "such as 512MiB"),
+            ("size: 512", "such as 512MiB"),
             ("size: 0MiB", "from 1MiB"),
             ("size: 99999999999999999GiB", "to 1024GiB"),
             ("semantics: xfs", "ext4, posix"),

@@ -1,7 +1,7 @@
 //! The names under `limits` that bound a measurement of the harness instead of a counter of the nodes.
 
-use bytesize::ByteSize;
 use hearsay_faults::reading::{Node, Reader, show_ms};
+use hearsay_support::sizes::{format_size, parse_size};
 
 /// A quantity that a run measures after the faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ impl Measure {
     /// Reads a maximum.
     pub(crate) fn read(self, node: &Node, reader: &mut Reader) -> Option<u64> {
         let key = self.key();
-        let size = |text: &str| Some(text.parse::<ByteSize>().ok().filter(|_| text.ends_with('B'))?.as_u64());
+        let size = |text: &str| if text.ends_with('B') { parse_size(text).ok() } else { None };
         match self {
             Measure::TimeToService | Measure::TimeToAgreement | Measure::Latency => {
                 reader.duration_ms(node, key, 1..=u64::from(u32::MAX))
@@ -87,9 +87,9 @@ impl Measure {
         match self {
             Measure::TimeToService | Measure::TimeToAgreement | Measure::Latency => show_ms(value),
             Measure::Cpu => format!("{value}%"),
-            Measure::Memory | Measure::DiskSpace => ByteSize(value).to_string(),
+            Measure::Memory | Measure::DiskSpace => format_size(value),
             Measure::OpenFiles => value.to_string(),
-            Measure::Traffic => format!("{}/s", ByteSize(value)),
+            Measure::Traffic => format!("{}/s", format_size(value)),
         }
     }
 }

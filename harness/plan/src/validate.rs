@@ -99,7 +99,7 @@ impl Plan {
             self.workload.command().into_iter().flat_map(|spec| spec.programs().map(move |program| (spec, program)));
         let of_programs = programs.flat_map(|(spec, program)| subject.program_problems(spec, "command", program));
         for problem in of_programs.chain(subject.missing_client(&self.workload)) {
-            problems.add(Diagnostic::from_released(&problem).one_line());
+            problems.add(Diagnostic::from_message(&problem).one_line());
         }
 
         let mut members = self.cluster.members.iter().filter(|_| !subject.roles.is_empty());

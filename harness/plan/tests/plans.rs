@@ -14,12 +14,13 @@ use proptest::prelude::*;
 const SEEDS: u64 = 200;
 
 fn shipped() -> Vec<Campaign> {
-    let campaigns = hearsay_workloads::all_campaigns().iter().map(|(name, _)| {
-        let mut campaign = load(name).expect("shipped campaigns are valid");
-        // Campaigns with thousands of nodes give longer plans, but exercise nothing new.
-        campaign.cluster.members.truncate(60);
-        campaign
-    });
+    let campaigns =
+        hearsay_workloads::all_campaigns().iter().chain(hearsay_workloads::TEST_CAMPAIGNS).map(|(name, _)| {
+            let mut campaign = load(name).expect("shipped campaigns are valid");
+            // Campaigns with thousands of nodes give longer plans, but exercise nothing new.
+            campaign.cluster.members.truncate(60);
+            campaign
+        });
     campaigns.collect()
 }
 

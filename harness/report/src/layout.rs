@@ -1,5 +1,7 @@
 //! Fits text to the width of the terminal without breaking anything that a user would copy.
 
+use textwrap::core::Word;
+use textwrap::wrap_algorithms::wrap_first_fit;
 use unicode_width::UnicodeWidthStr;
 
 /// The width of output that does not go to a terminal.
@@ -64,42 +66,36 @@ impl Layout {
 }
 
 /// Breaks a line into a first piece of `first` columns and further pieces of `rest` columns.
-pub(crate) fn break_line(line: &str, first: usize, rest: usize) -> Vec<&str> {
-    let mut pieces = Vec::new();
-    // The byte range of the piece that is being filled, and its width.
-    let (mut start, mut end, mut width) = (0, 0, 0);
-    for (from, to) in unbreakable_spans(line) {
-        let limit = if pieces.is_empty() { first } else { rest };
-        width += line[end..to].width();
-        if end > start && width > limit {
-            pieces.push(&line[start..end]);
-            (start, width) = (from, line[from..to].width());
-        }
-        end = to;
-    }
-    pieces.push(&line[start..end]);
-    pieces
+pub(crate) fn break_line(line: &str, first: usize, rest: usize) -> Vec<String> {
+    let mut starts = break_points(line);
+    starts.push(line.len());
+    let words = Vec::from_iter(starts.windows(2).map(|span| Word::from(&line[span[0]..span[1]])));
+    let join = |words: &[Word<'_>]| String::from_iter(words.iter().flat_map(|word| [word.word, word.whitespace]));
+    let pieces = wrap_first_fit(&words, &[first as f64, rest as f64]);
+    pieces.into_iter().map(|words| join(words).trim_end().to_owned()).collect()
 }
 
-/// Returns the byte ranges between which a line may be broken.
-fn unbreakable_spans(line: &str) -> Vec<(usize, usize)> {
-    let mut spans: Vec<(usize, usize)> = Vec::new();
+/// Returns 0, and the offset of each word that may begin a new line.
+fn break_points(line: &str) -> Vec<usize> {
+    let mut starts = vec![0];
     let mut backticks_left = line.matches('`').count();
-    let (mut in_backticks, mut in_command) = (false, false);
-    let (mut offset, mut previous) = (0, "");
+    let mut in_backticks = false;
+    let mut offset = 0;
+    let mut previous = "";
     for word in line.split(' ') {
-        let (from, to) = (offset, offset + word.len());
-        offset = to + 1;
+        let start = offset;
+        offset += word.len() + 1;
         if word.is_empty() {
             continue;
         }
         let is_unit = UNITS.contains(&word.trim_end_matches([',', ';', ':', '.', ')']))
             && previous.ends_with(|letter: char| letter.is_ascii_digit());
-        match spans.last_mut() {
-            Some(span) if in_backticks || in_command || is_unit => span.1 = to,
-            _ => spans.push((from, to)),
+        if !previous.is_empty() && !in_backticks && !is_unit {
+            starts.push(start);
         }
-        in_command |= word == "hearsay" && previous.ends_with(':');
+        if word == "hearsay" && previous.ends_with(':') {
+            break;
+        }
         for _ in word.matches('`') {
             backticks_left -= 1;
             // A backtick without a partner does not open a span.
@@ -107,7 +103,7 @@ fn unbreakable_spans(line: &str) -> Vec<(usize, usize)> {
         }
         previous = word;
     }
-    spans
+    starts
 }
 
 #[cfg(test)]

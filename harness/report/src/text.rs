@@ -14,6 +14,7 @@ use hearsay_engine::{
     AppliedRule, Coverage, KeyViolation, NodeRoles, Results, RunReport, StalenessMeasurement, describe_opportunities,
     escape_controls, shell_word,
 };
+use hearsay_support::durations::timestamp;
 use hearsay_workloads::Expectation;
 
 use self::table::Table;
@@ -478,7 +479,7 @@ fn fault_window(fault: &FaultReport) -> String {
 }
 
 fn seconds(nanoseconds: u64) -> String {
-    format!("{:.1}", nanoseconds as f64 / 1e9)
+    timestamp(nanoseconds, 1)
 }
 
 fn expectation_label(expectation: Expectation) -> &'static str {

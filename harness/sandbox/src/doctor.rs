@@ -9,7 +9,9 @@ use std::time::Duration;
 use std::{fs, io};
 
 use hearsay_core::NodeId;
+use hearsay_machine::cgroups;
 use nix::sys::resource::{Resource, getrlimit};
+use procfs::{Current, Meminfo};
 use serde::{Deserialize, Serialize};
 
 use super::enter::{Sandbox, namespace_help, run_probe};
@@ -17,7 +19,7 @@ use super::firewall::{Firewall, FirewallKind, Iptables, Nftables};
 use super::links::Emulator;
 use super::network::Network;
 use crate::disk::{Disk, DiskKind, unavailable};
-use crate::{host, process_clock, procfs};
+use crate::{host, process_clock};
 use hearsay_engine::non_members::all_nodes;
 use hearsay_faults::{Endpoint, Fault};
 use hearsay_plan::Plan;
@@ -332,11 +334,12 @@ fn test_blocking(mut firewall: impl Firewall, network: &Network) -> Result<(), S
 }
 
 fn kernel() -> Check {
-    let (release, version) = procfs::kernel_version();
+    let release = procfs::KernelVersion::current().unwrap_or(procfs::KernelVersion::new(0, 0, 0));
+    let version = (u32::from(release.major), u32::from(release.minor));
     let (major, minor) = KERNEL_OLDEST;
     Check::new("kernel", "counters on the elements of an nftables set", false).verdict(
         version >= KERNEL_OLDEST,
-        format!("Linux {release}"),
+        format!("Linux {}.{}.{}", release.major, release.minor, release.patch),
         format!("use Linux {major}.{minor} or newer"),
     )
 }
@@ -354,9 +357,8 @@ fn files(nodes: usize) -> Check {
 fn tasks(nodes: usize) -> Check {
     let wanted = 64 + TASKS_PER_NODE * nodes as u64;
     let user = getrlimit(Resource::RLIMIT_NPROC).map_or(u64::MAX, |(soft, _)| soft);
-    let system = number("/proc/sys/kernel/pid_max").unwrap_or(u64::MAX);
-    let cgroup = cgroups("pids").iter().filter_map(|group| number(&format!("{group}/pids.max"))).min();
-    let limit = user.min(system).min(cgroup.unwrap_or(u64::MAX));
+    let system = procfs::sys::kernel::pid_max().map_or(u64::MAX, |limit| limit.unsigned_abs().into());
+    let limit = user.min(system).min(cgroups::task_limit().unwrap_or(u64::MAX));
     Check::new("processes", "nodes and their threads", true).verdict(
         limit >= wanted,
         format!("the limit is {limit}; {nodes} nodes need {wanted}"),
@@ -369,10 +371,8 @@ fn tasks(nodes: usize) -> Check {
 
 fn memory(nodes: usize) -> Check {
     let wanted = MEMORY_BASE_MIB + MEMORY_PER_NODE_MIB * nodes as u64;
-    let text = fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    let line = text.lines().find_map(|line| line.strip_prefix("MemAvailable:"));
-    let machine = line.and_then(|line| line.trim().strip_suffix(" kB")?.trim().parse::<u64>().ok()).unwrap_or(0) / 1024;
-    let available = cgroups("memory").iter().filter_map(memory_left).min().unwrap_or(u64::MAX).min(machine);
+    let machine = Meminfo::current().ok().and_then(|memory| memory.mem_available).unwrap_or(0);
+    let available = machine.min(cgroups::free_memory().unwrap_or(u64::MAX)) >> 20;
     Check::new("memory", "the nodes, their in-memory disks, and the history", true).verdict(
         available >= wanted,
         format!("{available} MiB available; {nodes} nodes need {wanted} MiB"),
@@ -397,58 +397,6 @@ fn freeze() -> Check {
     )
 }
 
-/// Returns the directories of this process's cgroup and its ancestors, any of which may set a
-/// limit. Version 1 of cgroups has a separate tree for each controller.
-fn cgroups(controller: &str) -> Vec<String> {
-    let text = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    let groups = text.lines().filter_map(|line| {
-        let mut parts = line.splitn(3, ':').skip(1);
-        match (parts.next()?, parts.next()?) {
-            ("", own) => Some(ancestor_cgroups("/sys/fs/cgroup", own)),
-            (names, own) if names.split(',').any(|name| name == controller) => {
-                Some(ancestor_cgroups(&format!("/sys/fs/cgroup/{names}"), own))
-            }
-            _ => None,
-        }
-    });
-    groups.flatten().collect()
-}
-
-/// Returns the directories from `root` down to the cgroup `own`, ignoring `..` components.
-fn ancestor_cgroups(root: &str, own: &str) -> Vec<String> {
-    let mut all = vec![root.to_owned()];
-    for name in own.split('/').filter(|name| !name.is_empty() && *name != "..") {
-        all.push(format!("{}/{name}", all[all.len() - 1]));
-    }
-    all
-}
-
-/// Returns the memory that a cgroup can still allocate, in MiB. The page cache counts as free.
-fn memory_left(group: &String) -> Option<u64> {
-    let read_first = |names: [&str; 2]| names.iter().find_map(|name| number(&format!("{group}/{name}")));
-    let (limit, used) = (
-        read_first(["memory.max", "memory.limit_in_bytes"])?,
-        read_first(["memory.current", "memory.usage_in_bytes"])?,
-    );
-    let statistics = fs::read_to_string(format!("{group}/memory.stat")).unwrap_or_default();
-    Some(limit.saturating_sub(used.saturating_sub(cached(&statistics))) >> 20)
-}
-
-/// Returns the page cache size of a cgroup and its descendants, in bytes. Version 1 of cgroups
-/// reports that total with the prefix `total_`.
-fn cached(statistics: &str) -> u64 {
-    let value = |wanted: &str| {
-        let found = statistics.lines().find_map(|line| line.strip_prefix(wanted)?.strip_prefix(' '));
-        found.and_then(|bytes| bytes.trim().parse::<u64>().ok())
-    };
-    let total = |name: &str| value(&format!("total_{name}")).or_else(|| value(name)).unwrap_or(0);
-    total("active_file") + total("inactive_file")
-}
-
-fn number(path: &str) -> Option<u64> {
-    fs::read_to_string(path).ok()?.trim().parse().ok()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -467,21 +415,6 @@ mod tests {
     fn a_failed_check_has_one_help_line() {
         let check = Check::new("tool", "tests", true).verdict(false, "not installed\nhelp: inner", "outer");
         assert_eq!(check.to_string(), "MISSING tool: not installed\n        needed for tests\n        help: outer");
-    }
-
-    #[test]
-    fn limits_of_all_control_groups_above_count() {
-        let root = "/sys/fs/cgroup".to_owned();
-        assert_eq!(ancestor_cgroups(&root, "/"), [root.as_str()]);
-        assert_eq!(ancestor_cgroups(&root, "/ci/job"), [root.clone(), format!("{root}/ci"), format!("{root}/ci/job")]);
-        assert_eq!(ancestor_cgroups(&root, "/../x"), [root.clone(), format!("{root}/x")]);
-    }
-
-    #[test]
-    fn files_cached_by_groups_below_count_as_free() {
-        assert_eq!(cached("anon 5\nactive_file 30\ninactive_file 4\n"), 34);
-        assert_eq!(cached("active_file 1\ninactive_file 0\ntotal_active_file 30\ntotal_inactive_file 4\n"), 34);
-        assert_eq!(cached(""), 0);
     }
 
     #[test]

@@ -44,16 +44,14 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Gid, Pid, Uid, getpid, getppid, pipe2};
-use rtnetlink::LinkMessageBuilder;
-use rtnetlink::LinkUnspec;
 use rtnetlink::packet_route::RouteNetlinkMessage;
+use rtnetlink::{LinkMessageBuilder, LinkUnspec};
 
-use super::doctor;
-use super::host;
 use super::inside::SCRATCH;
 use super::netlink::{Batch, Netlink, NetlinkError};
 use super::network::{push, without_ipv6};
 use super::progress::print_line;
+use super::{doctor, host};
 
 pub use super::inside::{MARKER, Sandbox};
 
@@ -63,7 +61,7 @@ const RUN: &str = "/run";
 /// The exit code for a failure of the harness itself.
 const HARNESS_FAILED: u8 = 70;
 /// A signal that follows the first signal within this time counts as a duplicate.
-pub const SAME_ORDER_WITHIN: Duration = hearsay_signals::DUPLICATE_WITHIN;
+pub const SAME_ORDER_WITHIN: Duration = hearsay_machine::signals::DUPLICATE_WITHIN;
 const EXECUTABLE: &str = "/proc/self/exe";
 
 /// The role of the current process.
@@ -142,7 +140,7 @@ pub fn resume() -> Result<Option<Sandbox>, SandboxError> {
             std::process::exit(code);
         }
         ["inside"] if getppid().as_raw() == 1 => {
-            hearsay_signals::unblock();
+            hearsay_machine::signals::unblock();
             Ok(Some(Sandbox::inside()))
         }
         ["outer-probe"] => {
@@ -151,7 +149,7 @@ pub fn resume() -> Result<Option<Sandbox>, SandboxError> {
             std::process::exit(i32::from(outer_code(status)));
         }
         ["probe"] if getppid().as_raw() == 1 => {
-            hearsay_signals::unblock();
+            hearsay_machine::signals::unblock();
             std::process::exit(doctor::probe());
         }
         _ => Err(invalid_marker()),
@@ -168,7 +166,7 @@ pub fn supervise() -> Result<ExitCode, SandboxError> {
     let mut init = Init::with_harness()?;
     let mut interrupted: Option<Instant> = None;
     let status = loop {
-        match hearsay_signals::wait(&init.signals) {
+        match hearsay_machine::signals::wait(&init.signals) {
             Ok(Signal::SIGCHLD) => {}
             Ok(signal) => {
                 let signal = if signal == Signal::SIGHUP { Signal::SIGTERM } else { signal };
@@ -273,7 +271,7 @@ fn this_program() -> Command {
 }
 
 fn watched_signals() -> SigSet {
-    hearsay_signals::interrupts() | Signal::SIGCHLD
+    hearsay_machine::signals::interrupts() | Signal::SIGCHLD
 }
 
 pub(super) fn outer_code(status: ExitStatus) -> u8 {
@@ -351,7 +349,7 @@ fn init(lifeline: i32, next: &str) -> Result<i32, SandboxError> {
     }
     without_ipv6();
     raise_limits();
-    hearsay_signals::restore_defaults_for_children();
+    hearsay_machine::signals::restore_defaults_for_children();
     let child =
         this_program().env(MARKER, next).spawn().map_err(|e| SandboxError::setup("re-executing this program", e))?;
     reap_until_end(Pid::from_raw(child.id() as i32))

@@ -8,7 +8,7 @@ use hearsay_faults::{ClockSkew, Evidence, HarnessError, HarnessResult};
 
 use super::machine::MachineTools;
 use super::process::ProcessError;
-use super::{process_clock, procfs};
+use super::{process_clock, process_state};
 
 /// The maximum time to wait for each additional process of a node to stop.
 const STOP_WITHIN: Duration = Duration::from_millis(500);
@@ -63,7 +63,7 @@ impl MachineTools<'_> {
 /// late to get the signal.
 fn wait_until_stopped(pid: u32) -> bool {
     let began = Instant::now();
-    while let (Ok(threads), true) = (procfs::threads(pid), began.elapsed() < STOP_WITHIN) {
+    while let (Ok(threads), true) = (process_state::threads(pid), began.elapsed() < STOP_WITHIN) {
         if threads.count > 0 && threads.stopped == threads.count {
             return true;
         }

@@ -42,7 +42,7 @@ use tokio::sync::mpsc;
 use super::host::Host;
 use super::image::ImageRoot;
 use super::inside::{MARKER, Sandbox};
-use super::{logs, procfs};
+use super::{logs, process_state};
 use pid_namespace::{PidNamespace, spawn_in};
 use sidecars::{STATUS_VARIABLE, StatusFile};
 
@@ -404,7 +404,7 @@ impl Nodes {
     /// time in nanoseconds.
     pub fn thread_stats(&self, node: NodeId) -> Result<(u64, u64, u64), ProcessError> {
         let pid = self.pid(node).ok_or(ProcessError::NotRunning(node))?;
-        let seen = procfs::threads(pid).map_err(|source| unreadable_state(node, pid, source))?;
+        let seen = process_state::threads(pid).map_err(|source| unreadable_state(node, pid, source))?;
         Ok((seen.stopped, seen.count, seen.cpu_ns))
     }
 
@@ -519,16 +519,16 @@ impl Nodes {
         node: NodeId,
         signal: Signal,
         after_signal: impl FnOnce(),
-        reached: impl Fn(&procfs::Threads) -> bool,
+        reached: impl Fn(&process_state::Threads) -> bool,
     ) -> Result<Standing, ProcessError> {
         let began = Instant::now();
         let (_, pid) = self.signal(node, signal, false)?;
         after_signal();
 
         loop {
-            let seen = match procfs::threads(pid) {
+            let seen = match process_state::threads(pid) {
                 // The process exited as soon as it was resumed.
-                Err(_) if signal == Signal::SIGCONT && self.is_supervised(node) => procfs::Threads::default(),
+                Err(_) if signal == Signal::SIGCONT && self.is_supervised(node) => process_state::Threads::default(),
                 seen => seen.map_err(|source| unreadable_state(node, pid, source))?,
             };
             let took = began.elapsed();

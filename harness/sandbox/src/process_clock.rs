@@ -19,7 +19,7 @@
 //! The technique comes from Chaos Mesh's TimeChaos. Drift and CPUs other than x86-64 are not
 //! supported.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 
@@ -76,13 +76,9 @@ struct Vdso {
 
 impl Vdso {
     fn of(pid: u32) -> io::Result<Vdso> {
-        let maps = fs::read_to_string(format!("/proc/{pid}/maps"))?;
-        let range = maps.lines().find(|line| line.ends_with("[vdso]")).and_then(|line| {
-            let (from, rest) = line.split_once('-')?;
-            let until = rest.split_once(' ')?.0;
-            Some((u64::from_str_radix(from, 16).ok()?, u64::from_str_radix(until, 16).ok()?))
-        });
-        let (from, until) = range.ok_or_else(|| io::Error::other("the process has no vDSO"))?;
+        let maps = crate::process_state::process(pid).and_then(|process| process.maps()).map_err(io::Error::other)?;
+        let vdso = maps.iter().find(|map| map.pathname == procfs::process::MMapPath::Vdso);
+        let (from, until) = vdso.ok_or_else(|| io::Error::other("the process has no vDSO"))?.address;
         let memory = File::options().read(true).write(true).open(format!("/proc/{pid}/mem"))?;
         let mut bytes = vec![0; usize::try_from(until - from).map_err(io::Error::other)?];
         memory.read_exact_at(&mut bytes, from)?;

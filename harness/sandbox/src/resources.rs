@@ -5,11 +5,11 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use ::procfs::process::{Process, all_processes};
 use hearsay_core::NodeId;
 use hearsay_engine::ResourceSample;
 use hearsay_engine::store::{JsonLines, RunDirectory};
 use hearsay_support::SortedMap;
+use procfs::process::{Process, all_processes};
 
 use crate::node_disk::contents;
 use crate::overload::nanoseconds;
@@ -92,7 +92,7 @@ fn sample_node(nodes: &Nodes, node: NodeId, pids: &[u32]) -> ResourceSample {
             // The time of a child that has exited is added to that of its parent.
             let stat = process.stat().ok()?;
             let ticks = stat.utime + stat.stime + (stat.cutime + stat.cstime).cast_unsigned();
-            Some(ticks * 1_000 / ::procfs::ticks_per_second())
+            Some(ticks * 1_000 / procfs::ticks_per_second())
         }),
         memory_bytes: sum(|process| {
             let status = process.status().ok()?;

@@ -204,7 +204,7 @@ enum Command {
 /// re-execute itself inside a sandbox.
 pub fn main() -> ExitCode {
     let result = catch_unwind(AssertUnwindSafe(dispatch));
-    hearsay_signals::propagate_ctrl_c();
+    hearsay_machine::signals::propagate_ctrl_c();
 
     // A panic is a harness failure, so it must not exit with the runtime's default code.
     match result {

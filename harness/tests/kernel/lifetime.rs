@@ -127,7 +127,7 @@ struct Victim {
 
 impl Victim {
     fn start(scenario: &str, number: u64) -> Victim {
-        hearsay_signals::restore_defaults_for_children();
+        hearsay_machine::signals::restore_defaults_for_children();
         let tag = format!("{}-{scenario}-{number}", std::process::id());
         let temporary = scratch_directory(&tag);
         let mut supervisor = Command::new("/proc/self/exe")

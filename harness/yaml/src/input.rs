@@ -5,10 +5,13 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-/// Reads a regular file of at most `bytes_max` bytes.
+use encoding_rs_io::DecodeReaderBytesBuilder;
+use hearsay_support::svg::shortened;
+
+/// Reads a regular file of at most `bytes_max` bytes. A byte order mark selects UTF-8 or UTF-16.
 ///
 /// # Errors
-/// Returns an error if the file is unreadable, not a regular file, too large, or not UTF-8.
+/// Returns an error if the file is unreadable, not a regular file, too large, or not text.
 pub fn read_text(path: &Path, bytes_max: u64) -> io::Result<String> {
     // Check before opening, because opening a pipe waits for a writer.
     let metadata = std::fs::metadata(path)?;
@@ -28,33 +31,22 @@ pub fn read_text(path: &Path, bytes_max: u64) -> io::Result<String> {
     let mut text = String::new();
     // Read one byte past the limit: the file may grow, and kernel pseudo-files report a size of
     // zero.
-    File::open(path)?.take(bytes_max + 1).read_to_string(&mut text)?;
-    if text.len() as u64 > bytes_max {
-        return Err(too_large(text.len() as u64));
+    let mut file = File::open(path)?.take(bytes_max + 1);
+    let read =
+        DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(&mut file).read_to_string(&mut text);
+    if file.limit() == 0 {
+        return Err(too_large(bytes_max + 1));
     }
+    read?;
     Ok(text)
 }
 
 /// Longest line of a file that is shown, in characters.
-const SHOWN_MAX: usize = 160;
-/// The marker for omitted text.
-const CUT: &str = "...";
-
-/// Truncates a line around a 1-based column. Returns the excerpt and the column within it.
-pub fn cut_around(line: &str, column: usize) -> (String, usize) {
-    let length = line.chars().count();
-    if length <= SHOWN_MAX {
-        return (line.to_owned(), column);
-    }
-    let from = column.saturating_sub(SHOWN_MAX / 2).min(length - SHOWN_MAX);
-    let shown: String = line.chars().skip(from).take(SHOWN_MAX).collect();
-    let (before, after) = (if from > 0 { CUT } else { "" }, if from + SHOWN_MAX < length { CUT } else { "" });
-    (format!("{before}{shown}{after}"), column - from + before.len())
-}
+pub(crate) const SHOWN_MAX: usize = 160;
 
 /// Truncates every overlong line of a text.
 pub fn cut_lines(text: &str) -> String {
-    let lines: Vec<String> = text.lines().map(|line| cut_around(line, 1).0).collect();
+    let lines: Vec<String> = text.lines().map(|line| shortened(line, SHOWN_MAX)).collect();
     lines.join("\n")
 }
 
@@ -75,6 +67,18 @@ mod tests {
     }
 
     #[test]
+    fn a_byte_order_mark_selects_the_encoding() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("file");
+        for bytes in [&b"\xef\xbb\xbf\xc3\xa9"[..], b"\xff\xfe\xe9\x00", b"\xfe\xff\x00\xe9"] {
+            std::fs::write(&path, bytes).unwrap();
+            assert_eq!(read_text(&path, 5).unwrap(), "é");
+        }
+        std::fs::write(&path, b"\xe9").unwrap();
+        assert_eq!(read_text(&path, 5).unwrap_err().kind(), io::ErrorKind::InvalidData);
+    }
+
+    #[test]
     fn a_device_and_a_pipe_are_refused_without_waiting() {
         let directory = tempfile::tempdir().unwrap();
         let pipe = directory.path().join("pipe");
@@ -83,20 +87,5 @@ mod tests {
             let error = read_text(path, 1_000).unwrap_err();
             assert!(error.to_string().contains("not a regular file"), "{}: {error}", path.display());
         }
-    }
-
-    #[test]
-    fn long_lines_are_cut_around_what_matters() {
-        assert_eq!(cut_around("short", 3), ("short".to_owned(), 3));
-        let line = format!("{}X{}", "a".repeat(1_000), "b".repeat(1_000));
-        let (shown, column) = cut_around(&line, 1_001);
-        assert!(shown.len() < 200 && shown.starts_with("...a") && shown.ends_with("b..."), "{shown}");
-        assert_eq!(shown.chars().nth(column - 1), Some('X'));
-        let (shown, column) = cut_around(&line, 1);
-        assert!(shown.starts_with('a') && shown.ends_with("..."), "{shown}");
-        assert_eq!(column, 1);
-        let (shown, column) = cut_around(&line, 2_001);
-        assert!(shown.ends_with('b') && column == shown.chars().count(), "{shown} {column}");
-        assert_eq!(cut_lines("one\ntwo"), "one\ntwo");
     }
 }

@@ -16,7 +16,7 @@ mod tags;
 mod tree;
 
 pub use erased::deserialize;
-pub use input::{cut_around, cut_lines, read_text};
+pub use input::{cut_lines, read_text};
 pub use mistakes::{Mistake, Mistakes, Place};
 pub use reader::{DURATION_MAX_MS, Fields, KeyDoc, Reader, Span, join, show_ms};
 pub use spec::{KeySpec, Omitted, Shape};

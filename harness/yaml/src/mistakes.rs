@@ -3,7 +3,9 @@
 
 use std::fmt;
 
-use super::input::{cut_around, cut_lines};
+use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
+
+use super::input::{SHOWN_MAX, cut_lines};
 
 /// A 1-based position in a file. The column counts characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,8 +68,9 @@ impl Mistake {
 ///
 /// ```text
 /// my.yaml:9:17: `write_level: three` needs 3 replicas, but `cluster.replication` is 2
-///   9 |     write_level: three
-///     |                  ^
+///   |
+/// 9 |     write_level: three
+///   |                  ^
 /// allowed: one, two, quorum, all, or a number from 1 to 2
 /// help: raise `cluster.replication` to 3, or lower the level
 /// ```
@@ -101,11 +104,16 @@ impl fmt::Display for Mistakes {
             let index = usize::try_from(line - 1).unwrap_or(usize::MAX);
             if let Some(text) = self.lines.get(index) {
                 let text = text.trim_end();
-                let column = usize::try_from(column).unwrap_or(1).min(text.chars().count() + 1);
-                let (text, column) = cut_around(text, column);
-                let (number, indent) = (line.to_string(), column - 1);
-                write!(f, "\n  {number} | {text}")?;
-                write!(f, "\n  {:width$} | {:indent$}^", "", "", width = number.len())?;
+                let at = text.char_indices().nth(column as usize - 1).map_or(text.len(), |(at, _)| at);
+                let excerpt =
+                    Snippet::source(text).line_start(index + 1).annotation(AnnotationKind::Primary.span(at..at));
+                let report = [Group::with_level(Level::ERROR).element(excerpt)];
+                write!(
+                    f,
+                    "
+{}",
+                    Renderer::plain().term_width(SHOWN_MAX).render(&report)
+                )?;
             }
             if let Some(allowed) = &mistake.allowed {
                 write!(f, "\nallowed: {allowed}")?;

@@ -5,6 +5,8 @@
 
 use std::ops::RangeInclusive;
 
+use hearsay_support::durations::parse_time;
+pub use hearsay_support::durations::show_ms;
 use hearsay_support::suggest::nearest;
 
 use super::mistakes::{Mistake, Place};
@@ -363,20 +365,8 @@ pub fn join<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
 /// Parses a duration such as `1500ms`, `1.5s`, `1h 30m` or `10 days`, as on the command line.
 /// Returns `None` unless it is a non-negative integer number of milliseconds.
 fn parse_duration_ms(text: &str) -> Option<u64> {
-    let span = text.parse::<jiff::Span>().ok()?;
-    let exact = span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()).ok()?;
-    u64::try_from(exact.as_millis()).ok().filter(|_| !exact.is_negative() && exact.subsec_nanos() % 1_000_000 == 0)
-}
-
-/// Formats a duration in its shortest form.
-pub fn show_ms(duration_ms: u64) -> String {
-    let units = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s")];
-    let fits = units.into_iter().find(|(factor, _)| duration_ms > 0 && duration_ms.is_multiple_of(*factor));
-    match fits {
-        Some((factor, unit)) => format!("{}{unit}", duration_ms / factor),
-        None if duration_ms > 10_000 => format!("{}.{}s", duration_ms / 1000, duration_ms % 1000 / 100),
-        None => format!("{duration_ms}ms"),
-    }
+    let exact = parse_time(text).ok()?;
+    if exact.subsec_nanos() % 1_000_000 == 0 { u64::try_from(exact.as_millis()).ok() } else { None }
 }
 
 fn suggest_nearest<'a>(mistake: Mistake, word: &str, candidates: impl Iterator<Item = &'a str>) -> Mistake {

@@ -1,6 +1,6 @@
 //! Refuses the YAML tags that the parser would drop. In `check: ! grep x`, the `!` is a tag and not a part of the value.
 
-use serde_yaml::granit_parser::{Event, Parser};
+use serde_yaml::granit_parser::Parser;
 
 use crate::mistakes::{Mistake, Place};
 
@@ -13,11 +13,10 @@ pub fn refuse_tags(text: &str) -> Result<(), Mistake> {
         return Ok(());
     }
     for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
-        if let Event::Scalar(.., Some(tag)) | Event::SequenceStart(.., Some(tag)) | Event::MappingStart(.., Some(tag)) =
-            event
+        if let Some(tag) = event.tag()
             && !tag.is_yaml_core_schema()
         {
-            let start = span.tag_start.unwrap_or(span.start);
+            let start = span.tag_start().unwrap_or(span.start);
             let place = Place { line: start.line() as u64, column: start.col() as u64 + 1 };
             // The message omits the tag, which may be a password.
             let mistake = Mistake::new(place, "YAML takes a leading `!` for a tag, and would drop it from the value");

@@ -5,7 +5,6 @@ mod kv;
 mod node;
 mod ring;
 mod target;
-mod time;
 
 pub use certificates::CertificatesArgs;
 pub use kv::{KvArgs, KvCommand};
@@ -14,7 +13,6 @@ pub use node::NodeArgs;
 pub use node::bug_name;
 pub use ring::{RingArgs, RingCommand};
 pub use target::{AskedNode, RepairArgs};
-pub use time::parse_time;
 
 use std::process::ExitCode;
 

@@ -4,7 +4,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use super::time::parse_milliseconds;
+use hearsay_support::durations::{InvalidDuration, parse_time};
+
 use super::{KvArgs, KvCommand};
 
 /// The node to contact. These flags may come before or after the subcommand, so their combination
@@ -25,7 +26,7 @@ pub struct AskedNode {
     #[arg(long, value_name = "NAME", global = true)]
     pub cluster: Option<String>,
     /// How long to wait for a response, such as 30s.
-    #[arg(long = "timeout", alias = "timeout-ms", value_name = "TIME", default_value = "5s", value_parser = parse_milliseconds, global = true)]
+    #[arg(long = "timeout", value_name = "TIME", default_value = "5s", value_parser = parse_milliseconds, global = true)]
     pub timeout_ms: u64,
 }
 
@@ -49,4 +50,12 @@ impl RepairArgs {
 
 fn resolve(text: &str) -> std::io::Result<SocketAddr> {
     text.parse::<crate::config::Address>().map_err(std::io::Error::other)?.resolve(false)
+}
+
+/// Parses a duration into milliseconds. A number without a unit counts as milliseconds.
+fn parse_milliseconds(text: &str) -> Result<u64, InvalidDuration> {
+    match text.parse() {
+        Ok(milliseconds) => Ok(milliseconds),
+        Err(_) => parse_time(text).map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX)),
+    }
 }

@@ -5,12 +5,14 @@
 //! a refused table stays unmodified.
 
 use std::fs::File;
-use std::io::{Error, ErrorKind, Result};
+use std::io::{self, ErrorKind};
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use redb::backends::FileBackend;
-use redb::{BackendError, DatabaseError, StorageBackend};
+use redb::{BackendError, StorageBackend};
+
+type Result<T> = std::result::Result<T, BackendError>;
 
 /// A shared handle to a file whose changes wait for [`DeferredFile::enable_writes`].
 #[derive(Clone, Debug)]
@@ -28,13 +30,13 @@ enum Operation {
 }
 
 impl DeferredFile {
-    pub(crate) fn new(file: File) -> std::result::Result<DeferredFile, DatabaseError> {
-        Ok(DeferredFile { file: Arc::new(FileBackend::new(file)?), deferred: Arc::new(Mutex::new(Some(Vec::new()))) })
+    pub(crate) fn new(file: File) -> DeferredFile {
+        DeferredFile { file: Arc::new(FileBackend::new(file)), deferred: Arc::new(Mutex::new(Some(Vec::new()))) }
     }
 
     /// Executes the deferred operations, and passes later ones directly to the file. The syncs keep
     /// their positions, because redb's crash safety depends on them.
-    pub(crate) fn enable_writes(&self) -> Result<()> {
+    pub(crate) fn enable_writes(&self) -> io::Result<()> {
         let mut deferred = self.deferred();
         for operation in deferred.iter().flatten() {
             match operation {
@@ -82,7 +84,11 @@ impl StorageBackend for DeferredFile {
         let stored_length = self.file.len()?;
         let end = start.saturating_add(buffer.len() as u64);
         if end > length_after(stored_length, operations) {
-            return Err(Error::new(ErrorKind::UnexpectedEof, "the table refers to data beyond the end of its file"));
+            return Err(io::Error::new(
+                ErrorKind::UnexpectedEof,
+                "the table refers to data beyond the end of its file",
+            )
+            .into());
         }
 
         let (stored, added) = buffer.split_at_mut(index_of(stored_length, start, buffer));
@@ -122,27 +128,27 @@ impl StorageBackend for DeferredFile {
         self.file.close()
     }
 
-    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> std::result::Result<bool, BackendError> {
+    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool> {
         self.file.try_lock_range(start, end)
     }
 
-    fn try_lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> std::result::Result<bool, BackendError> {
+    fn try_lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool> {
         self.file.try_lock_shared_range(start, end)
     }
 
-    fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> std::result::Result<(), BackendError> {
+    fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<()> {
         self.file.lock_range(start, end)
     }
 
-    fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> std::result::Result<(), BackendError> {
+    fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<()> {
         self.file.lock_shared_range(start, end)
     }
 
-    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> std::result::Result<(), BackendError> {
+    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<()> {
         self.file.unlock_range(start, end)
     }
 
-    fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> std::result::Result<bool, BackendError> {
+    fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool> {
         self.file.query_lock_range(start, end)
     }
 }

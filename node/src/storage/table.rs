@@ -82,7 +82,7 @@ impl Table {
     pub(crate) fn open(path: &Path, may_be_unfinished: bool) -> Result<Table, redb::Error> {
         let file = File::options().read(true).write(true).open(path)?;
         let is_unfinished = may_be_unfinished && is_unfinished(&file)?;
-        let file = DeferredFile::new(file)?;
+        let file = DeferredFile::new(file);
         if is_unfinished {
             file.set_len(0)?;
         }

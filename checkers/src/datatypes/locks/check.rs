@@ -5,6 +5,8 @@
 //! ([`analyze`]) decides most histories, and a linearizability search decides the rest. An
 //! operation is *indeterminate* if it is unknown whether it took effect.
 
+use hearsay_support::durations::timestamp;
+
 use super::holders::{Analysis, Holder, Rules, Violation, analyze};
 use super::operations::{
     LockOperations, ValueRole, acquires, counts_tokens, is_lock_workload, key_by_lock, lock_operations,
@@ -212,7 +214,7 @@ fn format_time(preposition: &str, time: Option<u64>, operation: &RecordedOperati
 /// Formats a duration. The unit is spelled out because [`crate::selection::relabel`] treats `1.200
 /// s` as a timestamp and subtracts the start of the history from it.
 fn format_duration(nanoseconds: u64) -> String {
-    format!("{}.{:03} seconds", nanoseconds / 1_000_000_000, nanoseconds / 1_000_000 % 1_000)
+    timestamp(nanoseconds, 3) + " seconds"
 }
 
 /// Marks the verdict as violated and explains one violation. `violations` is the total number.

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use hearsay_support::sizes::format_size;
 use thiserror::Error;
 
 use crate::history::recording::format::Format;
@@ -56,9 +57,9 @@ pub enum LoadError {
     /// The history does not fit into
     /// [`Settings::memory_bytes_max`](crate::formats::import::options::Settings::memory_bytes_max).
     #[error(
-        "the history needs more than the {} MB of memory that are available; reading stopped after {records} records\n\
+        "the history needs more than the {} of memory that are available; reading stopped after {records} records\n\
          help: raise --memory if the machine has more, or check a shorter history",
-        bytes_max / 1_000_000
+        format_size(*bytes_max)
     )]
     Memory {
         /// The limit.

@@ -6,6 +6,8 @@
 
 use std::io::{self, Read};
 
+use hearsay_support::sizes::format_size;
+
 use super::error::ImportError;
 use super::lookahead::Lookahead;
 
@@ -230,9 +232,9 @@ impl<'r> Source<'r> {
             return Err(self.error(
                 0,
                 format!(
-                    "this record needs more than the {} MB of memory that are available for it\nhelp: raise --memory, or \
+                    "this record needs more than the {} of memory that are available for it\nhelp: raise --memory, or \
                      check that the record's brackets and quotes are closed",
-                    self.memory_bytes_max / 1_000_000
+                    format_size(self.memory_bytes_max)
                 ),
             ));
         }

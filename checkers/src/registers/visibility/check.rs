@@ -19,6 +19,8 @@
 //!
 //! Every edge is forced by the model, so each cycle is a real violation.
 
+use hearsay_support::sizes::format_size;
+
 use super::cycles::{Edge, EdgeGraph, EdgeKind, Overwrite};
 use super::explanation::{Explainer, Explanation, GraphBefore};
 use super::null_reads::{match_null_reads, refute_all_sources};
@@ -244,11 +246,11 @@ impl VisibilityCheck<'_, '_> {
         let bytes = nodes as u64 * chains.max(1) as u64 * 4;
         if bytes > self.options.budget.memory_bytes_max {
             let message = format!(
-                "Checking {} in {} would need {} MB for vector clocks, which exceeds the memory limit of {} MB.",
+                "Checking {} in {} would need {} for vector clocks, which exceeds the memory limit of {}.",
                 counted(nodes as u64, "operation"),
                 counted(chains as u64, "session"),
-                bytes >> 20,
-                self.options.budget.memory_bytes_max >> 20
+                format_size(bytes),
+                format_size(self.options.budget.memory_bytes_max)
             );
             return Err(Inconclusive::new(Reason::Memory, message));
         }

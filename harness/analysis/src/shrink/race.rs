@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use hearsay_pool::Coordinator;
+use hearsay_machine::Coordinator;
 
 use super::Witness;
 

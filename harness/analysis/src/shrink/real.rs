@@ -14,8 +14,8 @@ use hearsay_engine::facts::Facts;
 use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
 use hearsay_engine::{Records, RunReport};
+use hearsay_machine::Workers;
 use hearsay_plan::Plan;
-use hearsay_pool::Workers;
 use tempfile::TempDir;
 
 use super::race::{Race, RaceResult};

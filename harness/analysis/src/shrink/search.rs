@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use hearsay_machine::Workers;
 use hearsay_plan::Plan;
-use hearsay_pool::Workers;
 use hearsay_support::SortedSet;
 use nix::time::{ClockId, clock_gettime};
 

@@ -5,6 +5,7 @@ use hearsay_core::message::ReadAnswer;
 use hearsay_core::{ClientResponse, Event as NodeEvent, Key, Value, Version};
 use hearsay_engine::client::decode_value;
 use hearsay_sim::{DropReason, Say};
+use hearsay_support::durations::timestamp;
 
 /// Formats a key, such as `k7`.
 pub(super) fn key(key: &Key) -> String {
@@ -140,7 +141,7 @@ pub(super) fn operation(operation: &Operation) -> String {
 
 /// Formats nanoseconds as seconds with six decimals.
 pub(super) fn seconds(nanoseconds: u64) -> String {
-    format!("{}.{:06}", nanoseconds / 1_000_000_000, nanoseconds % 1_000_000_000 / 1_000)
+    timestamp(nanoseconds, 6)
 }
 
 /// Formats a duration with a suitable unit.

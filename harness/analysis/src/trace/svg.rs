@@ -4,7 +4,7 @@
 //! ends at the position of its arrival time between the rows.
 
 use hearsay_support::svg::{LETTER, LINE, MARGIN, Panel, SOFT, WRONG, arrow, heading, picture, px, shortened};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::chart::{Chart, Life, Row, Shape, Tone};
 use super::labels::seconds;
@@ -85,7 +85,7 @@ impl Renderer<'_> {
         Panel { width, height: bottom + 60.0 + LINE * notes.len() as f64, body }
     }
 
-    fn render_column_headers(&self, y: f64) -> Markup {
+    fn render_column_headers(&self, y: f64) -> Html {
         html! {
             @for (column, name) in self.chart.columns.iter().enumerate() {
                 rect x=(self.x(column) - 30.0) y=(y) width="60" height="22" rx="4" fill="#eef1f5" stroke="#b8b8b8" {}
@@ -95,7 +95,7 @@ impl Renderer<'_> {
     }
 
     /// Draws one line segment per process state. The state of the first row extends to the top.
-    fn render_lifeline(&self, column: usize) -> Markup {
+    fn render_lifeline(&self, column: usize) -> Html {
         let rows = &self.chart.rows;
         let mut end = 0;
         let states = rows.chunk_by(|one, next| one.lives[column] == next.lives[column]).map(|same| {
@@ -114,7 +114,7 @@ impl Renderer<'_> {
     }
 
     /// Renders the time, the shape and the label of one row.
-    fn row(&self, number: usize, row: &Row, label_x: f64) -> Markup {
+    fn row(&self, number: usize, row: &Row, label_x: f64) -> Html {
         let (y, (color, _)) = (self.y(number), legend(row.tone));
         let is_gap = row.shape == Shape::Gap;
         html! {
@@ -146,7 +146,7 @@ impl Renderer<'_> {
     }
 }
 
-fn cross((x, y): (f64, f64), color: &str) -> Markup {
+fn cross((x, y): (f64, f64), color: &str) -> Html {
     html! { path d={ "M" (x - 4.5) " " (y - 4.5) "l9 9m0 -9l-9 9" } stroke=(color) stroke-width="2.2" {} }
 }
 

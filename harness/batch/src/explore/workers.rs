@@ -10,8 +10,8 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::sightings::Sightings;
 use hearsay_engine::store::RunDirectory;
+use hearsay_machine::Workers;
 use hearsay_plan::Plan;
-use hearsay_pool::Workers;
 use hearsay_report::batch::matrix::Matrix;
 
 use super::diagnosis::{Diagnosis, Replay};

@@ -1,7 +1,7 @@
 //! Loops that run campaigns with many seeds.
 //!
 //! [`pool`] runs real processes and matrices. [`simulated`] runs one campaign in the simulator, and
-//! also reports coverage and a hash of all runs. Both use the workers of `hearsay-pool`.
+//! also reports coverage and a hash of all runs. Both use the workers of `hearsay-machine`.
 
 mod findings;
 pub(crate) mod jobs;

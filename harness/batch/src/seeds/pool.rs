@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::store::RunDirectory;
-use hearsay_pool::{Coordinator, Workers};
+use hearsay_machine::{Coordinator, Workers};
 
 use super::jobs::{Executor, Job, JobResult};
 use super::series::Series;

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::marks::{marks_count, marks_line, never_hit};
+use hearsay_machine::Coordinator;
 use hearsay_plan::Plan;
-use hearsay_pool::Coordinator;
 use hearsay_report::{CoverageTally, counted};
 use hearsay_sim::{Settings, Simulated, simulate};
 use serde::Serialize;
@@ -131,7 +131,7 @@ impl Workers {
             error: None,
         };
         // The queued seeds keep the threads busy while a run is stored.
-        hearsay_pool::Workers::new(self.jobs).with_queue(2 * self.jobs).run(&mut batch, |seed, _| {
+        hearsay_machine::Workers::new(self.jobs).with_queue(2 * self.jobs).run(&mut batch, |seed, _| {
             let run = || self.run_seed(plan_of(seed), format!("{} {seed}", seed_loop.replay));
             self.may_start_run(seed_loop, began).then(run)
         });

@@ -25,6 +25,7 @@ use std::path::Path;
 
 use hearsay_checkers::{Case, ReportedVersions, Verdict};
 use hearsay_plan::Plan;
+pub(crate) use hearsay_support::durations::seconds;
 
 use crate::store::{RunDirectory, StoreError, load_case, open_lines, plain_or_compressed};
 use delays::Delays;
@@ -159,9 +160,7 @@ impl Records {
 
 /// Quotes a path as a single shell argument.
 pub fn shell_word(path: &Path) -> String {
-    let text = path.display().to_string();
-    let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+=:@%".contains(c);
-    if !text.is_empty() && text.chars().all(plain) { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
+    hearsay_support::shell_quoted(&path.to_string_lossy())
 }
 
 /// Replaces the control characters in a program's output with escapes such as `\t` and `\u{1b}`.
@@ -172,20 +171,4 @@ pub fn escape_controls(text: &str) -> String {
 /// Cuts a text after `length` characters, and marks the cut.
 pub(crate) fn truncated(text: &str, length: usize) -> String {
     text.char_indices().nth(length).map_or_else(|| text.to_owned(), |(end, _)| format!("{} [...]", &text[..end]))
-}
-
-/// Formats nanoseconds as seconds.
-pub(crate) fn seconds(nanoseconds: u64) -> String {
-    format!("{:.1} s", nanoseconds as f64 / 1e9)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_path_is_one_word_for_the_shell() {
-        assert_eq!(shell_word(Path::new("store/a-1/plan.yaml")), "store/a-1/plan.yaml");
-        assert_eq!(shell_word(Path::new("my store/it's")), "'my store/it'\\''s'");
-    }
 }

@@ -3,6 +3,7 @@
 //! Invariant: the recorded delays are measured, not the sampled ones.
 
 use hdrhistogram::Histogram;
+use hearsay_support::durations::milliseconds;
 
 use super::LinkConditions;
 use crate::Evidence;
@@ -82,9 +83,9 @@ impl Tally {
              full queue, {} delivered twice, {} were reordered.",
             self.packets,
             self.held,
-            format_milliseconds(self.delay_us(50.0)),
-            format_milliseconds(self.delay_us(99.0)),
-            format_milliseconds(self.delay_us(100.0)),
+            milliseconds(self.delay_us(50.0)),
+            milliseconds(self.delay_us(99.0)),
+            milliseconds(self.delay_us(100.0)),
             self.lost,
             self.overflowed,
             self.duplicated,
@@ -99,7 +100,7 @@ pub fn text(evidence: &Evidence, pairs: usize) -> String {
     let number = |name: &str| evidence.numbers.get(name).copied().unwrap_or(0);
     let mut parts = Vec::new();
     if number("packets_held") > 0 {
-        let (p50, p99) = (format_milliseconds(number("delay_p50_us")), format_milliseconds(number("delay_p99_us")));
+        let (p50, p99) = (milliseconds(number("delay_p50_us")), milliseconds(number("delay_p99_us")));
         parts.push(format!("{} packets delayed, p50 {p50}, p99 {p99}", number("packets_held")));
     }
     for (name, label) in
@@ -115,14 +116,9 @@ pub fn text(evidence: &Evidence, pairs: usize) -> String {
 /// Summarizes for the report that the links were restored.
 pub fn healed_text(heal: &Evidence) -> String {
     match heal.numbers.get("probe_after_us") {
-        Some(&after_us) => format!("links restored, {} one-way delay", format_milliseconds(after_us)),
+        Some(&after_us) => format!("links restored, {} one-way delay", milliseconds(after_us)),
         None => "links restored".to_owned(),
     }
-}
-
-fn format_milliseconds(microseconds: u64) -> String {
-    let digits = if microseconds < 1_000 { 2 } else { 1 };
-    format!("{:.digits$} ms", microseconds as f64 / 1e3)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@
 use std::io::{self, BufRead, BufReader, Read, Write};
 
 use flate2::bufread::GzDecoder;
+use hearsay_support::sizes::format_size;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
@@ -125,7 +126,7 @@ pub(super) fn decompress_into<R: Read>(
     }
 }
 
-fn read_error(error: io::Error) -> String {
+pub(super) fn read_error(error: io::Error) -> String {
     format!("cannot read the file: {error}")
 }
 
@@ -149,9 +150,9 @@ fn check_ratio<R>(source: &CompressedInput<R>, text: &Writer) -> Result<(), Stri
         return Ok(());
     }
     Err(format!(
-        "the file decompresses to more than {} MB, over {RATIO_MAX} times its size\nhelp: if it is a history, decompress it \
+        "the file decompresses to more than {}, over {RATIO_MAX} times its size\nhelp: if it is a history, decompress it \
          first",
-        text.received_bytes() / 1_000_000
+        format_size(text.received_bytes())
     ))
 }
 

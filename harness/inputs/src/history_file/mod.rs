@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! a plain file            -> read directly
-//! gzip, zstd, UTF-16      -> decoded once, into memory or a temporary file
+//! gzip, zstd              -> decompressed once, into memory or a temporary file
 //! `-`, pipes, `<(...)`    -> read once, into memory or a temporary file
 //! ```
 //!
@@ -12,10 +12,9 @@
 //! - The decompressed size is bounded relative to the compressed size.
 //! - Content that cannot be a history is rejected with a suggested fix.
 //!
-//! Archives and legacy code pages, which cannot be detected, are not supported.
+//! A byte order mark selects UTF-8 or UTF-16. Text without one is UTF-8.
 
 mod decompress;
-mod encoding;
 mod progress;
 mod refusal;
 #[cfg(test)]
@@ -24,14 +23,15 @@ mod text;
 
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek};
+use std::ops::Range;
 use std::os::fd::AsFd;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use encoding::Encoding;
+use encoding_rs_io::{DecodeReaderBytes, DecodeReaderBytesBuilder};
 use hearsay_engine::store::plain_or_compressed;
 
-use decompress::{CompressionFormat, Counted};
+use decompress::{CompressionFormat, Counted, read_error};
 pub use progress::ReadProgress;
 use text::{Storage, Writer};
 
@@ -42,9 +42,8 @@ const BEGINNING_BYTES: u64 = 128 << 10;
 #[derive(Debug)]
 pub struct HistoryFile {
     storage: Storage,
-    /// The start and end offsets of the text in its storage.
-    from: u64,
-    to: u64,
+    /// The offsets of the text in its storage.
+    bytes: Range<u64>,
     beginning: Vec<u8>,
     notes: Vec<String>,
     /// Whether lines end in a bare carriage return, which readers convert to a newline.
@@ -67,10 +66,9 @@ impl HistoryFile {
         HistoryFile::of(file, from, memory_max).map_err(|problem| format!("{}: {problem}", display_name()))
     }
 
-    /// Opens the text that starts at offset `from`. A regular UTF-8 file is read in place. Any
-    /// other input is decoded into memory or a temporary file.
+    /// Opens the text that starts at offset `from`. An uncompressed regular file is read in place. Any
+    /// other input is copied into memory or a temporary file.
     fn of(file: File, from: u64, memory_max: u64) -> Result<HistoryFile, String> {
-        let read_error = |error: io::Error| format!("cannot read the file: {error}");
         let file_metadata = file.metadata().map_err(read_error)?;
         if file_metadata.is_dir() {
             return Err("this is a directory\nhelp: name a file in it".to_owned());
@@ -80,75 +78,55 @@ impl HistoryFile {
         let is_regular_file = file_metadata.is_file() && file_metadata.len() > from;
         let mut beginning = Vec::new();
         if is_regular_file {
-            let mut reader = HistoryReader::raw(&file, from, file_metadata.len());
+            let mut reader = StoredBytes::of_file(&file, from, file_metadata.len());
             (&mut reader).take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
         } else {
             (&file).take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
         }
 
         let compression = CompressionFormat::of(&beginning);
-        let encoding = Encoding::of(&beginning);
-        if is_regular_file && compression.is_none() && encoding.is_utf8() {
-            let mark = encoding.mark_bytes();
-            beginning.drain(..mark);
-            let (from, to) = (from + mark as u64, file_metadata.len());
-            return HistoryFile::validate(HistoryFile {
-                storage: Storage::File(file),
-                from,
-                to,
-                beginning,
-                notes: Vec::new(),
-                has_cr_line_endings: false,
-                progress: ReadProgress::new(to - from),
-            });
+        if is_regular_file && compression.is_none() {
+            return HistoryFile::validate(Storage::File(file), from..file_metadata.len(), Vec::new());
         }
 
-        let (mut text, mut notes) = (Writer::new(memory_max), Vec::new());
-        if is_regular_file {
-            let all = HistoryReader::raw(&file, from, file_metadata.len());
-            notes.extend(decompress::decompress_into(compression, BufReader::new(Counted::new(all)), &mut text)?);
-        } else {
-            let all = beginning.as_slice().chain(&file);
-            notes.extend(decompress::decompress_into(compression, BufReader::new(Counted::new(all)), &mut text)?);
-        }
-        let (storage, to) = text.finish()?;
-
-        let mut opened = HistoryFile {
-            storage,
-            from: 0,
-            to,
-            beginning: Vec::new(),
-            notes,
-            has_cr_line_endings: false,
-            progress: ReadProgress::new(to),
+        let mut text = Writer::new(memory_max);
+        let all: &mut dyn Read = match is_regular_file {
+            true => &mut StoredBytes::of_file(&file, from, file_metadata.len()),
+            false => &mut beginning.as_slice().chain(&file),
         };
-
-        let mut beginning = Vec::new();
-        opened.reader().take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
-        opened.beginning = beginning;
-        HistoryFile::validate(opened)
+        let warning = decompress::decompress_into(compression, BufReader::new(Counted::new(all)), &mut text)?;
+        let (storage, to) = text.finish();
+        HistoryFile::validate(storage, 0..to, Vec::from_iter(warning))
     }
 
     /// Detects the line endings, and rejects content that cannot be a history.
-    fn validate(mut self) -> Result<HistoryFile, String> {
-        self.has_cr_line_endings = self.beginning.contains(&b'\r') && !self.beginning.contains(&b'\n');
-        if self.has_cr_line_endings {
-            replace_cr_with_lf(&mut self.beginning);
+    fn validate(storage: Storage, bytes: Range<u64>, notes: Vec<String>) -> Result<HistoryFile, String> {
+        let progress = ReadProgress::new(bytes.end - bytes.start);
+        let mut opened =
+            HistoryFile { storage, bytes, beginning: Vec::new(), notes, has_cr_line_endings: false, progress };
+        let mut beginning = Vec::new();
+        opened.reader().take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
+        opened.progress.set_unread(opened.bytes());
+
+        opened.has_cr_line_endings = beginning.contains(&b'\r') && !beginning.contains(&b'\n');
+        if opened.has_cr_line_endings {
+            replace_cr_with_lf(&mut beginning);
         }
-        match refusal::refusal(&self.beginning, self.beginning.len() as u64 == self.bytes()) {
+        match refusal::refusal(&beginning, (beginning.len() as u64) < BEGINNING_BYTES) {
             Some(problem) => Err(problem),
-            None => Ok(self),
+            None => Ok(HistoryFile { beginning, ..opened }),
         }
     }
 
-    /// A reader of the whole text from its beginning. Any number of them may be in use at the same
-    /// time.
+    /// Returns a reader of the entire text. Any number of readers may be in use at the same time.
     pub fn reader(&self) -> HistoryReader<'_> {
         let source = match &self.storage {
-            Storage::File(file) => Source::File { file, at: self.from, to: self.to },
+            Storage::File(file) => Source::File { file, at: self.bytes.start, to: self.bytes.end },
             Storage::Memory(text) => Source::Memory(text),
         };
-        HistoryReader { source, has_cr_line_endings: self.has_cr_line_endings, progress: Some(&self.progress) }
+        let bytes = StoredBytes { source, progress: Some(&self.progress) };
+        let text = DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(bytes);
+        HistoryReader { text, has_cr_line_endings: self.has_cr_line_endings }
     }
 
     /// Returns a handle that follows the position of the readers.
@@ -156,9 +134,9 @@ impl HistoryFile {
         self.progress.clone()
     }
 
-    /// Returns the length of the text in bytes.
+    /// Returns the length of the text in bytes, before it is decoded.
     pub fn bytes(&self) -> u64 {
-        self.to - self.from
+        self.bytes.end - self.bytes.start
     }
 
     /// Returns the first 128 KiB of the text at most, which is enough to detect its format.
@@ -175,20 +153,39 @@ impl HistoryFile {
 /// Reads the text of a [`HistoryFile`].
 #[derive(Debug)]
 pub struct HistoryReader<'a> {
-    source: Source<'a>,
+    text: DecodeReaderBytes<StoredBytes<'a>, Vec<u8>>,
     has_cr_line_endings: bool,
-    progress: Option<&'a ReadProgress>,
 }
 
-impl HistoryReader<'_> {
-    /// Creates a reader of the unchanged bytes from `at` to `to` of a file.
-    fn raw(file: &File, at: u64, to: u64) -> HistoryReader<'_> {
-        HistoryReader { source: Source::File { file, at, to }, has_cr_line_endings: false, progress: None }
+impl Read for HistoryReader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.text.read(buffer)?;
+        if self.has_cr_line_endings {
+            replace_cr_with_lf(&mut buffer[..read]);
+        }
+        Ok(read)
     }
 }
 
 fn replace_cr_with_lf(text: &mut [u8]) {
-    text.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
+    for byte in text {
+        if *byte == b'\r' {
+            *byte = b'\n';
+        }
+    }
+}
+
+/// Reads the bytes of a text before they are decoded.
+#[derive(Debug)]
+struct StoredBytes<'a> {
+    source: Source<'a>,
+    progress: Option<&'a ReadProgress>,
+}
+
+impl StoredBytes<'_> {
+    fn of_file(file: &File, at: u64, to: u64) -> StoredBytes<'_> {
+        StoredBytes { source: Source::File { file, at, to }, progress: None }
+    }
 }
 
 /// The unread part of the text: the bytes from `at` to `to` of a file, or a slice in memory.
@@ -198,7 +195,7 @@ enum Source<'a> {
     Memory(&'a [u8]),
 }
 
-impl Read for HistoryReader<'_> {
+impl Read for StoredBytes<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = match &mut self.source {
             Source::File { file, at, to } => {
@@ -214,9 +211,6 @@ impl Read for HistoryReader<'_> {
                 Source::File { at, to, .. } => to - at,
                 Source::Memory(rest) => rest.len() as u64,
             });
-        }
-        if self.has_cr_line_endings {
-            replace_cr_with_lf(&mut buffer[..read]);
         }
         Ok(read)
     }

@@ -21,7 +21,9 @@ pub(super) fn refusal(beginning: &[u8], is_entire_text: bool) -> Option<String> 
     let text_end = beginning.iter().rposition(|byte| *byte != 0 && !byte.is_ascii_whitespace());
     if let Some(at) = beginning[..text_end.map_or(beginning.len(), |end| end + 1)].iter().position(is_control) {
         let byte = beginning[at];
-        return Some(format!("the file is not text: it has the byte 0x{byte:02x} at offset {at}\n{EXPECTED}"));
+        return Some(format!(
+            "the file is not text: it has the byte 0x{byte:02x} at offset {at}\n{EXPECTED}, in UTF-8, or in UTF-16 with a byte order mark"
+        ));
     }
     let is_blank_or_comment = |line: &[u8]| match line.trim_ascii_start() {
         [] | [b';', ..] | [b'/', b'/', ..] => true,

@@ -48,8 +48,6 @@ fn all_encodings_yield_the_same_text() {
     let forms = [
         ("plain", TEXT.as_bytes().to_vec()),
         ("marked", marked.as_bytes().to_vec()),
-        ("UTF-16 LE", utf16(TEXT, u16::to_le_bytes)),
-        ("UTF-16 BE", utf16(TEXT, u16::to_be_bytes)),
         ("UTF-16 LE, marked", utf16(&marked, u16::to_le_bytes)),
         ("UTF-16 BE, marked", utf16(&marked, u16::to_be_bytes)),
         ("gzip", gzip(TEXT.as_bytes())),
@@ -124,8 +122,8 @@ fn other_files_are_refused_with_a_fix() {
         (b"; nothing\n# either\n// nor here\n", "only blank lines and comments"),
         (b"PK\x03\x04rest", "with zip\nhelp: extract the history with `unzip FILE`"),
         (b"ab\x00\x01", "not text: it has the byte 0x00 at offset 2"),
-        (b"\xff\xfe\x00\x00{\x00\x00\x00", "not text: it has the byte 0x00 at offset 2"),
-        (b"\xff\xfe{\x00:\x00\x00\xd8}\x00 \x00", "starts as UTF-16, but has an invalid character before byte"),
+        (b"\xff\xfe\x00\x00{\x00\x00\x00", "not text: it has the byte 0x00 at offset 0"),
+        (&utf16(TEXT, u16::to_le_bytes), "in UTF-16 with a byte order mark"),
         (&gzip(b""), "the file is empty"),
         (&gzip(b"; nothing\n"), "only blank lines and comments"),
         (&gzip(&tar), "archived with tar"),
@@ -156,10 +154,10 @@ fn decompression_bombs_are_rejected() {
 
 #[test]
 fn progress_follows_the_latest_reader() {
-    let with_mark = format!("\u{feff}{TEXT}").into_bytes();
-    for content in [TEXT.as_bytes().to_vec(), with_mark, gzip(TEXT.as_bytes())] {
+    for content in [TEXT.as_bytes().to_vec(), gzip(TEXT.as_bytes())] {
         let opened = open(&content, u64::MAX).expect("the history is valid");
-        let (progress, bytes) = (opened.progress(), TEXT.len() as u64);
+        let progress = opened.progress();
+        let bytes = TEXT.len() as u64;
         read(&opened);
         assert_eq!((progress.bytes_read(), progress.bytes()), (bytes, bytes));
         opened.reader().read_exact(&mut [0; 10]).expect("the text is longer");

@@ -14,6 +14,7 @@ use hearsay_checkers::export::json;
 use hearsay_checkers::model::{Call, NondeterministicModel};
 use hearsay_checkers::record::Process;
 use hearsay_checkers::{Budget, Case, Outcome};
+use hearsay_support::sizes::format_size;
 use serde_json::Value;
 
 use super::process::{ModelProcess, RequestError};
@@ -266,8 +267,8 @@ impl NondeterministicModel for ProgramModel {
                     cache.next_states.insert((*state, call), next_states);
                 }
                 if cache.bytes > self.budget.memory_bytes_max {
-                    let megabytes = self.budget.memory_bytes_max >> 20;
-                    cache.failure = Some(format!("The check exceeded its memory limit of {megabytes} MB."));
+                    let limit = format_size(self.budget.memory_bytes_max);
+                    cache.failure = Some(format!("The check exceeded its memory limit of {limit}."));
                 }
                 first
             }

@@ -1,7 +1,6 @@
 //! Measures the time until every node of a new sandboxed cluster is ready, the costs of an idle node, and
 //! the throughput.
 
-use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -34,11 +33,7 @@ fn goals(nodes: u16) -> (f64, f64) {
 
 /// Returns the resident memory of a process, in MiB.
 pub(super) fn resident_mib(pid: u32) -> Result<f64> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let line =
-        status.lines().find(|line| line.starts_with("VmRSS:")).context("the process status has no VmRSS line")?;
-    let kib: f64 = line.split_whitespace().nth(1).context("the VmRSS line has no value")?.parse()?;
-    Ok(kib / 1024.0)
+    Ok(super::measure::resident_bytes(pid)? as f64 / f64::from(1 << 20))
 }
 
 /// Returns the time in seconds to start and exit this program, which is a lower bound on the cost

@@ -2,8 +2,8 @@
 
 use std::process::{Command, Stdio};
 
+use crate::gossip_sim::scenarios::{grown, ten_rounds};
 use anyhow::{Context, Result, ensure};
-use hearsay_overlay::scenarios::{grown, ten_rounds};
 use serde::{Deserialize, Serialize};
 
 use super::Figure;

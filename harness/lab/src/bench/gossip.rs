@@ -10,13 +10,13 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use crate::gossip_sim::components_of;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::ValueEnum;
 use hearsay_core::dissemination::{DisseminationConfig, MembershipKind, MessageId};
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId, OverlayReport, StatusReport, Value};
 use hearsay_engine::store::RunDirectory;
 use hearsay_node::client::ClientConnection;
-use hearsay_overlay::components_of;
 use hearsay_plan::{campaign, make_plan};
 use hearsay_sandbox::Sandbox;
 use hearsay_sandbox::cluster::Cluster;
@@ -551,14 +551,14 @@ mod tests {
 
     #[test]
     fn claim_campaigns_match_the_simulated_protocols() {
-        for protocol_name in hearsay_overlay::ways::WAYS {
+        for protocol_name in crate::gossip_sim::ways::WAYS {
             let config = configuration(protocol_name.name).expect("every protocol has a campaign");
             assert_eq!(config.protocol, protocol_name.protocol, "{}", protocol_name.name);
             let small = config.membership == MembershipKind::HyParView;
             assert_eq!(small, protocol_name.protocol == BroadcastKind::Plumtree, "{}", protocol_name.name);
         }
         assert!(configuration("carrier-pigeon").is_err());
-        let world = hearsay_overlay::WorldConfig::default();
+        let world = crate::gossip_sim::WorldConfig::default();
         for (_, name) in PROTOCOLS {
             let faults =
                 campaign::load(name).expect("the campaign is built in").faults.expect("the campaign has link faults");

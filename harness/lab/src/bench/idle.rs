@@ -4,9 +4,9 @@
 //! With HyParView, this traffic must not grow with the cluster. With full membership, it does.
 
 use std::collections::BTreeMap;
-use std::{fmt, fs};
+use std::fmt;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Result, anyhow};
 use hearsay_core::dissemination::{DisseminationConfig, MembershipKind};
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId, Planted};
 use hearsay_sim::SimulatedCluster;
@@ -61,14 +61,7 @@ impl Sent {
     /// # Errors
     /// Returns an error if the kernel's counters cannot be read.
     pub(super) fn add_packets(&mut self, pid: u32) -> Result<()> {
-        let counters = fs::read_to_string(format!("/proc/{pid}/net/snmp"))?;
-        let mut lines = counters.lines().filter_map(|line| line.strip_prefix("Udp: "));
-        let names = lines.next().context("the kernel's SNMP file has no UDP header line")?.split(' ');
-        let mut named = names.zip(lines.next().context("the kernel's SNMP file has no UDP counters")?.split(' '));
-        let (_, sent) = named
-            .find(|(name, _)| *name == "OutDatagrams")
-            .context("the kernel's SNMP file has no OutDatagrams counter")?;
-        self.packets += sent.parse::<f64>()?;
+        self.packets += procfs::process::Process::new(pid.cast_signed())?.snmp()?.udp_out_datagrams as f64;
         Ok(())
     }
 

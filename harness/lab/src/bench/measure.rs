@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use hdrhistogram::Histogram;
+use procfs::process::Process;
 
 /// The result of one load measurement.
 pub(super) struct Load {
@@ -44,13 +45,14 @@ impl Load {
 /// # Errors
 /// Returns an error if the process does not exist.
 pub(super) fn cpu_time(process: u32) -> Result<Duration> {
-    let path = format!("/proc/{process}/stat");
-    let stat = std::fs::read_to_string(&path).with_context(|| path.clone())?;
-    // The name in parentheses may contain anything. User and system time are the 12th and 13th
-    // fields after it.
-    let mut fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11);
-    let mut ticks = || fields.next().and_then(|word| word.parse::<u64>().ok()).context(path.clone());
-    Ok(Duration::from_millis(10 * (ticks()? + ticks()?)))
+    let stat = Process::new(process.cast_signed())?.stat()?;
+    Ok(Duration::from_millis((stat.utime + stat.stime) * 1_000 / procfs::ticks_per_second()))
+}
+
+/// Returns the resident memory of a process.
+pub(super) fn resident_bytes(process: u32) -> Result<u64> {
+    let kib = Process::new(process.cast_signed())?.status()?.vmrss;
+    Ok(kib.context("the kernel does not report the memory of a process")? << 10)
 }
 
 /// Keeps `in_flight` requests to the process `server` running for `duration`. `request` receives a

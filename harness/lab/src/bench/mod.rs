@@ -96,7 +96,7 @@ pub struct BenchArgs {
 fn seconds(text: &str) -> Result<Duration, String> {
     match text.parse() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string()),
-        Err(_) => hearsay_node::cli::parse_time(text),
+        Err(_) => hearsay_support::durations::parse_time(text).map_err(|error| error.to_string()),
     }
 }
 

@@ -16,6 +16,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::echo::{EchoClient, STREAMS_DEFAULT};
 use super::local_cluster::LocalCluster;
+use super::measure::resident_bytes;
 use super::{Figure, redis};
 
 const VALUE_BYTES: usize = 100;
@@ -292,11 +293,4 @@ async fn transfer(echo: &EchoClient, bytes: u64) -> Result<Duration> {
     let began = Instant::now();
     stream::iter(0..messages).map(Ok).try_for_each_concurrent(4, |_| echo.echo(&message)).await?;
     Ok(began.elapsed())
-}
-
-fn resident_bytes(process: u32) -> Result<u64> {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
-    let kib =
-        status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB")?.trim().parse::<u64>().ok());
-    Ok(kib.context("the kernel does not report the memory of a process")? << 10)
 }

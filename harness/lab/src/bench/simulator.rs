@@ -5,7 +5,6 @@
 //! no discrete-event simulator can beat. Each cluster size runs in its own process, so that peak
 //! memory is measured separately.
 
-use std::fs;
 use std::hint::black_box;
 use std::process::{Command, Stdio};
 
@@ -242,9 +241,6 @@ pub fn measure_size(args: &BenchSimulatedArgs) -> Result<()> {
 
 /// Returns the peak resident memory of this process.
 pub(super) fn resident_max_bytes() -> Result<u64> {
-    let status = fs::read_to_string("/proc/self/status")?;
-    let figure =
-        status.lines().find_map(|line| line.strip_prefix("VmHWM:")).and_then(|rest| rest.split_whitespace().next());
-    let kib: u64 = figure.ok_or_else(|| anyhow!("/proc/self/status has no VmHWM"))?.parse()?;
-    Ok(kib * 1024)
+    let kib = procfs::process::Process::myself()?.status()?.vmhwm;
+    Ok(kib.ok_or_else(|| anyhow!("the kernel does not report the peak memory"))? << 10)
 }

@@ -1,11 +1,11 @@
 //! Counts the work that all nodes of a sandboxed cluster have done.
 
-use std::fs;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Result, anyhow};
 use futures::future::try_join_all;
 use hearsay_sandbox::cluster::Cluster;
+use procfs::process::Process;
 use serde::{Deserialize, Serialize};
 
 use super::measure::cpu_time;
@@ -56,19 +56,11 @@ impl Usage {
 
 /// Returns the number of times that the threads of a process have gone to sleep.
 fn wake_ups(pid: u32) -> Result<u64> {
-    let threads = fs::read_dir(format!("/proc/{pid}/task"))?.flatten();
-    let counts = threads.filter_map(|thread| {
-        let status = fs::read_to_string(thread.path().join("status")).ok()?;
-        status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:")?.trim().parse::<u64>().ok())
-    });
-    Ok(counts.sum())
+    let threads = Process::new(pid.cast_signed())?.tasks()?.flatten();
+    Ok(threads.filter_map(|thread| thread.status().ok()?.voluntary_ctxt_switches).sum())
 }
 
 /// Returns the number of packets that the sandbox's router has forwarded.
 fn forwarded_packets() -> Result<f64> {
-    let table = fs::read_to_string("/proc/self/net/snmp")?;
-    let mut rows = table.lines().map(str::split_whitespace);
-    let (names, values) = rows.next().zip(rows.next()).context("the kernel has no IP statistics")?;
-    let found = names.zip(values).find(|(name, _)| *name == "ForwDatagrams");
-    Ok(found.context("the kernel does not count forwarded packets")?.1.parse()?)
+    Ok(Process::myself()?.snmp()?.ip_forw_datagrams as f64)
 }

@@ -1,9 +1,9 @@
 //! Simulates an overlay (the graph of connections between nodes) in which many nodes fail at the
 //! same time, and renders snapshots of its recovery.
 
+use crate::gossip_sim::pictures::{moment, places, strip};
+use crate::gossip_sim::{scenarios, shape};
 use hearsay_core::NodeId;
-use hearsay_overlay::pictures::{moment, places, strip};
-use hearsay_overlay::{scenarios, shape};
 
 use super::snapshots::Drawn;
 

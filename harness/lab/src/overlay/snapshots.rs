@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::BufRead;
 use std::path::Path;
 
+use crate::gossip_sim::pictures::{Moment, Views, moment_of, places_of, strip};
 use hearsay_core::dissemination::MessageId;
 use hearsay_core::{NodeId, OverlayReport};
 use hearsay_engine::store::open_lines;
-use hearsay_overlay::pictures::{Moment, Views, moment_of, places_of, strip};
 use hearsay_support::SortedMap;
 use serde::Deserialize;
 

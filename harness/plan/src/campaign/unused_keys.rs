@@ -296,7 +296,7 @@ impl Audit<'_> {
         for (key, programs) in [("run", &spec.run), ("check", &spec.check)] {
             let Some((place, _)) = find_key(self.root, &["workload", "*", key]) else { continue };
             let problems = programs.iter().flat_map(|program| subject.program_problems(spec, key, program));
-            self.errors.extend(problems.map(|problem| Diagnostic::from_released(&problem).at(place)));
+            self.errors.extend(problems.map(|problem| Diagnostic::from_message(&problem).at(place)));
         }
 
         if let Some(role) = spec.role.as_ref().filter(|_| subject.node_for_programs(spec).is_none()) {
@@ -471,7 +471,7 @@ mod tests {
 
     #[test]
     fn shipped_campaigns_have_no_warnings() {
-        for (name, text) in hearsay_workloads::all_campaigns() {
+        for (name, text) in hearsay_workloads::all_campaigns().iter().chain(hearsay_workloads::TEST_CAMPAIGNS) {
             assert_eq!(parse(name, text).unwrap().warnings, [""; 0]);
         }
     }

@@ -95,7 +95,7 @@ fn other_settings_change_the_guarantees() {
 /// hold must be guaranteed, and a model that they violate must not be.
 #[test]
 fn shipped_campaigns_agree_with_the_derived_guarantees() {
-    for (name, text) in hearsay_workloads::all_campaigns() {
+    for (name, text) in hearsay_workloads::all_campaigns().iter().chain(hearsay_workloads::TEST_CAMPAIGNS) {
         let campaign = parse(name, text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
         // Replicas and levels imply nothing about failure detection.
         let is_membership = campaign.workload.name() == hearsay_workloads::MEMBERSHIP;

@@ -36,7 +36,7 @@ impl Campaign {
             let id = problem.split([' ', ':']).next()?;
             plan.steps.iter().position(|step| matches!(&step.task, Task::Inject { fault, .. } if fault == id))
         };
-        plan.validate().iter().map(|problem| (step_of(problem), Diagnostic::from_released(problem))).collect()
+        plan.validate().iter().map(|problem| (step_of(problem), Diagnostic::from_message(problem))).collect()
     }
 }
 

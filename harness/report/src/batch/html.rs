@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 
 use hearsay_engine::exit::Outcome;
 use hearsay_support::OrderBy;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::Row;
 use super::matrix::{Matrix, render_matrix};
@@ -100,7 +100,7 @@ fn render_finding(
     id: &str,
     is_open: bool,
     page_of: &dyn Fn(&str) -> Option<String>,
-) -> Markup {
+) -> Html {
     let seeded_finding = row.finding.filter(|finding| !finding.seeds.is_empty());
     html! {
         details.violation.unknown[row.outcome == Outcome::Unknown] open[is_open] {
@@ -121,7 +121,7 @@ fn render_finding(
     }
 }
 
-fn render_coverage(batch: &BatchTally) -> Markup {
+fn render_coverage(batch: &BatchTally) -> Html {
     let coverage = batch.coverage();
     html! {
         @if !coverage.is_empty() {
@@ -135,7 +135,7 @@ fn render_coverage(batch: &BatchTally) -> Markup {
 }
 
 /// Renders the table of campaigns, worst outcome first.
-fn render_campaigns(batch: &BatchTally) -> Markup {
+fn render_campaigns(batch: &BatchTally) -> Html {
     let mut tallies: Vec<&CampaignTally> = batch.campaigns.iter().collect();
     tallies.order_by_key(|tally| Reverse(tally.outcome));
     html! {

@@ -1,9 +1,9 @@
 //! Links from the page of a batch to the pages of its runs.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Renders a link to the page of a run, or names the run's directory if the page is not available.
-pub(super) fn render_run_link(directory: &str, page_of: &dyn Fn(&str) -> Option<String>) -> Markup {
+pub(super) fn render_run_link(directory: &str, page_of: &dyn Fn(&str) -> Option<String>) -> Html {
     html! {
         @if !directory.is_empty() {
             @match page_of(directory) {

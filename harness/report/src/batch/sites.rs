@@ -1,6 +1,6 @@
 //! The table of an exploration: its sites against the faults that can be injected there.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Serialize;
 
 /// The status of every pair of a site and a fault.
@@ -57,7 +57,7 @@ impl SiteTable {
         self.rows.iter().flat_map(|row| &row.pairs).filter(|pair| **pair == status).count()
     }
 
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         html! {
             section.scroll #sites {
                 h2 { "Sites" }
@@ -83,7 +83,7 @@ impl SiteTable {
     }
 }
 
-fn render_status(status: PairStatus) -> Markup {
+fn render_status(status: PairStatus) -> Html {
     match status {
         PairStatus::Tried => html! { td.good { "tried" } },
         PairStatus::Untried => html! { td.open { "untried" } },
@@ -94,7 +94,7 @@ fn render_status(status: PairStatus) -> Markup {
 }
 
 /// Renders the parts between backticks as code.
-pub(super) fn with_code(text: &str) -> Markup {
+pub(super) fn with_code(text: &str) -> Html {
     html! {
         @for (index, part) in text.split('`').enumerate() {
             @if index % 2 == 1 { code { (part) } } @else { (part) }

@@ -2,15 +2,15 @@
 //! own script.
 
 use hearsay_engine::exit::Outcome;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 const STYLE: &str = include_str!("page.css");
 const COPY: &str = include_str!("copy.js");
 
 /// Renders a complete document. `script` runs after `body` has loaded.
-pub(crate) fn document(title: &str, body: &Markup, script: &'static str) -> String {
+pub(crate) fn document(title: &str, body: &Html, script: &'static str) -> String {
     // The body cannot contain its own hash, so injected markup cannot have a valid nonce.
-    let nonce = blake3::hash(body.0.as_bytes()).to_hex();
+    let nonce = blake3::hash(html! { (body) }.into_string().as_bytes()).to_hex();
     let policy = format!(
         "default-src 'none'; img-src data:; script-src 'nonce-{nonce}'; style-src 'nonce-{nonce}'; base-uri 'none'; form-action 'none'"
     );
@@ -23,9 +23,9 @@ pub(crate) fn document(title: &str, body: &Markup, script: &'static str) -> Stri
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
                 title { (title) }
-                style nonce=(nonce) { (PreEscaped(STYLE)) }
+                style nonce=(nonce) { (Html::from_already_escaped_const(STYLE)) }
             }
-            body { (body) script nonce=(nonce) { (PreEscaped(COPY)) (PreEscaped(script)) } }
+            body { (body) script nonce=(nonce) { (Html::from_already_escaped_const(COPY)) (Html::from_already_escaped_const(script)) } }
         }
     }
     .into_string()
@@ -41,7 +41,7 @@ pub(crate) fn tone(outcome: Outcome) -> &'static str {
 }
 
 /// Renders a command with its label and a copy button. An empty command renders nothing.
-pub(crate) fn command(id: &str, name: &str, line: &str) -> Markup {
+pub(crate) fn command(id: &str, name: &str, line: &str) -> Html {
     html! {
         @if !line.is_empty() {
             div.command {

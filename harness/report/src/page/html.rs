@@ -8,8 +8,9 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hearsay_checkers::{Judgement, Outcome as OperationOutcome, Verdict};
+use hearsay_support::durations::timestamp;
 use hearsay_workloads::Expectation;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use super::arrows::Arrow;
 use super::data::{Data, is_allowed, violations};
@@ -85,7 +86,7 @@ pub fn render_page(page: &Page<'_>, curves: &[Curve], logs: &[LogExcerpt]) -> St
             @if let Some(simulation) = &report.simulation { " Run hash: " code { (simulation.run_hash) } }
         }
         div #tip hidden {}
-        script #data type="application/json" { (PreEscaped(&json)) }
+        script #data type="application/json" { (Html::from_already_escaped(json)) }
     };
 
     document(&format!("{}: {}", report.outcome.words(), report.campaign), &body, SCRIPT)
@@ -140,7 +141,7 @@ fn describe_unmet_expectation(judged: &JudgedVerdict) -> String {
 }
 
 /// Renders a table with each checker's expected verdict, actual verdict and evidence.
-fn render_verdict_table(report: &RunReport) -> Markup {
+fn render_verdict_table(report: &RunReport) -> Html {
     html! {
         @if !report.verdicts.is_empty() {
             section {
@@ -168,7 +169,7 @@ fn render_verdict_table(report: &RunReport) -> Markup {
 }
 
 /// Renders the measurements of the gossip checkers, if the run has any.
-fn render_gossip_figures(report: &RunReport) -> Markup {
+fn render_gossip_figures(report: &RunReport) -> Html {
     let figures = gossip_figures(&report.verdicts);
     html! {
         @if !figures.is_empty() {
@@ -210,7 +211,7 @@ fn summarize_evidence(verdict: &Verdict) -> String {
 }
 
 /// Renders the violations. Models with the same counterexample share one entry.
-fn render_violations(page: &Page<'_>, data: &Data<'_>, logs: &[LogExcerpt]) -> Markup {
+fn render_violations(page: &Page<'_>, data: &Data<'_>, logs: &[LogExcerpt]) -> Html {
     let report = page.report;
     let mut groups: Vec<(Vec<&str>, &Verdict)> = Vec::new();
     for verdict in violations(&report.verdicts) {
@@ -248,7 +249,7 @@ fn render_violations(page: &Page<'_>, data: &Data<'_>, logs: &[LogExcerpt]) -> M
 }
 
 /// Lists the reason for each arrow that the timeline draws between a violation's operations.
-fn render_ordering_constraints(arrows: &[Arrow]) -> Markup {
+fn render_ordering_constraints(arrows: &[Arrow]) -> Html {
     html! {
         @if !arrows.is_empty() {
             p.soft { "Required order of operations (the numbered arrows on the timeline):" }
@@ -258,7 +259,7 @@ fn render_ordering_constraints(arrows: &[Arrow]) -> Markup {
 }
 
 /// Renders the opportunities of each model, and the parts that the run did not test.
-fn render_coverage(coverage: &Coverage) -> Markup {
+fn render_coverage(coverage: &Coverage) -> Html {
     let counted = Vec::from_iter(coverage.models.iter().filter(|covered| !covered.opportunities.is_empty()));
     html! {
         @if !counted.is_empty() {
@@ -277,7 +278,7 @@ fn render_coverage(coverage: &Coverage) -> Markup {
 }
 
 /// Renders the run's problems, the work that was pending at the convergence deadline, and notes.
-fn render_problems_and_notes(report: &RunReport, logs: &[LogExcerpt]) -> Markup {
+fn render_problems_and_notes(report: &RunReport, logs: &[LogExcerpt]) -> Html {
     html! {
         @if !report.problems.is_empty() {
             section.problems {
@@ -299,7 +300,7 @@ fn render_problems_and_notes(report: &RunReport, logs: &[LogExcerpt]) -> Markup 
 }
 
 /// Renders the controls and the empty canvases of the timeline, which the script fills in.
-fn render_timeline(page: &Page<'_>, data: &Data<'_>) -> Markup {
+fn render_timeline(page: &Page<'_>, data: &Data<'_>) -> Html {
     let count = page.operations.len();
     let chart = |id: &str, label_text: &str| html! { canvas id=(id) role="img" aria-label=(label_text) {} };
     html! {
@@ -336,11 +337,11 @@ fn render_timeline(page: &Page<'_>, data: &Data<'_>) -> Markup {
 }
 
 /// Renders the plots of throughput, latency and node metrics over time.
-fn render_metrics(data: &Data<'_>, faults: &[FaultReport]) -> Markup {
+fn render_metrics(data: &Data<'_>, faults: &[FaultReport]) -> Html {
     let plots = Plots { end: data.end, faults };
     // `plotters` escapes the few texts that it is given.
     let figure = |name: &str, caption: &str, svg: String| {
-        html! { figure { figcaption { (caption) } div.plot data-plot=(name) role="img" aria-label=(caption) { (PreEscaped(svg)) } } }
+        html! { figure { figcaption { (caption) } div.plot data-plot=(name) role="img" aria-label=(caption) { (Html::from_already_escaped(svg)) } } }
     };
     let caption = |chart: &Chart| match chart.lines.len() {
         lines if lines == 1 || chart.is_per_node => [chart.name, chart.unit].join(" "),
@@ -369,7 +370,7 @@ fn render_metrics(data: &Data<'_>, faults: &[FaultReport]) -> Markup {
 /// Renders a table of the faults and the outage that each caused. `end` is the end of the run in
 /// nanoseconds. In a fault's report, `bit` means that it took effect and `left_out` that it was
 /// skipped.
-fn render_fault_table(page: &Page<'_>, end: u64) -> Markup {
+fn render_fault_table(page: &Page<'_>, end: u64) -> Html {
     let RunReport { faults, recoveries, .. } = page.report;
     let ok = page.operations.iter().filter(|operation| operation.outcome == OperationOutcome::Ok);
     let mut successes: Vec<u64> = ok.filter_map(|operation| operation.ended).collect();
@@ -425,18 +426,17 @@ fn render_fault_table(page: &Page<'_>, end: u64) -> Markup {
 }
 
 /// Renders the evidence that a fault took effect or was healed, with a warning if it is unverified.
-fn render_fault_evidence(is_verified: bool, evidence: &str) -> Markup {
+fn render_fault_evidence(is_verified: bool, evidence: &str) -> Html {
     html! { @if !is_verified { b.open { "Not verified: " } } (evidence) }
 }
 
 /// Formats a time in seconds. Runs that end within a second get more decimals.
 fn format_seconds(nanoseconds: u64, end: u64) -> String {
-    let digits = if end < 1_000_000_000 { 4 } else { 1 };
-    format!("{:.digits$}", nanoseconds as f64 / 1e9)
+    timestamp(nanoseconds, if end < 1_000_000_000 { 4 } else { 1 })
 }
 
 /// Renders a table of operation counts and latencies for each phase of the run.
-fn render_phase_table(report: &RunReport) -> Markup {
+fn render_phase_table(report: &RunReport) -> Html {
     let row = |row: &PhaseOperations| {
         html! {
             tr {
@@ -472,7 +472,7 @@ fn render_phase_table(report: &RunReport) -> Markup {
 }
 
 /// Renders the shrunk plan and the command that replays it.
-fn render_shrunk_plan(smaller: &SmallerPlan) -> Markup {
+fn render_shrunk_plan(smaller: &SmallerPlan) -> Html {
     html! {
         section {
             h2 { "Shrunk plan that reproduces the failure" }
@@ -483,7 +483,7 @@ fn render_shrunk_plan(smaller: &SmallerPlan) -> Markup {
 }
 
 /// Embeds the diagram as an image, so that scripts in the SVG cannot run.
-fn render_message_diagram(drawing: &Drawing) -> Markup {
+fn render_message_diagram(drawing: &Drawing) -> Html {
     html! {
         section {
             h2 { "Message trace" @if drawing.is_of_smaller { " of the shrunk plan" } }

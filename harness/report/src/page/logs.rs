@@ -1,12 +1,12 @@
 //! Renders the merged log lines around a violation.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::document::command;
 use crate::logs::{EntryKind, LogExcerpt};
 
 /// Renders the excerpt for a model, if there is one. `None` selects that of an unexpected exit.
-pub(super) fn render_logs(excerpts: &[LogExcerpt], model: Option<&str>) -> Markup {
+pub(super) fn render_logs(excerpts: &[LogExcerpt], model: Option<&str>) -> Html {
     let Some(position) = excerpts.iter().position(|excerpt| excerpt.model.as_deref() == model) else { return html! {} };
     let excerpt = &excerpts[position];
     let width = excerpt.entries.iter().map(|entry| entry.label().len()).max().unwrap_or(0);

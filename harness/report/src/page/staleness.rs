@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use hearsay_checkers::{ReadCounts, Staleness, Visibility};
 use hearsay_engine::RunReport;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::plots::{RIGHT, WIDTH};
 use crate::staleness::{HEADING, curve_table, curves, interval_label, intervals, summary};
@@ -18,7 +18,7 @@ const ROW_HEIGHT: u32 = 19;
 /// A point with fewer reads is hollow.
 const READS_MIN: u64 = 30;
 
-pub(super) fn render_staleness(report: &RunReport) -> Markup {
+pub(super) fn render_staleness(report: &RunReport) -> Html {
     let Some(measurement) = report.results().any_staleness() else { return html! {} };
     html! {
         section #staleness {
@@ -67,7 +67,7 @@ fn fresh_percent(reads: ReadCounts) -> Option<f64> {
     reads.stale_share().map(|share| 100.0 * (1.0 - share))
 }
 
-fn render_plot(figures: &Staleness) -> Markup {
+fn render_plot(figures: &Staleness) -> Html {
     let (axes, curves) = (Axes::of(figures), curves(figures));
     let caption = "Probability that a read is fresh, by the time since the latest write of its key was acknowledged";
     let height = BOTTOM + ROW_HEIGHT * (curves.len() as u32 + 1) + 8;
@@ -90,7 +90,7 @@ fn render_plot(figures: &Staleness) -> Markup {
 }
 
 /// Renders a curve, and its row of sample sizes below the axis. An interval without reads breaks the line.
-fn render_curve(axes: &Axes, row: u32, name: &str, curve: &Visibility) -> Markup {
+fn render_curve(axes: &Axes, row: u32, name: &str, curve: &Visibility) -> Html {
     let counts: Vec<ReadCounts> = axes.intervals.iter().map(|interval| curve.reads_in(interval.clone())).collect();
     let point = |column: usize| Some((axes.x(column), axes.y(fresh_percent(*counts.get(column)?)?)));
     let baseline = BOTTOM + ROW_HEIGHT * (row + 2);
@@ -109,7 +109,7 @@ fn render_curve(axes: &Axes, row: u32, name: &str, curve: &Visibility) -> Markup
     }
 }
 
-fn render_table(figures: &Staleness) -> Markup {
+fn render_table(figures: &Staleness) -> Html {
     let (headings, rows) = curve_table(figures);
     html! {
         table.narrow {

@@ -3,7 +3,7 @@
 use hearsay_checkers::Outcome;
 use hearsay_engine::{Onset, Period, RunReport, Timeline, overdue_at};
 use hearsay_support::svg::{px, shortened};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::types::{Page, PageOperation};
 
@@ -43,7 +43,7 @@ struct Diagram<'a> {
 }
 
 /// Renders the diagram for the violation of a model, if the run has shown the states.
-pub(super) fn render_states(page: &Page<'_>, model: &str) -> Markup {
+pub(super) fn render_states(page: &Page<'_>, model: &str) -> Html {
     let Some(onset) = page.report.onset_of(model) else { return html! {} };
     let operations = Vec::from_iter(page.operations.iter().filter(|it| Some(&it.key) == onset.key.as_ref()));
     let polled = page.states.iter().find(|states| states.model == model).map(|states| &states.timeline);
@@ -113,7 +113,7 @@ impl<'a> Diagram<'a> {
         px(LEFT + share * (WIDTH - LEFT - RIGHT))
     }
 
-    fn render(&self, caption: &str) -> Markup {
+    fn render(&self, caption: &str) -> Html {
         let bottom = top_of(HEADER_ROWS + self.rows.len());
         html! {
             svg viewBox={ "0 0 " (WIDTH) " " (bottom + ROW_HEIGHT) } role="img" aria-label=(caption) {
@@ -126,7 +126,7 @@ impl<'a> Diagram<'a> {
         }
     }
 
-    fn render_axis(&self, bottom: f64) -> Markup {
+    fn render_axis(&self, bottom: f64) -> Html {
         let least = (self.to - self.from) / 12;
         let mut steps = (0..19).flat_map(|power| [1, 2, 5].map(|factor| factor * 10_u64.pow(power)));
         let step = steps.find(|step| *step >= least).unwrap_or(u64::MAX);
@@ -139,7 +139,7 @@ impl<'a> Diagram<'a> {
         }
     }
 
-    fn render_faults(&self, bottom: f64) -> Markup {
+    fn render_faults(&self, bottom: f64) -> Html {
         let periods = self.report.faults.iter().filter_map(|it| Some((it, it.from?, it.to.unwrap_or(u64::MAX))));
         let visible = Vec::from_iter(periods.filter(|(_, from, to)| *from < self.to && *to > self.from));
         // The faults of the onset keep their names where two labels would overlap.
@@ -160,7 +160,7 @@ impl<'a> Diagram<'a> {
         }
     }
 
-    fn render_changes(&self) -> Markup {
+    fn render_changes(&self) -> Html {
         let mut visible = Vec::from_iter(self.changes.iter().filter(|it| (self.from..self.to).contains(&it.invoked)));
         visible.dedup_by_key(|change| self.x(change.invoked) as u64);
         // The changes next to the onset get their labels first.
@@ -179,7 +179,7 @@ impl<'a> Diagram<'a> {
 
     /// Renders a bar for each period. A period lasts until the next poll that had another result, and a tick marks each
     /// poll.
-    fn render_node(&self, row: usize, node: &str, periods: &[Period]) -> Markup {
+    fn render_node(&self, row: usize, node: &str, periods: &[Period]) -> Html {
         let ends = periods.iter().skip(1).map(Period::first).chain([self.to]);
         let bars = periods.iter().zip(ends).filter(|(period, end)| self.x(*end) - self.x(period.first()) >= 0.5);
         let times = periods.iter().flat_map(|period| &period.times).filter(|time| (self.from..self.to).contains(time));
@@ -203,7 +203,7 @@ impl<'a> Diagram<'a> {
         }
     }
 
-    fn render_moments(&self, bottom: f64) -> Markup {
+    fn render_moments(&self, bottom: f64) -> Html {
         let moments = [
             (self.onset.from, "right", "last right", "end", -4.0),
             (self.onset.to, "wrong", "first wrong", "start", 4.0),
@@ -249,7 +249,7 @@ fn reserve(taken: &mut Vec<(f64, f64)>, x: f64, label: &str) -> bool {
     is_free
 }
 
-fn row_label(row: usize, label: &str) -> Markup {
+fn row_label(row: usize, label: &str) -> Html {
     html! { text.soft x=(LEFT - 8.0) y=(baseline(row)) text-anchor="end" { (label) } }
 }
 

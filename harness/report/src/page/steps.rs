@@ -1,11 +1,11 @@
 //! Renders the steps of a scenario.
 
 use hearsay_engine::facts::{StepReport, StepStatus};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::steps;
 
-pub(super) fn render_steps(reports: &[StepReport]) -> Markup {
+pub(super) fn render_steps(reports: &[StepReport]) -> Html {
     let (shown, omission) = steps::shown(reports);
     html! {
         @if !reports.is_empty() {

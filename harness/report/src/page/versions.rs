@@ -2,13 +2,13 @@
 
 use hearsay_engine::NodeRoles;
 use hearsay_engine::report::VersionSpan;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The width of a node's bar, in pixels.
 const WIDTH: f64 = 320.0;
 
 /// Renders a table with a row for each period, and a bar that places it in the run.
-pub(super) fn render_versions(versions: &[VersionSpan], roles: &NodeRoles) -> Markup {
+pub(super) fn render_versions(versions: &[VersionSpan], roles: &NodeRoles) -> Html {
     let end = versions.iter().map(|span| span.to).max().unwrap_or(0).max(1);
     let pixels = |time: u64| format!("{:.1}", time as f64 / end as f64 * WIDTH);
     let seconds = |time: u64| format!("{:.1}", time as f64 / 1e9);

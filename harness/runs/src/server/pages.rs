@@ -5,7 +5,7 @@ use std::path::Path;
 
 use hearsay_engine::exit::Outcome;
 use hearsay_support::OrderBy;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 use crate::listing::{Stored, megabytes, read_store};
 
@@ -124,7 +124,7 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
 }
 
 /// Renders the table row of one run, with a link to its report.
-fn render_run_row(store: &Path, run: &Stored) -> Markup {
+fn render_run_row(store: &Path, run: &Stored) -> Html {
     let path = run.directory.strip_prefix(store).unwrap_or(&run.directory).to_string_lossy();
     let report = if run.directory.join("report.html").exists() { "report.html" } else { "report.txt" };
     let (class, words) = match run.outcome {
@@ -161,7 +161,7 @@ pub(super) fn compare(query: &str) -> Result<String, &'static str> {
 }
 
 /// Wraps `body` in a complete HTML document.
-fn page(title: &str, body: &Markup) -> String {
+fn page(title: &str, body: &Html) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -170,7 +170,7 @@ fn page(title: &str, body: &Markup) -> String {
                 meta name="viewport" content="width=device-width";
                 meta name="color-scheme" content="light dark";
                 title { (title) }
-                style { (PreEscaped(STYLE)) }
+                style { (Html::from_already_escaped_const(STYLE)) }
             }
             body { (body) }
         }

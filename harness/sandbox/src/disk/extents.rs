@@ -1,13 +1,13 @@
 //! A set of page numbers, stored as ranges so that a large `fallocate` needs little memory.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// A set of page numbers. The stored ranges are not empty, and neither overlap nor touch.
+use rangemap::RangeSet;
+
+/// A set of page numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Extents {
-    /// Maps the start of each range to its exclusive end.
-    ranges: BTreeMap<u64, u64>,
+    ranges: RangeSet<u64>,
     count: u64,
 }
 
@@ -19,41 +19,22 @@ impl Extents {
 
     /// Returns the number of pages in `range` that are not in the set.
     pub(super) fn missing(&self, range: Range<u64>) -> u64 {
-        let present: u64 =
-            self.overlapping(&range).map(|(start, end)| end.min(range.end) - start.max(range.start)).sum();
-        range.end.saturating_sub(range.start) - present
+        if range.is_empty() { 0 } else { self.ranges.gaps(&range).map(|gap| gap.end - gap.start).sum() }
     }
 
     pub(super) fn insert(&mut self, range: Range<u64>) {
-        if self.missing(range.clone()) == 0 {
-            return;
+        let added = self.missing(range.clone());
+        if added > 0 {
+            self.count += added;
+            self.ranges.insert(range);
         }
-        self.remove(range.clone());
-        self.count += range.end - range.start;
-        let end = self.ranges.remove(&range.end).unwrap_or(range.end);
-        let adjacent = self.ranges.range(..range.start).next_back().filter(|(_, end)| **end == range.start);
-        let start = adjacent.map_or(range.start, |(start, _)| *start);
-        self.ranges.insert(start, end);
     }
 
     pub(super) fn remove(&mut self, range: Range<u64>) {
-        let overlapping: Vec<(u64, u64)> = self.overlapping(&range).collect();
-        for (start, end) in overlapping {
-            self.ranges.remove(&start);
-            self.count -= end.min(range.end) - start.max(range.start);
-            if start < range.start {
-                self.ranges.insert(start, range.start);
-            }
-            if range.end < end {
-                self.ranges.insert(range.end, end);
-            }
+        if !range.is_empty() {
+            self.count -= range.end - range.start - self.missing(range.clone());
+            self.ranges.remove(range);
         }
-    }
-
-    fn overlapping(&self, range: &Range<u64>) -> impl Iterator<Item = (u64, u64)> {
-        let Range { start: from, end: to } = *range;
-        let candidates = self.ranges.range(..to).rev().map(|(&start, &end)| (start, end));
-        candidates.take_while(move |&(_, end)| from < to && from < end)
     }
 }
 
@@ -70,7 +51,8 @@ mod tests {
 
         #[test]
         fn extents_behave_like_a_set(steps in prop::collection::vec((any::<bool>(), 0..30u64, 0..8u64), 1..30)) {
-            let (mut extents, mut set) = (Extents::default(), BTreeSet::new());
+            let mut extents = Extents::default();
+            let mut set = BTreeSet::new();
             for (is_insert, start, length) in steps {
                 let range = start..start + length;
                 prop_assert_eq!(extents.missing(range.clone()), length - set.range(range.clone()).count() as u64);
@@ -82,7 +64,6 @@ mod tests {
                     set.retain(|page| !range.contains(page));
                 }
                 prop_assert_eq!(extents.count(), set.len() as u64);
-                prop_assert!(extents.ranges.values().all(|end| !extents.ranges.contains_key(end)));
             }
         }
     }

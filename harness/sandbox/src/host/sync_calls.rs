@@ -8,10 +8,9 @@
 //! Invariant: **if a call may have returned without taking effect, the reason is recorded**, so that
 //! data loss after a power cut is not blamed on the node.
 
-use std::fs;
-use std::io;
 use std::os::fd::RawFd;
 use std::sync::{Arc, OnceLock, Weak, mpsc};
+use std::{fs, io};
 
 use nix::errno::Errno;
 
@@ -19,7 +18,7 @@ use super::seccomp::{Call, Event, Listener};
 use super::user_calls::UserSwitches;
 use crate::disk::Disk;
 use crate::node_disk::DiskPlace;
-use crate::procfs;
+use crate::process_state;
 
 pub(super) const INTERRUPTED: &str = "a signal interrupted one of these calls before Hearsay could complete it";
 
@@ -143,6 +142,6 @@ fn is_on_disk(thread: u32, descriptor: RawFd, disk: Option<&Disk>) -> Result<boo
         Err(_) => return Ok(true),
     };
     // The node may have mounted its disk at a second path.
-    let is_fuse = || procfs::file_system_type(thread, descriptor).is_some_and(|kind| kind.starts_with("fuse"));
+    let is_fuse = || process_state::file_system_type(thread, descriptor).is_some_and(|kind| kind.starts_with("fuse"));
     Ok(disk.is_some_and(|disk| path.starts_with(disk.path()) || is_fuse()))
 }

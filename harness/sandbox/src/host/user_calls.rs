@@ -12,7 +12,7 @@ use std::sync::{Mutex, Once, OnceLock, PoisonError};
 
 use nix::errno::Errno;
 
-use crate::{logs, procfs};
+use crate::{logs, process_state};
 
 /// A process is in a loop if it and its ancestors have left root this often without returning.
 const SWITCHES_MAX: u32 = 8;
@@ -52,7 +52,7 @@ impl UserSwitches {
             let _ = logs::begin_section(&self.log, &note);
         });
 
-        let lineage = std::iter::successors(Some(thread), |&child| procfs::parent(child)).take(ANCESTORS_MAX);
+        let lineage = std::iter::successors(Some(thread), |&child| process_state::parent(child)).take(ANCESTORS_MAX);
         if lineage.filter_map(|process| counts.get(&process)).sum::<u32>() >= SWITCHES_MAX {
             let _ = self.refused.set(uid);
             return Err(Errno::EPERM);

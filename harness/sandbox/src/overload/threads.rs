@@ -11,16 +11,17 @@ use std::fs;
 use std::path::PathBuf;
 
 use hearsay_support::SortedMap;
+use procfs::process::{Process, all_processes};
 
 /// A thread is starved if it waited during this share of an interval.
 const WAITED_PERCENT_MIN: u64 = 75;
 /// The share of the interval that must remain after subtracting the work of the thread's own node.
 const LOST_PERCENT_MIN: u64 = 50;
 /// The scheduling policy `SCHED_IDLE`, which ranks below every nice value.
-const IDLE_POLICY: &str = "5";
+const IDLE_POLICY: u32 = 5;
 
 /// The IDs of a process and of one of its threads.
-type ThreadId = (u32, u32);
+type ThreadId = (i32, i32);
 
 /// The times of one thread, in nanoseconds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -34,9 +35,16 @@ pub(super) struct Snapshot(SortedMap<ThreadId, Times>);
 
 impl Snapshot {
     pub(super) fn take() -> Snapshot {
-        let threads_of = |process| numbers_in(format!("/proc/{process}/task")).map(move |thread| (process, thread));
-        let threads = numbers_in("/proc".to_owned()).flat_map(threads_of);
-        Snapshot(threads.filter_map(|id| Some((id, times(id)?))).collect())
+        let mut threads = SortedMap::new();
+        for process in all_processes().into_iter().flatten().flatten() {
+            for task in process.tasks().into_iter().flatten().flatten() {
+                if let Ok(times) = task.schedstat() {
+                    threads
+                        .insert((task.pid, task.tid), Times { ran: times.sum_exec_runtime, waited: times.run_delay });
+                }
+            }
+        }
+        Snapshot(threads)
     }
 
     /// Returns the time that the most starved thread lost in the `length` nanoseconds since `before`.
@@ -50,14 +58,15 @@ impl Snapshot {
         }
 
         // Each node has its own network namespace.
-        let (mut namespaces, mut nodes) = (SortedMap::new(), SortedMap::<_, Vec<_>>::new());
+        let mut namespaces = SortedMap::new();
+        let mut nodes: SortedMap<_, Vec<_>> = SortedMap::new();
         for (id, times) in increases {
             let namespace = namespaces.entry(id.0).or_insert_with(|| network_namespace(id.0));
             nodes.entry(namespace.clone()).or_default().push((id, times));
         }
 
         // Competition among the threads of the harness is not the subject's doing.
-        let harness = nodes.remove(&network_namespace(std::process::id())).unwrap_or_default();
+        let harness = nodes.remove(&network_namespace(std::process::id().cast_signed())).unwrap_or_default();
         let groups = nodes.values().map(Vec::as_slice).chain(harness.chunks(1));
         groups.map(|threads| lost_by_node(threads, length, niceness)).max().unwrap_or(0)
     }
@@ -77,25 +86,14 @@ fn lost_by_node(threads: &[(ThreadId, Times)], length: u64, niceness: impl Fn(Th
     lost.filter(|lost| *lost >= length / 100 * LOST_PERCENT_MIN).max().unwrap_or(0)
 }
 
-fn numbers_in(directory: String) -> impl Iterator<Item = u32> {
-    fs::read_dir(directory).into_iter().flatten().flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-}
-
-fn network_namespace(process: u32) -> Option<PathBuf> {
+fn network_namespace(process: i32) -> Option<PathBuf> {
     fs::read_link(format!("/proc/{process}/ns/net")).ok()
 }
 
-fn times((process, thread): ThreadId) -> Option<Times> {
-    let statistics = fs::read_to_string(format!("/proc/{process}/task/{thread}/schedstat")).ok()?;
-    let mut fields = statistics.split(' ');
-    Some(Times { ran: fields.next()?.parse().ok()?, waited: fields.next()?.parse().ok()? })
-}
-
-fn niceness((process, thread): ThreadId) -> Option<i32> {
-    let status = fs::read_to_string(format!("/proc/{process}/task/{thread}/stat")).ok()?;
-    // The fields are numbered as in proc(5). The second is the name, which may contain spaces.
-    let field = |number: usize| status.rsplit_once(") ")?.1.split(' ').nth(number - 3);
-    if field(41)? == IDLE_POLICY { Some(i32::MAX) } else { field(19)?.parse().ok() }
+fn niceness(id: ThreadId) -> Option<i32> {
+    let (process, thread) = id;
+    let stat = Process::new(process).ok()?.task_from_tid(thread).ok()?.stat().ok()?;
+    if stat.policy == Some(IDLE_POLICY) { Some(i32::MAX) } else { stat.nice.try_into().ok() }
 }
 
 #[cfg(test)]

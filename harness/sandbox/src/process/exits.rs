@@ -14,7 +14,7 @@ use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
 use nix::unistd::{Pid, getpgid};
 
 use super::{NodeDied, Nodes, POLL, SIGNAL_TIMEOUT, Shared};
-use crate::procfs;
+use crate::process_state;
 
 const GROUP_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The signals with which no program exits on purpose.
@@ -86,7 +86,7 @@ impl Nodes {
 /// otherwise still reap the server and discard its status.
 pub(super) fn stop_wrapper(pid: u32, signal: Signal) {
     let (leader, began) = (Pid::from_raw(pid as i32), Instant::now());
-    if !procfs::is_wrapper_killed_by(pid, signal) || kill(leader, signal).is_err() {
+    if !process_state::is_wrapper_killed_by(pid, signal) || kill(leader, signal).is_err() {
         return;
     }
 
@@ -130,7 +130,7 @@ impl Shared {
         let was_asked = self.lock()[&node].running.as_ref().is_some_and(|running| running.shutdown_start.is_some());
         let is_stopping = |pid: u32| {
             getpgid(Some(Pid::from_raw(pid as i32))) == Ok(leader)
-                && !procfs::ignores(pid, self.place.stop_signal_of(node))
+                && !process_state::ignores(pid, self.place.stop_signal_of(node))
         };
 
         while was_asked && self.place.processes(node).into_iter().any(is_stopping) {

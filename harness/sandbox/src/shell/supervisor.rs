@@ -55,7 +55,7 @@ pub fn supervise(command: Command, job_control: bool, report: impl FnOnce(&str))
     // The command may have exited before this process read the same signal.
     while supervisor.pending_signal()?.is_some() {}
     if supervisor.has_seen_ctrl_c && code == SIGNAL_BASE + Signal::SIGINT as u8 {
-        hearsay_signals::record_ctrl_c();
+        hearsay_machine::signals::record_ctrl_c();
     }
 
     // The nodes' data disappears with the sandbox, so a graceful shutdown would gain nothing.

@@ -21,9 +21,9 @@ use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::store::RunDirectory;
 use hearsay_engine::{RunReport, shell_word};
+use hearsay_machine::{Jobs, Workers};
 use hearsay_plan::Plan;
 use hearsay_plan::steps::ScenarioFiles;
-use hearsay_pool::{Jobs, Workers};
 use hearsay_report::counted;
 
 use super::shrink::{Found, Progress, ShrinkArgs, ShrinkTarget, report_result};

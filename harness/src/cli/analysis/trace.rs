@@ -6,7 +6,8 @@ use std::process::ExitCode;
 use clap::Args;
 use hearsay_analysis::trace::{Around, ReplayError, chart_of, render_svg, render_text};
 use hearsay_engine::store::write_atomically;
-use hearsay_node::cli::parse_time;
+use hearsay_support::durations::InvalidDuration;
+use hearsay_support::durations::parse_time;
 
 use super::compare;
 use crate::cli::output::{failed, print, report_usage_error};
@@ -40,7 +41,7 @@ pub(crate) struct TraceArgs {
     rows: usize,
 }
 
-fn parse_nanoseconds(text: &str) -> Result<u64, String> {
+fn parse_nanoseconds(text: &str) -> Result<u64, InvalidDuration> {
     parse_time(text).map(|time| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX))
 }
 

@@ -7,7 +7,8 @@ use clap::Args;
 use hearsay_checkers::transactions::{Allowed, UnknownAnomaly};
 use hearsay_checkers::{CheckOptions, NilReads, StopFn};
 use hearsay_inputs::default_memory_bytes;
-use hearsay_node::cli::parse_time;
+use hearsay_support::durations::parse_time;
+use hearsay_support::sizes::parse_size;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -22,7 +23,7 @@ pub(crate) struct ModelArgs {
     budget: Option<Duration>,
     /// Memory limit, such as 500MB. A larger history is checked while it is read, if its models allow that
     /// [default: half of the memory that the process may use]
-    #[arg(long, value_name = "SIZE", value_parser = size)]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     pub(crate) memory: Option<u64>,
     /// Maximum difference between the clients' clocks, such as 5ms. Operations closer than that count as concurrent
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
@@ -85,20 +86,6 @@ impl ModelArgs {
     }
 }
 
-/// Parses a size such as `500MB`, `2GB` or `1000000` into bytes.
-fn size(text: &str) -> Result<u64, String> {
-    let expected = || format!("`{text}` is not a size; write a size such as 500MB or 2GB");
-    let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
-    let unit: u64 = match &text[digits.len()..] {
-        "" | "B" => 1,
-        "kB" | "KB" => 1_000,
-        "MB" | "M" => 1_000_000,
-        "GB" | "G" => 1_000_000_000,
-        _ => return Err(expected()),
-    };
-    digits.parse::<u64>().ok().and_then(|number| number.checked_mul(unit)).ok_or_else(expected)
-}
-
 fn nil_reads(word: &str) -> Result<NilReads, String> {
     match word {
         "absent" => Ok(NilReads::Absent),
@@ -122,20 +109,5 @@ fn overlay(base: &mut Value, changes: &Value) {
     match changes.as_object().filter(|_| base.is_object()) {
         Some(changes) => changes.iter().for_each(|(name, value)| overlay(&mut base[name], value)),
         None => *base = changes.clone(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sizes_are_numbers_with_a_unit() {
-        for (text, bytes) in [("7", 7), ("12kB", 12_000), ("500MB", 500_000_000), ("2GB", 2_000_000_000)] {
-            assert_eq!(size(text), Ok(bytes));
-        }
-        for text in ["", "MB", "-1", "1.5GB", "5 MB", "99999999999GB", "3 TB"] {
-            assert!(size(text).is_err(), "{text}");
-        }
     }
 }

@@ -9,7 +9,7 @@ use clap::Args;
 use hearsay_batch::watch_signals;
 use hearsay_core::Bug;
 use hearsay_lab::planted::{CASES, Case, case, shrink_survey, survey};
-use hearsay_node::cli::parse_time;
+use hearsay_support::durations::parse_time;
 use indicatif::ProgressStyle;
 use serde::Serialize;
 

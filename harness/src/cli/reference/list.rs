@@ -7,7 +7,6 @@ use std::process::ExitCode;
 use hearsay_faults::{KINDS, KindDoc};
 use hearsay_plan::campaign::parse;
 use hearsay_plan::{LinkScope, PartitionShape, subject};
-use hearsay_support::wrap_words;
 use hearsay_workloads::WorkloadSpec;
 use serde::Serialize;
 
@@ -131,9 +130,12 @@ pub(crate) fn run(args: &ListArgs) -> ExitCode {
 
 /// Appends `text` to `first`, wrapped at [`WIDTH`]. Further lines are indented by `indent` columns.
 fn wrap_text(first: &str, indent: usize, text: &str) -> String {
-    let lines = wrap_words(text.split_whitespace(), WIDTH.saturating_sub(first.chars().count()), WIDTH - indent);
-    let text = first.to_owned() + &lines.join(&format!("\n{:indent$}", ""));
-    text.trim_end().to_owned() + "\n"
+    let indent = " ".repeat(indent);
+    let options = textwrap::Options::new(WIDTH).initial_indent(first).subsequent_indent(&indent);
+    let options = options.break_words(false).word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::fill(&Vec::from_iter(text.split_whitespace()).join(" "), options).trim_end().to_owned()
+        + "
+"
 }
 
 /// A name with its description.

@@ -9,12 +9,12 @@ use hearsay_batch::seeds::SeedLoop;
 use hearsay_batch::seeds::pool::Pool;
 use hearsay_batch::{Chosen, Recorder, Seeds, Shard};
 use hearsay_engine::shell_word;
-use hearsay_node::cli::parse_time;
+use hearsay_machine::Jobs;
 use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError};
 use hearsay_plan::campaign::{Campaign, load_with};
 use hearsay_plan::{Plan, make_plan, make_swarm_plan};
-use hearsay_pool::Jobs;
 use hearsay_report::counted;
+use hearsay_support::durations::parse_time;
 
 use crate::cli::paths;
 use crate::cli::platform::{DiskKind, FirewallKind};

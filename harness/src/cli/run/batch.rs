@@ -15,7 +15,7 @@ use hearsay_batch::{
     run_in_sequence,
 };
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_pool::Jobs;
+use hearsay_machine::Jobs;
 use hearsay_report::batch::Row;
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::{BatchTally, CampaignTally, Layout, counted, unavailable_clause};

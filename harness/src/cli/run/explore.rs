@@ -11,13 +11,13 @@ use hearsay_batch::{
     BatchError, Chosen, Job, Processes, SearchProgress, SearchSummary, Shard, Variation, choose_all, is_collection,
 };
 use hearsay_engine::shell_word;
-use hearsay_node::cli::parse_time;
+use hearsay_machine::Jobs;
 use hearsay_plan::campaign::overrides::Override;
 use hearsay_plan::make_plan;
-use hearsay_pool::Jobs;
 use hearsay_report::batch::Retries;
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::{counted, unavailable_clause};
+use hearsay_support::durations::parse_time;
 use serde::Serialize;
 
 use super::args::{OUTPUT, OutputArgs, STORE, describe_jobs, set_options};

@@ -59,7 +59,9 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     if let Err(error) = args.check_shard() {
         return report_usage_error(&error);
     }
-    if matches!(args.jobs, Some(hearsay_pool::Jobs::Fixed(_))) && args.runs_max().is_none() && !batch::is_several(args)
+    if matches!(args.jobs, Some(hearsay_machine::Jobs::Fixed(_)))
+        && args.runs_max().is_none()
+        && !batch::is_several(args)
     {
         return report_usage_error(
             &"--jobs has no effect on a single run\nhelp: add --seeds, --for, --matrix or more campaigns",

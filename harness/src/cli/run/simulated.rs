@@ -89,7 +89,7 @@ fn exit_on_signal(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
     let (campaign, seed, json) = (plan.campaign.clone(), plan.seed, args.json);
 
     thread::spawn(move || {
-        if hearsay_signals::wait(&signals).is_err() {
+        if hearsay_machine::signals::wait(&signals).is_err() {
             return;
         }
         if json {
@@ -101,7 +101,7 @@ fn exit_on_signal(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
                 outcome.words()
             ));
         }
-        hearsay_signals::propagate_ctrl_c();
+        hearsay_machine::signals::propagate_ctrl_c();
         std::process::exit(i32::from(exit_code));
     });
     Ok(())

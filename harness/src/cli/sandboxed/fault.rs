@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::Args;
 use hearsay_faults::{KINDS, KindDoc};
-use hearsay_node::cli::parse_time;
 use hearsay_plan::ManualFault;
 use hearsay_sandbox::shell::{self, Reply, Request};
+use hearsay_support::durations::parse_time;
 
 use crate::cli::output::{announce, failed, print, print_error, print_json, report_usage_error, warn};
 

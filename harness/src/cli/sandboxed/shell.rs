@@ -13,13 +13,13 @@ use std::time::Duration;
 use clap::Args;
 use hearsay_batch::check_process_count;
 use hearsay_engine::store::RunDirectory;
-use hearsay_node::cli::parse_time;
 use hearsay_plan::campaign::overrides::Override;
 use hearsay_plan::campaign::{Campaign, load_with};
 use hearsay_plan::{Fault, LookupFailure, Plan, PlannedFault, make_plan};
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::doctor::examine_requirements;
 use hearsay_sandbox::{FirewallKind, Sandbox, shell};
+use hearsay_support::durations::parse_time;
 
 use crate::cli::output::{Verbosity, failed, print_error, print_stderr, report_usage_error, verbosity, warn};
 use crate::cli::paths::plan_of_stored_run;

@@ -8,11 +8,11 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::store::RunDirectory;
-use hearsay_node::cli::parse_time;
 use hearsay_plan::campaign::overrides::Override;
 use hearsay_plan::campaign::{each_promised_workload, load_with};
 use hearsay_plan::{Plan, make_plan};
 use hearsay_sandbox::Sandbox;
+use hearsay_support::durations::parse_time;
 use hearsay_workloads::WorkloadSpec;
 
 use crate::cli::output::{announce_wrapped, failed, print_error, print_result, report_usage_error};

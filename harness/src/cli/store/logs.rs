@@ -5,10 +5,11 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_engine::store::RunDirectory;
-use hearsay_node::cli::parse_time;
 use hearsay_report::escape;
 use hearsay_report::logs::EntryKind;
 use hearsay_runs::{LogFilter, MergedLog, RunsError, Violation, stored_report};
+use hearsay_support::durations::InvalidDuration;
+use hearsay_support::durations::parse_time;
 use regex::Regex;
 
 use crate::cli::output::{Verbosity, check_printed, report_usage_error, verbosity, warn};
@@ -112,7 +113,7 @@ fn parse_pattern(text: &str) -> Result<Regex, String> {
 }
 
 /// Parses a signed time into nanoseconds. A number without a unit is in seconds, as in the output.
-fn parse_run_time(text: &str) -> Result<i64, String> {
+fn parse_run_time(text: &str) -> Result<i64, InvalidDuration> {
     let (sign, text) = text.strip_prefix('-').map_or((1, text), |rest| (-1, rest));
     let unit = if text.parse::<f64>().is_ok() { "s" } else { "" };
     Ok(sign * i64::try_from(parse_time(&format!("{text}{unit}"))?.as_nanos()).unwrap_or(i64::MAX))

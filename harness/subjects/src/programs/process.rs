@@ -1,9 +1,9 @@
 //! Supervises one process of a driver or a check, together with its children.
 
+use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, ExitStatus};
 use std::time::{Duration, Instant};
-use std::{fs, io};
 
 use hearsay_engine::facts::Ending;
 use nix::sys::signal::{Signal, killpg};
@@ -78,12 +78,8 @@ async fn terminate(group: Pid) {
 }
 
 fn has_running_process(group: Pid) -> bool {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries.filter_map(|entry| fs::read_to_string(entry.path().join("stat")).ok()).any(|stat| {
-        // The state, the parent and the group follow the name of the program.
-        let mut fields = stat.rsplit(") ").next().unwrap_or_default().split(' ');
-        fields.next() == Some("R") && fields.nth(1) == Some(&group.to_string())
-    })
+    let processes = procfs::process::all_processes().into_iter().flatten().flatten();
+    processes.filter_map(|process| process.stat().ok()).any(|stat| stat.state == 'R' && stat.pgrp == group.as_raw())
 }
 
 fn ending_of(status: ExitStatus, is_signalled: bool) -> Ending {

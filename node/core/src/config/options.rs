@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 
 use super::settings::Setting;
 use super::{ClusterConfig, ConfigError, SETTINGS};
+use crate::replica::migrate;
 
 fn options() -> impl Iterator<Item = &'static Setting> {
     SETTINGS.iter().filter(|setting| setting.is_option)
@@ -39,9 +40,7 @@ impl ClusterConfig {
             return Err(unknown_option(name, &Vec::from_iter(options().map(|setting| setting.name))));
         };
         let mut config = self.clone();
-        // Release 0.1.1 stored this one option even with a sign or leading zeros.
-        let number = value.parse::<u32>().ok().filter(|_| name == "broadcast_retention_kib");
-        setting.set(&mut config, &number.map_or_else(|| value.into(), |number| format!("{number}")))?;
+        setting.set(&mut config, &migrate::option_value(name, value))?;
         config.validate()?;
         Ok(config)
     }

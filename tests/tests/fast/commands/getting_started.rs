@@ -41,7 +41,7 @@ fn list_is_short_by_default_and_complete_on_request() {
     let (overview, all) = (workdir.run(&["list"]), workdir.run(&["list", "--all"]));
     let has_row = |list: &ProcessOutput, name: &str| list.stdout.contains(&format!("\n  {name} "));
     assert!(has_row(&overview, "quickstart") && has_row(&overview, "etcd-power"), "{overview:?}");
-    assert!(!has_row(&overview, "crossing-prunes"), "{overview:?}");
+    assert!(!has_row(&overview, "churn") && !has_row(&all, "crossing-prunes"), "{overview:?}");
     let listed = workdir.run(&["list", "--json"]).json();
     for (name, _) in hearsay_workloads::all_campaigns() {
         assert!(has_row(&all, name), "{name}");

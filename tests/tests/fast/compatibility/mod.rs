@@ -1,3 +1,4 @@
-//! The files and the Rust API of earlier releases.
+//! The files of earlier releases, and the Rust names of the manual.
 
 mod released;
+mod rust_names;

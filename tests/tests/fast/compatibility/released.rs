@@ -1,7 +1,7 @@
 //! Tests compatibility with earlier releases.
 //!
-//! The `released` directory contains files from release `c1efd43`: a campaign with every fault
-//! kind, a run of that campaign, and the data directories of three nodes. The nodes were killed
+//! The `released` directory contains files from release `c1efd43`: a run with every kind of fault,
+//! and the data directories of three nodes. The nodes were killed
 //! after the third had missed some writes. The run in `restores` is from release `71eee71`.
 
 use std::fs;

@@ -27,7 +27,7 @@ kv() { hearsay kv --config /run/hearsay/nodes/$1.yaml "${@:2}"; }
 /// Returns a directory with the example subject, which gets these additional `keys`.
 fn example(keys: &str) -> TestDirectory {
     // The command of a shell inherits ignored signals, and the tests may run under `nohup`.
-    hearsay_signals::restore_defaults_for_children();
+    hearsay_machine::signals::restore_defaults_for_children();
     let place = TestDirectory::new();
     place.run(&["init", "."]).expect_code(0);
     place.file("subject.yaml", &(read(&place, "subject.yaml") + keys));

@@ -49,7 +49,7 @@ impl<'a> Terminal<'a> {
 
 /// Returns a Bash script that gets `command` as its arguments, and ignores no signal at first.
 fn in_bash(script: &str, command: &Command) -> Command {
-    hearsay_signals::restore_defaults_for_children();
+    hearsay_machine::signals::restore_defaults_for_children();
     let mut bash = Command::new("/bin/bash");
     bash.args(["-c", script, "bash"]).arg(command.get_program()).args(command.get_args());
     for (name, value) in command.get_envs() {

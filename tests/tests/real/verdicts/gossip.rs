@@ -67,7 +67,7 @@ fn the_own_node_runs_the_membership_workload() {
         assert!((1_000.0..3_000.0).contains(&evidence["detect_max_ms"].as_f64().unwrap()), "{evidence}");
         assert_page_has(&place, "Failed nodes that are still in a view");
     }
-    campaign("", "detect_within: 500ms").expect_code(3).expect_output("`detect_within` allows 0.50 s");
+    campaign("", "detect_within: 500ms").expect_code(3).expect_output("`detect_within` allows 0.5 s");
     place.run(&["shrink", "store/latest"]).expect_code(0).expect_output("undetected");
 
     let phases = "workload: {membership: {}}\nphases: {warmup: 1s}";

@@ -14,7 +14,7 @@ use super::write_order::clocks_by_node;
 use crate::record::Records;
 use crate::schedule::{Load, all_nodes, keys_of, may_stop_nodes};
 
-/// The shipped CouchDB client. Released subject files that run it have no `deletes` key.
+/// The shipped CouchDB client. A subject that runs it needs no `deletes` key.
 const COUCHDB_CLIENT: &str = "{scripts}/couchdb.py";
 /// The nanoseconds by which a backup can be late without delaying its restore.
 const BACKUP_DELAY_MAX: u64 = 500 * NS_PER_MS;

@@ -4,7 +4,7 @@
 
 use std::sync::OnceLock;
 
-use hearsay_overlay::ways::{Spreading, WAYS, Way};
+use crate::gossip_sim::ways::{Spreading, WAYS, Way};
 
 use crate::bench::{Gossiped, Scope, gossiped};
 use crate::claims::{Measured, Options};

@@ -2,7 +2,7 @@
 //! failures. Each node keeps an active view (its few neighbors) and a larger passive view
 //! (replacements for failed neighbors).
 
-use hearsay_overlay::scenarios::{Aftermath, idle, massive_failure, partition_and_merge};
+use crate::gossip_sim::scenarios::{Aftermath, idle, massive_failure, partition_and_merge};
 
 use super::broadcasts::real_nodes;
 use crate::bench::{Scope, gossiped};
@@ -53,7 +53,7 @@ fn idle_traffic(max_nodes: u16) -> Vec<Figure> {
     let sizes = [100, 1_000, 10_000].into_iter().filter(|nodes| *nodes <= max_nodes);
     let idles: Vec<_> = sizes.map(|nodes| (nodes, idle(nodes, 1))).collect();
     let first = idles.first().map_or(0.0, |(_, idle)| idle.messages);
-    let line = |(nodes, idle): &(u16, hearsay_overlay::scenarios::Idle)| {
+    let line = |(nodes, idle): &(u16, crate::gossip_sim::scenarios::Idle)| {
         let measured = format!("{:.2} messages, {:.1} bytes", idle.messages, idle.bytes);
         let grown = idle.messages > 1.1 * first;
         Figure::new(18, &format!("{nodes} nodes"), measured, "does not grow with the cluster", Some(!grown))

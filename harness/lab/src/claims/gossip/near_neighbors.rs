@@ -2,7 +2,7 @@
 //! and faster, and its random neighbors keep it connected. The control has no random neighbors, which
 //! a node's configuration does not allow.
 
-use hearsay_overlay::zones::{ZoneOutcome, three_zones};
+use crate::gossip_sim::zones::{ZoneOutcome, three_zones};
 
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 

@@ -1,7 +1,7 @@
 //! Tests claim 2: in direct notification, the origin of a broadcast sends to every node itself. The
 //! cost therefore grows with the cluster, and the broadcast fails if the origin dies.
 
-use hearsay_overlay::ways::{Trouble, spread};
+use crate::gossip_sim::ways::{Trouble, spread};
 
 use super::broadcasts::{real_measurement, real_measurements, real_table, table, way};
 use crate::claims::{Claim, Figure, Options, Section};

@@ -1,7 +1,7 @@
 //! Claim 17: Plumtree pushes eagerly along a tree and announces lazily on the other links. It is
 //! measured after the tree has settled.
 
-use hearsay_overlay::scenarios::{Series, series};
+use crate::gossip_sim::scenarios::{Series, series};
 
 use super::broadcasts::{real_measurement, real_table};
 use crate::claims::{Claim, Figure, Measured, Options, Section};

@@ -1,8 +1,8 @@
 //! Tests claim 15: gossip continues after every node has received the message. The experiments
 //! compare the time of the last delivery with the time of the last send (`quiet`).
 
+use crate::gossip_sim::ways::{Trouble, WAYS, spread};
 use hearsay_core::dissemination::RumorConfig;
-use hearsay_overlay::ways::{Trouble, WAYS, spread};
 
 use super::broadcasts::{real_measurement, real_measurements, table};
 use super::rumors::run_trials;
@@ -48,9 +48,9 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     for k in [1, 2, 4, 8] {
         let rumor = RumorConfig { k, ..rumor_config.clone() };
         let trials: Vec<_> =
-            (1..=trials).map(|seed| hearsay_overlay::Trial { nodes: 1_000, rumor: rumor.clone(), seed }).collect();
+            (1..=trials).map(|seed| crate::gossip_sim::Trial { nodes: 1_000, rumor: rumor.clone(), seed }).collect();
         let outcomes = run_trials(&trials);
-        let mean = |figure: fn(&hearsay_overlay::Outcome) -> f64| {
+        let mean = |figure: fn(&crate::gossip_sim::Outcome) -> f64| {
             outcomes.iter().map(figure).sum::<f64>() / outcomes.len() as f64
         };
         let (last, quiet) = (mean(|outcome| outcome.last), mean(|outcome| outcome.quiet));

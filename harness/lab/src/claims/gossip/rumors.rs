@@ -2,10 +2,10 @@
 //! Demers et al. (1987). In each cycle, a node passes a rumor to random peers, until it loses
 //! interest as the parameter `k` determines. The residue is the fraction of nodes never reached.
 
+use crate::gossip_sim::pictures::{Line, Plot, plots};
+use crate::gossip_sim::tables::{Estimate, MeasuredRow, PAPER_TRIALS, PaperTable, TABLES, blind_coin_limit, trials};
+use crate::gossip_sim::{Outcome, Trial, trial};
 use hearsay_core::dissemination::{Interest, LossBy, RumorConfig};
-use hearsay_overlay::pictures::{Line, Plot, plots};
-use hearsay_overlay::tables::{Estimate, MeasuredRow, PAPER_TRIALS, PaperTable, TABLES, blind_coin_limit, trials};
-use hearsay_overlay::{Outcome, Trial, trial};
 
 use super::broadcasts::{real_measurement, real_table};
 use crate::claims::{Claim, Figure, Options, Section};

@@ -1,6 +1,6 @@
 //! Claim 16: a spanning tree has the fewest messages and is cut by one broken link.
 
-use hearsay_overlay::ways::{Trouble, spread};
+use crate::gossip_sim::ways::{Trouble, spread};
 
 use super::broadcasts::{real_measurement, real_table, table, way};
 use crate::claims::{Claim, Figure, Options, Section};

@@ -1,7 +1,7 @@
 //! Claim 3: compares direct notification, periodic exchange and cooperative broadcast under the
 //! same faults.
 
-use hearsay_overlay::ways::{Spreading, Trouble, WAYS, spread};
+use crate::gossip_sim::ways::{Spreading, Trouble, WAYS, spread};
 
 use super::broadcasts::{real_measurement, real_table, table};
 use crate::claims::{Claim, Figure, Options, Section};

@@ -21,7 +21,7 @@ pub(super) fn read_subject(node: &Node, directory: &Path, reader: &mut Reader) -
     match subject::load(name, directory) {
         Ok(subject) => Some(subject),
         Err(error) => {
-            reader.note(Diagnostic::from_released(&error.to_string()).at(node.place));
+            reader.note(Diagnostic::from_message(&error.to_string()).at(node.place));
             None
         }
     }
@@ -81,7 +81,7 @@ fn add_arguments(node: &Node, subject: &mut Subject, reader: &mut Reader) {
         subject.start_commands().into_iter().for_each(|command| command.extend(argument.clone()));
     }
     subject.conceal_password();
-    subject.problems().into_iter().for_each(|problem| reader.note(Diagnostic::from_released(&problem).at(node.place)));
+    subject.problems().into_iter().for_each(|problem| reader.note(Diagnostic::from_message(&problem).at(node.place)));
 }
 
 /// Returns the default expectations of a subject, which are its guarantees for this workload at the
@@ -152,7 +152,7 @@ pub(super) fn check_subject(
     if let Some((subject, (workload, node))) = subject.zip(workload)
         && let Some(problem) = subject.missing_client(workload)
     {
-        reader.note(Diagnostic::from_released(&problem).at(node.place));
+        reader.note(Diagnostic::from_message(&problem).at(node.place));
     }
     if let Some((WorkloadSpec::Scan(scan), node)) = workload
         && scan.has_range_deletes()

@@ -1,7 +1,7 @@
 //! Renders a matrix as sections of the batch's HTML page: the table, and the counterexamples to
 //! which its violated cells link.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::table::{Entry, Table};
 use super::{Configuration, Matrix};
@@ -9,7 +9,7 @@ use crate::batch::run_link::render_run_link;
 use crate::page::document::command;
 
 /// Renders the matrix. `page_of` maps a run's directory to the relative path of its page.
-pub(in crate::batch) fn render_matrix(matrix: &Matrix, page_of: &dyn Fn(&str) -> Option<String>) -> Markup {
+pub(in crate::batch) fn render_matrix(matrix: &Matrix, page_of: &dyn Fn(&str) -> Option<String>) -> Html {
     let table = Table::of(matrix);
     let has_violation = table.rows.iter().flatten().any(|entry| entry.counterexample.is_some());
     html! {
@@ -70,7 +70,7 @@ fn render_counterexamples(
     row: usize,
     configuration: &Configuration,
     page_of: &dyn Fn(&str) -> Option<String>,
-) -> Markup {
+) -> Html {
     let entries = &table.rows[row];
     let models = |first: usize| {
         let columns = (0..entries.len()).filter(|column| first_equal(entries, *column) == first);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use hearsay_batch::SHARDS_MAX;
 use hearsay_kubernetes::{Settings, pod};
-use hearsay_node::cli::parse_time;
+use hearsay_support::durations::parse_time;
 
 /// The arguments of `hearsay kubernetes`.
 #[derive(Debug, Args)]

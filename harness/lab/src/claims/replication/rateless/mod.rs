@@ -8,8 +8,8 @@
 mod comparison;
 mod pairs;
 
+use crate::gossip_sim::pictures::{Line, Plot, logarithmic_plots};
 use hearsay_core::{ClusterConfig, Level, NodeId, Reconciliation};
-use hearsay_overlay::pictures::{Line, Plot, logarithmic_plots};
 
 use self::comparison::{Comparison, FAN_OUTS, REPEATED_MAX, Row, TRIALS};
 use self::pairs::{Cost, VALUE_BYTES, record_bytes};

@@ -1,5 +1,7 @@
 //! Tests the precedence among keys with the same short name.
 
+use std::collections::BTreeSet;
+
 use hearsay_faults::FAULT_SPECS;
 
 use super::*;
@@ -29,6 +31,21 @@ fn every_top_level_key_can_be_set() {
             assert_eq!(meaning(&paths, spec.name).as_deref(), Some(spec.name));
         }
     }
+}
+
+/// A new key must not make the short name of another key ambiguous. Add the new key to `YIELDING_KEYS` if it does.
+#[test]
+fn few_short_names_are_ambiguous() {
+    let mut ambiguous = BTreeSet::new();
+    for paths in every_campaign() {
+        for path in &paths.all {
+            let name = &path[path.len() - 1].name;
+            if paths.best_matches(&[name]).len() > 1 {
+                ambiguous.insert(name.clone());
+            }
+        }
+    }
+    assert_eq!(Vec::from_iter(ambiguous).join(" "), "AMBIGUOUS");
 }
 
 #[test]

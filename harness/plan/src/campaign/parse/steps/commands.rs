@@ -104,7 +104,7 @@ impl Parser<'_> {
         }
         subject.faults.remove(&name);
         for problem in problems {
-            self.reader.note(Diagnostic::from_released(&problem.replace("`faults`", "the command")).at(key.place));
+            self.reader.note(Diagnostic::from_message(&problem.replace("`faults`", "the command")).at(key.place));
         }
         None
     }

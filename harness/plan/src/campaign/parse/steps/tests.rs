@@ -195,7 +195,7 @@ fn a_written_scenario_gives_the_same_steps_and_faults() {
 #[test]
 fn a_written_scenario_keeps_the_workload_of_every_shipped_campaign() {
     let mut written = 0;
-    for (name, _) in hearsay_workloads::all_campaigns() {
+    for (name, _) in hearsay_workloads::all_campaigns().iter().chain(hearsay_workloads::TEST_CAMPAIGNS) {
         let mut original = make_plan(&crate::campaign::load(name).unwrap(), 1);
         original.steps = [Task::Workload { runs: true }, Task::Sleep { ms: 100 }].map(Step::new).into();
         original.fit_to_steps();
