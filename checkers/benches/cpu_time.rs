@@ -202,7 +202,9 @@ fn measure(row: &Row, path: &Path) {
         }
     };
     let begun = cpu_seconds();
-    let spent = if let (Measured::Stream, Some(model)) = (row.measured, row.model) {
+    let spent = if let Measured::Stream = row.measured
+        && let Some(model) = row.model
+    {
         let open = || File::open(path).map(|file| BufReader::with_capacity(1 << 18, file));
         let checked = judge_jsonl(open, &[model], &CheckOptions::default()).expect("the history is valid");
         checked.verdicts.iter().for_each(holds);

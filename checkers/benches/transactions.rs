@@ -46,14 +46,16 @@ fn benches(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("transactions");
     group.sample_size(10);
     let txns = simulate(LISTS);
-    let (case, text) = (Case { transactions: Some(history(&txns, true)), ..Case::default() }, edn(&txns));
+    let case = Case { transactions: Some(history(&txns, true)), ..Case::default() };
+    let text = edn(&txns);
     for level in ["serializable", "strict-serializable", "snapshot-isolation"] {
         group.bench_function(format!("list-append 100k {level}"), |bencher| bencher.iter(|| holds(&case, level)));
     }
     let name = format!("list-append 100k strict-serializable with parsing ({} MB EDN)", text.len() / 1_000_000);
     group.bench_function(name, |bencher| bencher.iter(|| holds(&parsed(&text), "strict-serializable")));
     let txns = simulate(REGISTERS);
-    let (case, text) = (Case { transactions: Some(history(&txns, false)), ..Case::default() }, plume(&txns));
+    let case = Case { transactions: Some(history(&txns, false)), ..Case::default() };
+    let text = plume(&txns);
     for level in ["session-read-committed", "session-read-atomic", "transactional-causal"] {
         group.bench_function(format!("registers 100k x 8 {level}"), |bencher| bencher.iter(|| holds(&case, level)));
         let name = format!("registers 100k x 8 {level} with parsing ({} MB)", text.len() / 1_000_000);

@@ -13,7 +13,8 @@ async fn any_node_coordinates_at_quorum() {
     let mut cluster = Cluster::new(3, "{}");
     let (_endpoint, connections) = cluster.serve().await;
     for (at, writer) in connections.iter().enumerate() {
-        let (key, value) = (format!("key-{at}"), format!("value-{at}"));
+        let key = format!("key-{at}");
+        let value = format!("value-{at}");
         let response = writer.request(&put(&key, &value, Level::Quorum), TIMEOUT).await.unwrap();
         assert!(matches!(response, ClientResponse::Written { .. }), "{response:?}");
         for reader in &connections {

@@ -25,7 +25,9 @@ impl Load {
     fn start(connection: &ClientConnection, acknowledged: &[Arc<AtomicU64>], level: Level, padding: usize) -> Load {
         let stopping = Arc::new(AtomicBool::new(false));
         let tasks = acknowledged.iter().enumerate().map(|(writer, last)| {
-            let (connection, last, stopping) = (connection.clone(), Arc::clone(last), Arc::clone(&stopping));
+            let connection = connection.clone();
+            let last = Arc::clone(last);
+            let stopping = Arc::clone(&stopping);
             tokio::spawn(async move {
                 let mut number = last.load(Relaxed);
                 while !stopping.load(Relaxed) && !connection.is_closed() {
@@ -161,7 +163,8 @@ fn check_disk_was_full(log: &str) {
 
 /// Returns the number of keys that a node stores locally.
 async fn local_key_count(connection: &ClientConnection) -> usize {
-    let (mut local_key_count, mut after) = (0, None);
+    let mut local_key_count = 0;
+    let mut after = None;
     loop {
         let scan = ClientRequest::LocalScan { after: after.take(), limit: 1_000 };
         match connection.request(&scan, TIMEOUT).await.unwrap() {

@@ -91,7 +91,8 @@ async fn a_refused_start_leaves_the_store_usable() {
         expect_refusal(&mut cluster, 1, ("data-n1", &directory), "is missing");
     }
 
-    let (directory, other) = (cluster.path(""), Authority::generate("other").unwrap());
+    let directory = cluster.path("");
+    let other = Authority::generate("other").unwrap();
     other.node(NodeId(1)).unwrap().write(&directory, "other").unwrap();
     edit(&cluster, 1, "n1.pem, key: n1.key", "other.pem, key: other.key");
     expect_refusal(&mut cluster, 1, ("cluster: demo", "cluster: other"), "a cluster with another name");

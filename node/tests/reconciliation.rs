@@ -22,7 +22,8 @@ async fn nodes_switch_to_rateless_reconciliation_one_at_a_time() {
 
         let repaired = restarted.request(&ClientRequest::Repair, TIMEOUT).await.unwrap();
         assert!(matches!(&repaired, ClientResponse::Repaired { done, .. } if done.len() == 1), "{repaired:?}");
-        let (mine, theirs) = (status(&restarted).await, status(&connections[other]).await);
+        let mine = status(&restarted).await;
+        let theirs = status(&connections[other]).await;
         assert_eq!((mine.keys, mine.state_digest), (u64::from(id), theirs.state_digest));
         assert_eq!(mine.counters[counter], 1, "{:?}", mine.counters);
         connections[1 - other] = restarted;

@@ -389,8 +389,8 @@ impl Second {
         assert_eq!(status.code(), Some(1), "{}", self.log());
         let log = self.log();
         let last = log.lines().last().unwrap_or_default();
-        let (first_text, second_text) =
-            (format!("the process at {first}"), format!("the other is at {}", self.address));
+        let first_text = format!("the process at {first}");
+        let second_text = format!("the other is at {}", self.address);
         for fragment in ["n2 is exiting", "two processes claim to be n2", &first_text, &second_text, "stop one of them"]
         {
             assert!(last.contains(fragment), "{fragment:?}: {last}");

@@ -147,7 +147,8 @@ mod tests {
     fn order_is_kept_when_threads_interleave() {
         // One thread gets items 0 and 2, and the other gets item 1. Each item waits for the next to
         // start.
-        let (first, second) = (Barrier::new(2), Barrier::new(2));
+        let first = Barrier::new(2);
+        let second = Barrier::new(2);
         let work = |item: &u64| {
             if *item < 2 {
                 first.wait();

@@ -72,7 +72,8 @@ pub fn heading(title: &str, sentences: &[String]) -> Panel {
 pub fn arrow(route: impl Display, from: (f64, f64), tip: (f64, f64), color: &str, dashes: Option<&str>) -> Html {
     const HEAD: (f64, f64) = (9.0, 4.0);
     let length = (tip.0 - from.0).hypot(tip.1 - from.1).max(1.0);
-    let (x, y) = ((tip.0 - from.0) / length, (tip.1 - from.1) / length);
+    let x = (tip.0 - from.0) / length;
+    let y = (tip.1 - from.1) / length;
     let back = (tip.0 - HEAD.0 * x, tip.1 - HEAD.0 * y);
     let corner = |side: f64| format!("{} {}", px(back.0 - side * y), px(back.1 + side * x));
     html! {

@@ -124,7 +124,8 @@ impl FromStr for Action {
                     return Err(invalid_number());
                 }
 
-                let (key, value) = (parse_key(key)?, value.parse().map_err(|_| invalid_number())?);
+                let key = parse_key(key)?;
+                let value = value.parse().map_err(|_| invalid_number())?;
                 Ok(match verb {
                     "add" => Action::Add { key, value },
                     "update" => Action::Update { key, value },

@@ -132,7 +132,9 @@ mod tests {
         assert!(operations.is_sorted_by_key(|operation| (operation.client, operation.at_ms)));
 
         let mut elements = BTreeSet::new();
-        let (mut blind, mut updates, mut removals) = (0, 0, 0);
+        let mut blind = 0;
+        let mut updates = 0;
+        let mut removals = 0;
         for pair in operations.windows(2) {
             let needs_read = match &pair[1].action {
                 Action::Add { value, .. } => {

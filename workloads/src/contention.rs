@@ -91,12 +91,14 @@ impl KeyPool {
         let state = &mut self.slots[slot as usize];
         let expired = at_ms.checked_div(self.life_ms).unwrap_or(0);
         if state.expired != expired {
-            (state.expired, state.writes) = (expired, 0);
+            state.expired = expired;
+            state.writes = 0;
         }
 
         // A key retires at the write that would exceed its limit, so clients can read its last write.
         if is_write && self.writes_max > 0 && state.writes == self.writes_max {
-            (state.exhausted, state.writes) = (state.exhausted + 1, 0);
+            state.exhausted = state.exhausted + 1;
+            state.writes = 0;
         }
         state.writes += u64::from(is_write);
         (state.expired + state.exhausted) * keys + u64::from(slot)

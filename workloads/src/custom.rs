@@ -186,7 +186,8 @@ impl CustomSpec {
 
     /// Returns an argument for `operation`, which is the same in every call.
     pub fn example_value(&self, operation: &CustomOperation) -> Value {
-        let (random, keys) = (stream(0, "custom-example", 0), &self.load.weighted_keys());
+        let random = stream(0, "custom-example", 0);
+        let keys = &self.load.weighted_keys();
         operation.value.generate(&mut Sources { random, keys, first_key: 0, last_unique: 0 })
     }
 
@@ -196,7 +197,8 @@ impl CustomSpec {
     /// Panics if every weight is zero, and in the same cases as [`RegisterSpec::generate`].
     pub fn generate(&self, nodes: u16, load_ms: u64, seed: u64) -> Vec<GeneratedOperation> {
         let kinds = Weighted::new(self.operations.iter().map(|operation| (operation, u64::from(operation.weight))));
-        let (random, keys) = (stream(seed, "custom", 0), &self.load.weighted_keys());
+        let random = stream(seed, "custom", 0);
+        let keys = &self.load.weighted_keys();
         let mut sources = Sources { random, keys, first_key: 0, last_unique: self.load.settings.first_value() - 1 };
         let has_independent_keys = self.has_independent_keys();
         let mut operations = self.load.generate(nodes, load_ms, seed);
@@ -274,7 +276,8 @@ mod tests {
         let values = |name: &str| -> Vec<String> {
             all.iter().filter(|call| call.name == name).map(|call| call.value.to_string()).collect()
         };
-        let (pushed, picked) = (values("push"), values("pick"));
+        let pushed = values("push");
+        let picked = values("pick");
         assert!((2 * picked.len()..4 * picked.len()).contains(&pushed.len()) && values("never").is_empty());
         assert_eq!(pushed.iter().collect::<BTreeSet<_>>().len(), pushed.len());
         assert_eq!(picked.iter().collect::<BTreeSet<_>>().len(), 4);

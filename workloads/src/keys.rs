@@ -153,12 +153,16 @@ pub const fn merged_count(own: &[KeySpec]) -> usize {
 }
 
 pub const fn merged<const N: usize>(mut own: &[KeySpec]) -> [KeySpec; N] {
-    let (mut keys, mut end) = ([KEYS; N], COMMON.len());
+    let mut keys = [KEYS; N];
+    let mut end = COMMON.len();
     keys.split_at_mut(end).0.copy_from_slice(&COMMON);
     while let [key, rest @ ..] = own {
         match common_position(key) {
             Some(position) => keys[position] = *key,
-            None => (keys[end], end) = (*key, end + 1),
+            None => {
+                keys[end] = *key;
+                end = end + 1;
+            }
         }
         own = rest;
     }

@@ -211,7 +211,8 @@ impl RegisterSpec {
         let gap_in = |ticks_per_ms: u64| u64::from(self.clients) * 1_000 * ticks_per_ms / u64::from(self.rate_per_s);
         // Rounding a short gap to microseconds would distort the rate, so such gaps use nanoseconds.
         let ticks_per_ms = if gap_in(1_000) < PRECISE_GAP_MIN_US { 1_000_000 } else { 1_000 };
-        let (gap, end) = (gap_in(ticks_per_ms).max(2), load_ms * ticks_per_ms);
+        let gap = gap_in(ticks_per_ms).max(2);
+        let end = load_ms * ticks_per_ms;
         let mut at = time_rng.random_range(0..gap);
         // A plan needs an operation, even if the rate is too low for so short a run.
         if operations.is_empty() && client + 1 == self.clients {
@@ -241,7 +242,8 @@ impl RegisterSpec {
     fn key_weight(&self, key: u32) -> u64 {
         if let Some(Hot { keys, share_percent }) = self.hot {
             // Divide each share equally among its keys. Cross-multiplying avoids rounding.
-            let (hot, cold) = (u64::from(keys), u64::from(self.keys.saturating_sub(keys)).max(1));
+            let hot = u64::from(keys);
+            let cold = u64::from(self.keys.saturating_sub(keys)).max(1);
             let share = u64::from(share_percent.min(100));
             return if key < keys { share * cold } else { (100 - share) * hot };
         }

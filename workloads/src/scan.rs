@@ -155,7 +155,9 @@ mod tests {
         let operations = spec.generate(5, 20_000, 7);
         assert_eq!(operations.len(), registers.len());
 
-        let (mut scans, mut limits, mut prefixes) = (0, BTreeSet::new(), BTreeSet::new());
+        let mut scans = 0;
+        let mut limits = BTreeSet::new();
+        let mut prefixes = BTreeSet::new();
         for (operation, register) in operations.iter().zip(&registers) {
             match &operation.action {
                 Action::Scan { key, limit } => {

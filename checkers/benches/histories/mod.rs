@@ -40,7 +40,9 @@ pub(crate) fn write_jsonl(
     let mut processes: Vec<u64> = (0..clients).collect();
     let mut next_process = clients;
     let mut open: Vec<Option<(u64, Function, Option<u64>)>> = vec![None; clients as usize];
-    let (mut begun, mut time, mut index) = (0, 0, 0);
+    let mut begun = 0;
+    let mut time = 0;
+    let mut index = 0;
     let mut line = Vec::with_capacity(200);
 
     while begun < operations || open.iter().any(Option::is_some) {
@@ -108,7 +110,8 @@ pub(crate) fn write_lagging_replicas_jsonl(operations: u64, keys: u64, clients: 
     let mut line = Vec::with_capacity(200);
 
     for operation in 0..operations {
-        let (client, key) = (random.below(clients), random.below(keys));
+        let client = random.below(clients);
+        let key = random.below(keys);
         let copy = &mut newest[client as usize];
         let upto = log.len().saturating_sub(random.below(2 * lag + 1) as usize);
         for at in applied[client as usize]..upto {
@@ -163,7 +166,8 @@ pub(crate) fn compare_and_set(operations: u64, clients: u64) -> Vec<Called<Regis
         match open[client].take() {
             None if calls.len() as u64 == operations => {}
             None => {
-                let (a, b) = (random.below(5) as u32, random.below(5) as u32);
+                let a = random.below(5) as u32;
+                let b = random.below(5) as u32;
                 let call = match random.below(3) {
                     0 => RegisterCall::Read(a),
                     1 => RegisterCall::Write(a),

@@ -192,7 +192,9 @@ fn measure(path: &Path, form: &str) {
         assert_eq!(verdict.judgement, Judgement::Holds, "{}: {:?}", verdict.checker, verdict.explanation);
     }
 
-    let (cpu, peak, wall) = (usage::cpu_seconds(), usage::peak_mb(), started.elapsed().as_secs_f64());
+    let cpu = usage::cpu_seconds();
+    let peak = usage::peak_mb();
+    let wall = started.elapsed().as_secs_f64();
     let file_mb = bytes as f64 / 1e6;
     println!("{:<16} {form:<8} {file_mb:>8.0} {cpu:>8.2} {peak:>8.0} {wall:>8.2}", benchmark.file);
 }

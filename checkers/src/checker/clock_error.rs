@@ -88,7 +88,8 @@ pub(crate) fn note_clock_error(mut verdict: Verdict, options: &CheckOptions) -> 
 pub(crate) fn with_bound(case: &Case, bound: Bound, clock_error: u64) -> Case {
     let mut case = case.clone();
     if let Some(recording) = &mut case.recording {
-        (recording.reading.bound, recording.reading.clock_error) = (bound, clock_error);
+        recording.reading.bound = bound;
+        recording.reading.clock_error = clock_error;
     }
     widen_history(&mut case.history, bound, clock_error);
     if let Some(registers) = &mut case.registers {

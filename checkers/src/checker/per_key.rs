@@ -112,7 +112,8 @@ pub(crate) fn check_each_key_filtered(
 fn merge_key_verdicts(mut verdict: Verdict, key_verdicts: Vec<(Option<&Datum>, Verdict)>) -> Verdict {
     let count =
         |judgement| key_verdicts.iter().filter(|(_, key_verdict)| key_verdict.judgement == judgement).count() as u64;
-    let (violated, unknown) = (count(Judgement::Violated), count(Judgement::Unknown));
+    let violated = count(Judgement::Violated);
+    let unknown = count(Judgement::Unknown);
     let worst = match (violated, unknown) {
         (1.., _) => Judgement::Violated,
         (0, 1..) => Judgement::Unknown,

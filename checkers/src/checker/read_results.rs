@@ -57,7 +57,8 @@ pub(crate) fn collects_writes(recording: &Recording) -> bool {
     if written.iter().all(|value| value.items().is_none()) {
         return true;
     }
-    let (mut as_values, mut as_elements) = (0_u64, 0_u64);
+    let mut as_values = 0_u64;
+    let mut as_elements = 0_u64;
     for value in results(recording) {
         as_values += u64::from(written.contains(value));
         as_elements += u64::from(value.items().unwrap_or_default().iter().any(|item| written.contains(item)));

@@ -203,7 +203,8 @@ impl Mismatch<'_> {
 
     /// A clause that says what does not fit.
     pub(crate) fn reason(&self) -> String {
-        let (f, value) = (self.operation.f(), quoted(&self.record().value));
+        let f = self.operation.f();
+        let value = quoted(&self.record().value);
         match self.problem {
             Problem::Function => format!("the model has no function `{f}`"),
             Problem::Argument(shape) => {

@@ -85,7 +85,8 @@ fn is_transaction(record: &Record) -> bool {
 /// Whether two invocations of `f` have the same key and value.
 pub(crate) fn has_repeated_operation(recording: &Recording, f: &str) -> bool {
     let records = recording.records.len();
-    let (mut keys, mut values) = (ValueInterner::expecting(records), ValueInterner::expecting(records));
+    let mut keys = ValueInterner::expecting(records);
+    let mut values = ValueInterner::expecting(records);
     let mut seen = PairInterner::default();
     let begins = |record: &&Record| record.kind == EventType::Invoke && record.f.as_ref() == f;
     !recording.client_records().filter(begins).all(|record| {
@@ -101,8 +102,10 @@ pub(crate) fn has_repeated_operation(recording: &Recording, f: &str) -> bool {
 /// no write can have stored.
 pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
     let mut groups: SortedMap<(Option<&Datum>, &Datum), SortedSet<&Datum>> = SortedMap::new();
-    let (mut invoked, mut acknowledged, mut failed, mut read) =
-        (SortedSet::new(), SortedSet::new(), SortedSet::new(), SortedSet::new());
+    let mut invoked = SortedSet::new();
+    let mut acknowledged = SortedSet::new();
+    let mut failed = SortedSet::new();
+    let mut read = SortedSet::new();
     let one = Datum::Int(1);
 
     for record in workload.recording.client_records() {

@@ -65,7 +65,8 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
         let of_function = case.history.operations.iter().filter(move |operation| operation.f == f);
         of_function.filter(|operation| operation.outcome == Outcome::Ok).count() as u64
     };
-    let (writes, deletes) = (acknowledged(Function::Write), acknowledged(Function::Delete));
+    let writes = acknowledged(Function::Write);
+    let deletes = acknowledged(Function::Delete);
     verdict.count("acknowledged_writes", writes);
     verdict.count("acknowledged_deletes", deletes);
 
@@ -138,7 +139,10 @@ fn check_keys(
     mut verdict: Verdict,
 ) -> Verdict {
     let histories = by_key(&case.history);
-    let (mut checked, mut lost_writes, mut superseded, mut ambiguity) = (0_u64, 0, 0, None);
+    let mut checked = 0_u64;
+    let mut lost_writes = 0;
+    let mut superseded = 0;
+    let mut ambiguity = None;
     let mut first_loss: Option<(LostChange, Observation)> = None;
     for key in &final_keys(case, &histories) {
         let Some(history) = key.history else { continue };
@@ -148,7 +152,8 @@ fn check_keys(
         }
         let observations = collect_observations(case, key, final_reads_by_key.get(key.key).map_or(&[], Vec::as_slice));
         checked += u64::from(!observations.is_empty());
-        let (mut lost_on_key, mut kinds_on_key) = (0, Vec::new());
+        let mut lost_on_key = 0;
+        let mut kinds_on_key = Vec::new();
         for (at, observation) in observations.into_iter().enumerate() {
             let order = WriteOrder {
                 requires_real_time: options.real_time_writes,
@@ -164,7 +169,9 @@ fn check_keys(
             if at == 0 {
                 superseded += report.superseded;
             }
-            if let (None, Some(lost)) = (&first_loss, report.lost.into_iter().next()) {
+            if first_loss.is_none()
+                && let Some(lost) = report.lost.into_iter().next()
+            {
                 first_loss = Some((lost, observation));
             }
         }

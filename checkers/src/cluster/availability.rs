@@ -98,7 +98,9 @@ pub fn check(case: &Case, options: &CheckOptions, prevented: &[u64]) -> Verdict 
     if let Some((from, length)) = outage {
         let text = format!("{} ms, starting at {}", length / 1_000_000, text::format_seconds(from));
         summary.push(format!("The longest outage (time without a successful operation) lasted {text}."));
-        if let (Some(maximum), true) = (bounds.outage_ms_max, total.total_count() >= bounds.operations_min) {
+        if let Some(maximum) = bounds.outage_ms_max
+            && total.total_count() >= bounds.operations_min
+        {
             checked += 1;
             if length > maximum.saturating_mul(1_000_000) {
                 violations.push(format!("The longest outage exceeds the limit of {maximum} ms."));
@@ -178,7 +180,8 @@ fn longest_outage(case: &Case, operations: &[Operation<'_>]) -> Option<(u64, u64
     let completions = load.iter().filter_map(|operation| operation.completed);
     let end = completions.chain(begun.last().copied()).max()?;
     let mut longest = None;
-    let (mut since, mut next_begun) = (0, 0);
+    let mut since = 0;
+    let mut next_begun = 0;
     for success in successes.into_iter().chain([end]) {
         while begun.get(next_begun).is_some_and(|begun| *begun < since) {
             next_begun += 1;

@@ -84,7 +84,10 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
     let histories = by_key(&case.history);
     let keys = final_keys(case, &histories);
     let all_reachable = state.unreachable.is_empty();
-    let (mut stored, mut differing, mut wrong, mut duplicate_entry) = (0, Vec::new(), Vec::new(), None);
+    let mut stored = 0;
+    let mut differing = Vec::new();
+    let mut wrong = Vec::new();
+    let mut duplicate_entry = None;
     for key in &keys {
         stored += u64::from(!key.entries.is_empty());
         if let Some(pair) = key.entries.windows(2).find(|pair| pair[0].node == pair[1].node) {
@@ -183,7 +186,8 @@ fn find_overwritten_value(key: &FinalKey<'_>, options: &CheckOptions, facts: &Fa
 
 /// Finds a tombstone whose timestamp belongs to no delete that may have taken effect.
 fn find_impossible_tombstone(key: &FinalKey<'_>, facts: &Facts<'_>) -> Option<Wrong> {
-    let (history, versions) = (key.history?, &facts.semantics.versions);
+    let history = key.history?;
+    let versions = &facts.semantics.versions;
     let tombstone = key.entries.first().filter(|entry| entry.value.is_none() && !versions.is_empty())?;
     let mut stamps = history.deletes.iter().map(|delete| versions.get(history.operation(*delete).index));
     stamps.all(|stamp| stamp.is_some_and(|stamp| stamp != tombstone.stamp)).then(|| {
@@ -302,7 +306,8 @@ fn misplaced<'k>(key: &FinalKey<'k>, facts: &Facts<'_>) -> Vec<&'k str> {
 
 /// Describes the values of a key's replicas, and their nodes and their number if those are wrong.
 fn describe_replicas(key: &FinalKey<'_>, state: &FinalState, facts: &Facts<'_>) -> String {
-    let (mut holders, misplaced) = (key.describe_holders(), misplaced(key, facts));
+    let mut holders = key.describe_holders();
+    let misplaced = misplaced(key, facts);
     if !misplaced.is_empty() {
         holders += &format!("; the key does not belong on {}", listed(&misplaced));
     }

@@ -36,7 +36,9 @@ const ALWAYS_ALLOWED: u64 = 20;
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let nodes = case.final_state.iter().flat_map(|state| &state.nodes);
-    let (mut seen, mut remaining, mut dropped) = (0_u64, 0, 0);
+    let mut seen = 0_u64;
+    let mut remaining = 0;
+    let mut dropped = 0;
     for node in nodes {
         let Some(log) = &node.dot_log else { continue };
         seen += log.seen;

@@ -129,7 +129,8 @@ pub(crate) fn find_lost_changes(key: &KeyHistory<'_>, stored: &[Option<u64>], or
 
     let mut report = LossReport::default();
     for (change, visible_at) in acknowledged {
-        let (change, is_latest) = (key.operation(change), visible_at >= latest_start);
+        let change = key.operation(change);
+        let is_latest = visible_at >= latest_start;
         // An earlier change matters only if the system does not order its writes by real time.
         if !is_latest && !report.lost.is_empty() {
             continue;
@@ -156,7 +157,9 @@ fn describe_loss(change: &Operation, sources: &[Vec<Source<'_>>], order: &WriteO
     let when = format_seconds(change.acknowledged().unwrap_or_default());
     let change_description = format!("Key {key}: {process} {action}, acknowledged at {when} ({index})");
 
-    let (mut operations, mut earlier, mut justification) = (vec![*index], Vec::new(), Vec::new());
+    let mut operations = vec![*index];
+    let mut earlier = Vec::new();
+    let mut justification = Vec::new();
     for source in sources.iter().filter_map(|sources| sources.first()) {
         operations.extend(source.observer.value.map(|_| source.observer.index));
         match order.replaces(change, source) {

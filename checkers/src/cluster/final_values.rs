@@ -99,7 +99,8 @@ fn check_key(operations: &[RecordedOperation<'_>], real_time: bool, must_agree: 
     }
 
     let acknowledged = || operations.iter().filter(|op| op.is_ok() && stored(op).is_some());
-    let (last, settled) = (acknowledged().max_by_key(|op| op.began), acknowledged().filter_map(|op| op.ended).max());
+    let last = acknowledged().max_by_key(|op| op.began);
+    let settled = acknowledged().filter_map(|op| op.ended).max();
     let attempts = marked_reads(operations);
     let reads: Vec<_> = attempts.iter().copied().filter(|read| read.is_ok() && Some(read.began) > settled).collect();
     verdict.count("final_reads", reads.len() as u64);
@@ -148,8 +149,8 @@ fn check_key(operations: &[RecordedOperation<'_>], real_time: bool, must_agree: 
     } else if must_agree && readers.len() < 2 {
         verdict.unknown(Reason::TooLittle, "Only one node or client made a final read, so there is nothing to compare.")
     } else {
-        let (reads, agree) =
-            (counted(reads.len() as u64, "final read"), if must_agree { "they agree, and " } else { "" });
+        let reads = counted(reads.len() as u64, "final read");
+        let agree = if must_agree { "they agree, and " } else { "" };
         verdict.because(Judgement::Holds, format!("Checked {reads}: {agree}no acknowledged change was lost."))
     }
 }

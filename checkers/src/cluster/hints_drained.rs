@@ -25,7 +25,9 @@ pub(crate) const CHECKER: Checker = Checker {
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let nodes = case.final_state.iter().flat_map(|state| &state.nodes);
-    let (mut node_count, mut stored, mut unreported) = (0_u64, 0, Vec::new());
+    let mut node_count = 0_u64;
+    let mut stored = 0;
+    let mut unreported = Vec::new();
     for node in nodes {
         node_count += 1;
         stored += node.hints_kept.unwrap_or(0);

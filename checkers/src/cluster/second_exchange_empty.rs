@@ -28,7 +28,10 @@ pub(crate) const CHECKER: Checker = Checker {
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let nodes = case.final_state.iter().flat_map(|state| &state.nodes);
-    let (mut node_count, mut peers, mut ranges, mut incomplete) = (0_u64, 0_u64, 0_u64, Vec::new());
+    let mut node_count = 0_u64;
+    let mut peers = 0_u64;
+    let mut ranges = 0_u64;
+    let mut incomplete = Vec::new();
     for node in nodes {
         node_count += 1;
         let Some(second) = &node.second_exchange else {
@@ -43,7 +46,8 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         }
         if second.ranges_differing > 0 || second.keys_moved > 0 {
             verdict.violations += 1;
-            let (differing, moved) = (counted(second.ranges_differing, "range"), counted(second.keys_moved, "key"));
+            let differing = counted(second.ranges_differing, "range");
+            let moved = counted(second.keys_moved, "key");
             verdict.explanation.push(format!(
                 "In the second anti-entropy exchange between {} and its neighbors, {differing} still differed \
                  and {moved} had to be transferred.",
@@ -72,7 +76,8 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         return verdict.unknown(Reason::NotObserved, reason);
     }
 
-    let (nodes, ranges) = (counted(node_count, "node"), counted(ranges, "range"));
+    let nodes = counted(node_count, "node");
+    let ranges = counted(ranges, "range");
     let message = format!(
         "In the second anti-entropy exchange, {nodes} compared {ranges} with their neighbors and found no \
          differences."

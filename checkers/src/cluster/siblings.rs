@@ -70,11 +70,13 @@ impl KeyChanges<'_> {
 }
 
 fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> SortedMap<&'h str, KeyChanges<'h>> {
-    let (mut keys, mut scans) = (SortedMap::<&str, KeyChanges<'_>>::new(), SortedMap::new());
+    let mut keys = SortedMap::<&str, KeyChanges<'_>>::new();
+    let mut scans = SortedMap::new();
     for operation in &history.operations {
         let process = operation.process.0;
         let client = facts.client_slots.and_then(|slots| process.checked_rem(slots)).unwrap_or(process);
-        let (name, ended) = (operation.key.as_str(), operation.acknowledged().unwrap_or(u64::MAX));
+        let name = operation.key.as_str();
+        let ended = operation.acknowledged().unwrap_or(u64::MAX);
         if operation.f == Function::Read && operation.outcome == Outcome::Info && facts.semantics.has_client_contexts()
         {
             keys.entry(name).or_default().unanswered.insert(client);
@@ -159,7 +161,8 @@ pub(crate) fn find_wrong_siblings<'h>(
     facts: &Facts<'_>,
     only_acknowledged: bool,
 ) -> (Vec<WrongSibling<'h>>, SiblingCounts) {
-    let (mut holders, nobody) = (SortedMap::<(&str, u64), SortedSet<&str>>::new(), SortedSet::new());
+    let mut holders = SortedMap::<(&str, u64), SortedSet<&str>>::new();
+    let nobody = SortedSet::new();
     for entry in &state.entries {
         for value in siblings(entry).into_iter().flatten() {
             holders.entry((&entry.key, value)).or_default().insert(&entry.node);
@@ -169,7 +172,8 @@ pub(crate) fn find_wrong_siblings<'h>(
     let mut wrong = Vec::new();
     let mut counts = SiblingCounts::default();
     for (key, known) in changes_by_key(history, facts) {
-        let (mut maybe_replaced, mut replaced) = (SortedSet::new(), SortedMap::new());
+        let mut maybe_replaced = SortedSet::new();
+        let mut replaced = SortedMap::new();
         let holders = |change: &Operation| change.value.and_then(|value| holders.get(&(key, value))).unwrap_or(&nobody);
         let mut final_writes = SortedSet::new();
         let last_start = |f: Function| {

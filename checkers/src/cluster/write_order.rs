@@ -78,7 +78,8 @@ impl<'a> WriteOrder<'a> {
                 }
                 _ => return None,
             };
-            let (change, observer) = (key.operation(write), key.operation(observer));
+            let change = key.operation(write);
+            let observer = key.operation(observer);
             let version = version(change).or(version(observer)).or(stamp);
             return Some(vec![Source { change, visible_at, observer, version }]);
         }
@@ -135,7 +136,8 @@ impl Source<'_> {
     /// Returns a clause that explains why this change is the older one.
     pub(super) fn describe(&self, proof: &Proof) -> String {
         let name = self.change.value.map_or_else(|| "the last delete".to_owned(), |value| value.to_string());
-        let (Operation { f, process, index, .. }, time) = (self.observer, format_seconds(self.visible_at));
+        let Operation { f, process, index, .. } = self.observer;
+        let time = format_seconds(self.visible_at);
         match (proof, f) {
             (Proof::RealTime, Function::Delete) => format!("{name} had been acknowledged by {time}"),
             (Proof::RealTime, Function::Read) => format!("{name} is older: {process} had read it by {time} ({index})"),

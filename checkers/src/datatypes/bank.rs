@@ -232,7 +232,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
             (1, format!("{} read no balance for account {}.", who(), per_key::abbreviated_list(missing)))
         } else if sum != total {
             (2, format!("{} read a total of {sum}, but the total must be {total}.", who()))
-        } else if let (Some((account, balance)), false) = (negative.first(), allows_negative) {
+        } else if !allows_negative && let Some((account, balance)) = negative.first() {
             (3, format!("{} read a balance of {balance} for account {account}.", who()))
         } else {
             continue;

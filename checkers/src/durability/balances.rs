@@ -81,7 +81,9 @@ impl Ledger {
 
         for transfer in transfers.iter().filter(|transfer| transfer.outcome != Outcome::Fail) {
             let [from, to, Datum::Int(amount @ 0..)] = transfer.argument().items()? else { return None };
-            let (from, to, amount) = (ledger.index(from), ledger.index(to), i128::from(*amount));
+            let from = ledger.index(from);
+            let to = ledger.index(to);
+            let amount = i128::from(*amount);
             if is_acknowledged_before(transfer, read) {
                 ledger.accounts[from].acknowledged -= amount;
                 ledger.accounts[to].acknowledged += amount;
@@ -109,7 +111,8 @@ impl Ledger {
         let label = final_read_label(read);
         for (name, at) in &self.indices {
             let Account { read, acknowledged, may_lose, may_gain } = self.accounts[*at];
-            let (lowest, highest) = (acknowledged - may_lose, acknowledged + may_gain);
+            let lowest = acknowledged - may_lose;
+            let highest = acknowledged + may_gain;
             if (lowest..=highest).contains(&read) {
                 continue;
             }

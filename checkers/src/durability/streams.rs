@@ -88,7 +88,8 @@ pub(super) fn find_lost_events(operations: &[RecordedOperation<'_>], final_reads
     }
 
     // For each key, the acknowledged write that began last, and the latest end of a delete.
-    let (mut last_writes, mut deleted_until) = (SortedMap::new(), SortedMap::new());
+    let mut last_writes = SortedMap::new();
+    let mut deleted_until = SortedMap::new();
     for operation in operations {
         if operation.f() == "write" && operation.is_ok() {
             last_writes.insert(operation.key(), operation);
@@ -101,7 +102,8 @@ pub(super) fn find_lost_events(operations: &[RecordedOperation<'_>], final_reads
     let losses = watches.iter().filter_map(|(key, by_node)| {
         let write = last_writes.get(key).filter(|write| deleted_until.get(key) < Some(&write.began))?;
         let empty: Vec<_> = by_node.values().filter(|watch| events(watch).is_some_and(<[Datum]>::is_empty)).collect();
-        let (watch, writer) = (empty.first()?, capitalized(&operation_label(write)));
+        let watch = empty.first()?;
+        let writer = capitalized(&operation_label(write));
         Some(Loss {
             kind: "lost",
             count: 1,
@@ -119,7 +121,8 @@ pub(super) fn find_lost_events(operations: &[RecordedOperation<'_>], final_reads
 /// Whether a first watch returned a write that preceded it. Otherwise the client may start its watches
 /// at the present, and an empty final watch shows nothing.
 fn replays_earlier_writes(operations: &[RecordedOperation<'_>]) -> bool {
-    let (mut writes, mut watchers) = (SortedMap::new(), SortedSet::new());
+    let mut writes = SortedMap::new();
+    let mut watchers = SortedSet::new();
     for operation in operations {
         if operation.f() == "write" {
             writes.insert(operation.argument(), operation);

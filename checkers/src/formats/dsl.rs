@@ -46,7 +46,8 @@ const MILLISECOND: u64 = 1_000_000;
 pub fn case(text: &str) -> Result<Case, String> {
     let mut case = Case::default();
     let mut operations = String::new();
-    let (mut recorded, mut format) = (String::new(), None);
+    let mut recorded = String::new();
+    let mut format = None;
     let mut transactions = String::new();
 
     for (at, line) in text.lines().enumerate() {
@@ -204,7 +205,8 @@ fn operation(line: &str) -> Result<(Event, Option<Event>), String> {
     };
 
     let (begin, end) = parse_interval(next("times such as [0..10]")?)?;
-    let (mut kind, mut node) = (EventType::Ok, None);
+    let mut kind = EventType::Ok;
+    let mut node = None;
     for word in tokens {
         match (word, word.strip_prefix('@')) {
             (_, Some(name)) => node = Some(name.to_owned()),

@@ -55,7 +55,8 @@ fn published_after_restart<'a>(
     (node, state): (Node, &NodeState),
     publishes: &Publishes<'a>,
 ) -> impl Iterator<Item = (u64, &'a Change)> {
-    let (name, restarted) = (node.to_string(), state.restarted.unwrap_or(u64::MAX));
+    let name = node.to_string();
+    let restarted = state.restarted.unwrap_or(u64::MAX);
     let all = publishes.iter().map(|(message, publish)| (*message, *publish));
     all.filter(move |(_, publish)| publish.invoked > restarted && publish.node != name)
 }
@@ -126,7 +127,8 @@ fn find_created(state: &State, publishes: &Publishes<'_>, findings: &mut Finding
 
 /// Evaluates `broadcast` on the answers so far.
 fn delivery(state: &State, changes: &Changes) -> Conclusion {
-    let (mut conclusion, publishes) = (Conclusion::default(), publishes(changes));
+    let mut conclusion = Conclusion::default();
+    let publishes = publishes(changes);
     find_created(state, &publishes, &mut conclusion.definite);
     for (node, node_state) in state.members() {
         for item in &node_state.repeated {
@@ -137,7 +139,9 @@ fn delivery(state: &State, changes: &Changes) -> Conclusion {
     }
 
     let processes = processes(state, &publishes);
-    let (mut required, mut missing, mut latencies) = (0, 0, Vec::new());
+    let mut required = 0;
+    let mut missing = 0;
+    let mut latencies = Vec::new();
     for (&message, publish) in publishes.iter().filter(|(_, publish)| publish.outcome != Outcome::Fail) {
         let owing: Vec<&Process<'_>> = processes.iter().filter(|process| process.since <= publish.invoked).collect();
         let deliverer = owing.iter().find(|process| process.delivered_at(message).is_some());
@@ -186,7 +190,8 @@ fn delivery(state: &State, changes: &Changes) -> Conclusion {
 
 /// Evaluates `convergence` on the answers so far.
 fn convergence(state: &State, changes: &Changes) -> Conclusion {
-    let (mut conclusion, publishes) = (Conclusion::default(), publishes(changes));
+    let mut conclusion = Conclusion::default();
+    let publishes = publishes(changes);
     find_created(state, &publishes, &mut conclusion.definite);
 
     let mut messages = BTreeSet::new();

@@ -80,7 +80,8 @@ impl Changes {
         for operation in history.operations.iter_mut().filter(overlaps) {
             let item = operation.value.map(|value| Item::Value(operation.key.clone(), value));
             if item.is_none_or(|item| state.members().all(|(_, known)| !known.first_seen.contains_key(&item))) {
-                (operation.outcome, operation.completed) = (Outcome::Info, None);
+                operation.outcome = Outcome::Info;
+                operation.completed = None;
             }
         }
         Changes::from_history(case, history)

@@ -82,7 +82,8 @@ pub fn has_converged(state: &State) -> bool {
 /// Counts the failed peers that are still in a view, and the reachable peers that are missing from a
 /// view. `failed` comes from [`failed_pairs`].
 pub fn view_errors(state: &State, failed: &BTreeSet<Pair>) -> [usize; 2] {
-    let (mut stale, mut missing) = (0, 0);
+    let mut stale = 0;
+    let mut missing = 0;
     for (node, view) in state.running() {
         for &peer in state.setup.all.difference(&state.faults.half_connected).filter(|peer| **peer != node) {
             let has_failed = failed.contains(&(node, peer)) || state.faults.outside.contains(&peer);
@@ -169,7 +170,8 @@ impl Measurement {
         }
         self.state.apply(update);
 
-        let (mut failed, faults) = (failed_pairs(&self.state), &self.state.faults);
+        let mut failed = failed_pairs(&self.state);
+        let faults = &self.state.faults;
         for &peer in self.state.setup.replaced.intersection(&faults.outside) {
             failed.extend(self.state.setup.all.iter().filter(|node| faults.is_up(**node)).map(|node| (*node, peer)));
         }

@@ -246,7 +246,9 @@ fn compare_key(
 /// Compares the latest answers.
 fn compare(state: &State, changes: &Changes, facts: &Facts<'_>, keys: &[KeyHistory<'_>]) -> Conclusion {
     let mut conclusion = Conclusion::default();
-    let (mut compared, mut differing, mut has_key_without_replica) = (0, 0, false);
+    let mut compared = 0;
+    let mut differing = 0;
+    let mut has_key_without_replica = false;
     let comparison = Comparison::new(state, changes, facts, keys);
     for history in keys {
         let replicas = replicas(state.members(), history.key);

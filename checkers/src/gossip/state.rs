@@ -202,15 +202,19 @@ impl State {
                         .and_modify(|state| (state.restarted, state.serving_since) = (Some(*time), None));
                 }
                 self.setup.replaced.extend(&faults.lost);
-                (self.faults, self.healed) = (faults.clone(), *time);
+                self.faults = faults.clone();
+                self.healed = *time;
             }
             Update::Answer { time, asked, node, added, removed } => {
                 self.polled.entry(*node).and_modify(|state| state.apply_answer((*asked, *time), added, removed));
             }
             Update::Silent { node, reason, .. } | Update::Invalid { node, reason, .. } => {
                 self.polled.entry(*node).and_modify(|state| state.error = Some(reason.clone()));
-                if let (Update::Invalid { corrupt, .. }, None) = (update, &self.invalid) {
-                    (self.invalid, self.corrupt) = (Some((*node, reason.clone())), corrupt.clone());
+                if let Update::Invalid { corrupt, .. } = update
+                    && self.invalid.is_none()
+                {
+                    self.invalid = Some((*node, reason.clone()));
+                    self.corrupt = corrupt.clone();
                 }
             }
             Update::Scope { node, keys } => {

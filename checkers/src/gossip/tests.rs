@@ -66,7 +66,8 @@ impl Script {
     }
 
     fn items(&mut self, ms: u64, node: u16, items: Vec<Item>) -> &mut Script {
-        let (time, node) = (ms * NS_PER_MS, Node(node));
+        let time = ms * NS_PER_MS;
+        let node = Node(node);
         let (added, removed) = self.state.difference(node, items);
         self.push(Update::Answer { time, asked: time, node, added, removed })
     }
@@ -96,8 +97,12 @@ impl Script {
     }
 
     fn operation(&mut self, ms: u64, node: u16, f: Function, value: Option<u64>, outcome: Outcome) -> &mut Script {
-        let (index, process, invoked) = (OpIndex(ms), ProcessId(ms), ms * NS_PER_MS);
-        let (key, node, completed) = ("k".to_owned(), Some(format!("n{node}")), Some(invoked));
+        let index = OpIndex(ms);
+        let process = ProcessId(ms);
+        let invoked = ms * NS_PER_MS;
+        let key = "k".to_owned();
+        let node = Some(format!("n{node}"));
+        let completed = Some(invoked);
         let mut history = self.changes.history.clone();
         history.operations.push(Operation {
             index,
@@ -129,7 +134,8 @@ impl Script {
             }
             Topic::Deliveries => broadcast::check_delivery(&self.state, &self.changes),
             Topic::Replicas => {
-                let (outages, deletes_reveal_conflicts) = (self.outages.clone(), self.deletes_reveal_conflicts);
+                let outages = self.outages.clone();
+                let deletes_reveal_conflicts = self.deletes_reveal_conflicts;
                 let facts = Facts { outages, deletes_reveal_conflicts, ..Facts::new(&self.semantics) };
                 replicas::check_with(&self.state, &self.changes, &facts)
             }
@@ -192,7 +198,8 @@ fn only_a_peer_without_any_path_must_be_detected_in_time() {
 
 #[test]
 fn a_verdict_needs_a_valid_answer_of_every_node_in_the_last_round() {
-    let (node, reason) = (Node(2), || "no".to_owned());
+    let node = Node(2);
+    let reason = || "no".to_owned();
     assert!(views(None).round(1, [ALL, ALL, &[1]]).end().expect(Violated, &["missing-member"]).liveness);
     views(None).round(1, [ALL, ALL, &[1]]).expect(Unknown, &[]);
     views(None).expect(Unknown, &[]);
@@ -292,7 +299,8 @@ fn replicas_must_not_agree_on_a_replaced_value() {
         script.state.setup.has_faults = has_faults;
         script.round(200, before).change(300, node, value, outcome).round(900, [after; 3]).end().verdict().judgement
     };
-    let (write, everywhere) = ((2, Some(8), Outcome::Ok), [&[7_u64][..]; 3]);
+    let write = (2, Some(8), Outcome::Ok);
+    let everywhere = [&[7_u64][..]; 3];
     assert_eq!(run(true, everywhere, write, &[7]), Violated);
     assert_eq!(run(true, everywhere, (2, None, Outcome::Ok), &[7]), Violated, "a lost delete");
     assert_eq!(run(false, [&[]; 3], (1, Some(8), Outcome::Ok), &[7]), Violated, "two writes through one node");
@@ -334,7 +342,8 @@ fn a_repair_that_a_restart_can_explain_does_not_test_a_partition() {
 #[test]
 fn replicas_pass_after_a_fault_only_if_they_were_repaired_without_a_client() {
     let diverged = |changed_ms, value: Option<u64>, polled_ms| {
-        let (mut script, new) = (before_outage(Outage::default()), value.as_slice());
+        let mut script = before_outage(Outage::default());
+        let new = value.as_slice();
         script.change(changed_ms, 1, value, Outcome::Ok).round(polled_ms, [new, new, &[7]]);
         script
     };
@@ -350,7 +359,8 @@ fn replicas_pass_after_a_fault_only_if_they_were_repaired_without_a_client() {
     untested(diverged(1_100, Some(8), 1_900).operation(2_100, 1, Function::Read, None, Outcome::Fail), 8);
     // An indeterminate write makes replicas diverge only once one of them has it.
     for (first, expected) in [(8, Holds), (7, Unknown)] {
-        let (mut script, answers) = (before_outage(Outage::default()), [&[first][..], &[7], &[7]]);
+        let mut script = before_outage(Outage::default());
+        let answers = [&[first][..], &[7], &[7]];
         script.change(1_100, 1, Some(8), Outcome::Info).round(1_200, answers).round(1_900, answers);
         script.round(3_000, [&[8]; 3]).end().expect(expected, &[]);
     }

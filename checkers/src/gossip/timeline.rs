@@ -100,7 +100,10 @@ impl Timelines {
         self.first_answer.get_or_insert(seen);
         match self.scope.take() {
             Some(keys) => self.asked.extend(keys.into_iter().map(|key| (key, asked))),
-            None => (self.all_asked, self.asked) = (asked, SortedMap::new()),
+            None => {
+                self.all_asked = asked;
+                self.asked = SortedMap::new();
+            }
         }
     }
 }

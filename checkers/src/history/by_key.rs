@@ -134,7 +134,8 @@ impl<'h> KeyHistory<'h> {
     /// Returns an explanation if the key's written values are not unique.
     pub(crate) fn duplicate_message(&self) -> Option<String> {
         let (first, second) = self.duplicate?;
-        let (first, second) = (self.operation(first), self.operation(second));
+        let first = self.operation(first);
+        let second = self.operation(second);
         Some(format!(
             "Key {}: {} was written twice ({} and {}), so a read cannot be matched to its write. This model \
              requires unique values per key.",

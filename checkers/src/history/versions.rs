@@ -42,7 +42,9 @@ impl ReportedVersions {
     /// # Errors
     /// Returns an error if the input cannot be read.
     pub fn read(history: &mut dyn BufRead) -> io::Result<ReportedVersions> {
-        let (mut invocations, mut versions, mut text) = (BTreeMap::new(), Vec::new(), Vec::new());
+        let mut invocations = BTreeMap::new();
+        let mut versions = Vec::new();
+        let mut text = Vec::new();
         while history.read_until(b'\n', &mut text)? > 0 {
             let fields = parse_line(&text).map(|(line, _)| Fields {
                 index: line.index,

@@ -64,7 +64,8 @@ fn bank<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Opportunity> {
     let moves_money = |operation: &RecordedOperation<'_>| {
         operation.f() == "transfer" && parties(operation.argument()).is_none_or(|[from, to]| from != to)
     };
-    let (reads, transfers) = (successful_reads(operations), by_key(operations, moves_money));
+    let reads = successful_reads(operations);
+    let transfers = by_key(operations, moves_money);
 
     let mut by_account: Spans<Target<'r>> = Vec::new();
     for transfer in operations.iter().filter(|operation| moves_money(operation)) {
@@ -151,7 +152,8 @@ fn two_holders(operations: &[RecordedOperation<'_>]) -> Opportunity {
     let mut releases = SortedMap::new();
     let mut holds = Vec::new();
     for operation in operations.iter().rev() {
-        let (holder, mut span) = ((operation.key(), operation.client()), Span::of(operation));
+        let holder = (operation.key(), operation.client());
+        let mut span = Span::of(operation);
         if acquires(operation.f()) == Some(false) {
             releases.insert(holder, span.ended);
         } else if is_acquire(operation) && operation.is_ok() {
@@ -188,9 +190,13 @@ fn watch(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
     // The node of each stream that has delivered events and has not been interrupted since.
     let mut open = SortedMap::new();
     let mut started = SortedSet::new();
-    let (mut live, mut timeouts, mut successors, mut deletes) = (0, 0, 0, 0);
+    let mut live = 0;
+    let mut timeouts = 0;
+    let mut successors = 0;
+    let mut deletes = 0;
     for watch in operations.iter().filter(|operation| is_watch(operation.f())) {
-        let (stream, node) = ((watch.key(), watch.client()), watch.invocation.node.as_deref());
+        let stream = (watch.key(), watch.client());
+        let node = watch.invocation.node.as_deref();
         let was_open = open.remove(&stream) == Some(node);
         timeouts += u64::from(was_open && watch.outcome == Outcome::Info);
         let Some(events) = events(watch) else { continue };

@@ -19,7 +19,8 @@ impl Span {
     /// An indeterminate operation counts only at its start. Otherwise one timeout would make a single
     /// client look concurrent for the rest of the history.
     pub(super) fn of(operation: &RecordedOperation<'_>) -> Span {
-        let (began, is_ok) = (operation.began, operation.is_ok());
+        let began = operation.began;
+        let is_ok = operation.is_ok();
         Span { id: operation.index().0, began, ended: operation.ended.unwrap_or(began), is_ok }
     }
 }

@@ -8,7 +8,8 @@ use crate::verdict::{Judgement, Verdict};
 
 /// Makes the verdict a violation if a read returned a tombstone that only a failed delete explains.
 pub(crate) fn check(history: &History, versions: &ReportedVersions, mut verdict: Verdict) -> Verdict {
-    let (mut failed, mut possible) = (SortedMap::new(), SortedSet::new());
+    let mut failed = SortedMap::new();
+    let mut possible = SortedSet::new();
     for delete in history.operations.iter().filter(|operation| operation.f == Function::Delete) {
         if delete.outcome == Outcome::Fail {
             failed.entry(&delete.key).or_insert(delete);
@@ -19,7 +20,8 @@ pub(crate) fn check(history: &History, versions: &ReportedVersions, mut verdict:
 
     let nulls = history.operations.iter().filter(|read| read.f == Function::Read && read.value.is_none());
     let mut found = nulls.filter_map(|read| {
-        let (version, delete) = (versions.get(read.index)?, failed.get(&read.key)?);
+        let version = versions.get(read.index)?;
+        let delete = failed.get(&read.key)?;
         let is_explained = [None, Some(version)].iter().any(|version| possible.contains(&(&read.key, *version)));
         (!is_explained && Some(delete.invoked) <= read.completed).then_some((read, delete))
     });
@@ -27,7 +29,8 @@ pub(crate) fn check(history: &History, versions: &ReportedVersions, mut verdict:
 
     verdict.violations = 1 + found.count() as u64;
     verdict.found("failed-write-read", verdict.violations);
-    (verdict.operations, verdict.explanation) = (vec![delete.index, read.index], Vec::new());
+    verdict.operations = vec![delete.index, read.index];
+    verdict.explanation = Vec::new();
     let sentence = format!(
         "Key {}: {} read a tombstone ({}) whose version belongs to no successful delete. The other deletes, such as \
          {}, definitely failed.",

@@ -139,8 +139,11 @@ pub(crate) fn check_intervals(
     }
     let changes: Vec<Changes<'_>> = changes.iter().map(|changes| Changes::new(&registers.ops, changes)).collect();
 
-    let (mut reads, mut checked, mut possibly_stale) = (0_u64, 0_u64, 0_u64);
-    let (mut stale, mut thin_air) = (0_u64, 0_u64);
+    let mut reads = 0_u64;
+    let mut checked = 0_u64;
+    let mut possibly_stale = 0_u64;
+    let mut stale = 0_u64;
+    let mut thin_air = 0_u64;
     let mut first_violation: Option<(&RegisterOp, Option<&RegisterOp>, Option<&RegisterOp>)> = None;
     for read in registers.ops.iter().filter(|op| op.is_read()) {
         reads += 1;
@@ -214,7 +217,8 @@ fn explain(
     returned: Option<&RegisterOp>,
     missed: Option<&RegisterOp>,
 ) {
-    let (key, value) = (registers.key_of(read), registers.text_of(read.value()));
+    let key = registers.key_of(read);
+    let value = registers.text_of(read.value());
     verdict.explanation.push(format!("Key {key}: {} read {value} ({}).", read.process, read.index));
     verdict.involve(read.index);
     if returned.is_none() && !read.absent {

@@ -75,7 +75,8 @@ impl<'h> KnownOrder<'h> {
         let mut reported: Vec<Option<(u64, u64)>> = vec![None; self.bounds.len()];
         let mut visible_at = vec![OPEN; self.bounds.len()];
         for (at, node) in matched() {
-            let (op, write) = (self.graph.op(at), node.version as usize);
+            let op = self.graph.op(at);
+            let write = node.version as usize;
             visible_at[write] = visible_at[write].min(op.completed);
             // A write that the client retried can have several versions.
             if let Some(version) = semantics.versions.get(op.index) {
@@ -84,7 +85,8 @@ impl<'h> KnownOrder<'h> {
             }
         }
         for (at, node) in matched() {
-            let (bounds, write) = (&mut self.bounds[at as usize], node.version as usize);
+            let bounds = &mut self.bounds[at as usize];
+            let write = node.version as usize;
             bounds.version = reported[write].unwrap_or(bounds.version);
             if semantics.real_time_writes {
                 let earliest = semantics.earliest(self.graph.op(node.version).invoked, Some(visible_at[write]));
@@ -114,7 +116,8 @@ impl<'h> KnownOrder<'h> {
 
     /// If versions are timestamps, returns the highest timestamp that the start of the run can have.
     fn latest_start_version(&self) -> Option<u64> {
-        let (semantics, lowest) = (self.semantics, self.semantics.start_version?);
+        let semantics = self.semantics;
+        let lowest = self.semantics.start_version?;
         let changes = (0..self.bounds.len() as u32).map(|at| self.graph.op(at)).filter(|op| op.is_change());
         let starts = changes.filter_map(|op| {
             let earliest = Some(semantics.earliest(op.invoked, Some(op.completed))).filter(|time| *time > 0)?;
@@ -129,11 +132,14 @@ impl<'h> KnownOrder<'h> {
         let mut deletes: Vec<Vec<(u64, Bounds)>> = vec![Vec::new(); self.graph.registers.keys.len()];
         // For each key, the lowest timestamp of each delete, with the highest version up to that timestamp.
         let mut by_age: Vec<Vec<(u64, u64)>> = vec![Vec::new(); deletes.len()];
-        let (mut by_version, start) = (SortedMap::new(), self.latest_start_version());
+        let mut by_version = SortedMap::new();
+        let start = self.latest_start_version();
         for at in (0..self.bounds.len() as u32).filter(|at| self.graph.op(*at).f == Function::Delete) {
-            let (op, own) = (self.graph.op(at), self.bounds[at as usize]);
+            let op = self.graph.op(at);
+            let own = self.bounds[at as usize];
             let earlier = deletes[op.key as usize].last().map_or(Bounds::INITIAL, |(_, bounds)| *bounds);
-            let (version, time) = ((0, own.version.1.max(earlier.version.1)), (0, own.time.1.max(earlier.time.1)));
+            let version = (0, own.version.1.max(earlier.version.1));
+            let time = (0, own.time.1.max(earlier.time.1));
             deletes[op.key as usize].push((op.invoked, Bounds { version, time, is_initial: false }));
             let stamp =
                 semantics.versions.get(op.index).zip(start).map(|(version, start)| version.saturating_sub(start));
@@ -167,7 +173,8 @@ impl<'h> KnownOrder<'h> {
                     delete.filter(|delete| self.graph.op(*delete).invoked < op.completed).unwrap_or(UNKNOWN);
             } else {
                 // A slow clock can stamp a tombstone whose age a fast clock then measures.
-                let (by_age, now) = (&by_age[op.key as usize], semantics.latest(op.completed));
+                let by_age = &by_age[op.key as usize];
+                let now = semantics.latest(op.completed);
                 // The timestamp 0 stands for every time before the run.
                 let age = |stamp: u64| if stamp == 0 { now.saturating_add(behind) } else { now.saturating_sub(stamp) };
                 let is_expired = |stamp: u64| age(stamp) >= semantics.tombstone_lifetime;
@@ -185,7 +192,8 @@ impl<'h> KnownOrder<'h> {
 
         let mut floors = PairMap::default();
         for (at, node) in (0..).zip(&self.graph.nodes).filter(|(_, node)| node.is_read) {
-            let (op, (lowest, highest)) = (self.graph.op(at), &mut self.bounds[at as usize].version);
+            let op = self.graph.op(at);
+            let (lowest, highest) = &mut self.bounds[at as usize].version;
             let floor = floors.get_or_insert(node.session.into(), op.key.into(), 0);
             // If a delete has no version, the read has no upper bound, and that delete may explain it.
             if op.absent && *lowest == 0 && *highest < u64::MAX && (1..=*highest).contains(floor) {
@@ -211,7 +219,8 @@ impl<'h> KnownOrder<'h> {
 
     /// Compares an operation with the operations that it must reflect.
     fn inversion(&self, seen: impl Iterator<Item = u32> + Clone, later: u32) -> Option<Inversion> {
-        let (older, is_null) = (self.bounds[later as usize], |node: &u32| self.graph.op(*node).absent);
+        let older = self.bounds[later as usize];
+        let is_null = |node: &u32| self.graph.op(*node).absent;
         // A `null` is as good as the newest `null` that the session knows.
         let nulls = seen.clone().filter(|seen| is_null(seen) && is_null(&later));
         let version = nulls.map(|null| self.bounds[null as usize].version.0).fold(older.version.1, u64::max);
@@ -231,7 +240,8 @@ impl<'h> KnownOrder<'h> {
             let change = self.graph.nodes[node as usize].version;
             (![INITIAL, UNKNOWN].contains(&change)).then(|| self.graph.op(change).index)
         };
-        let (newer, older) = (self.bounds[first as usize].version, self.bounds[second as usize].version);
+        let newer = self.bounds[first as usize].version;
+        let older = self.bounds[second as usize].version;
         let is_reversed = |(first, second)| self.semantics.is_stamped_before(second, older.1, first);
         newer.1 <= older.1 && change(first).zip(change(second)).is_some_and(is_reversed)
     }
@@ -239,7 +249,8 @@ impl<'h> KnownOrder<'h> {
     /// Returns whether two values have the same version, and the first is the greater. The system compares
     /// bytes, so only numbers of equal length are certain to keep their order.
     fn wins_tie(&self, first: u32, second: u32) -> bool {
-        let (winner, loser) = (self.graph.op(first), self.graph.op(second));
+        let winner = self.graph.op(first);
+        let loser = self.graph.op(second);
         let is_tie = self.bounds[first as usize].version.0 == self.bounds[second as usize].version.1;
         is_tie
             && self.semantics.deletes_lose_ties
@@ -264,7 +275,8 @@ impl<'h> KnownOrder<'h> {
             let floor = floors.get_or_insert(owner(session), slot(op.key, op.absent), at);
             *floor = std::cmp::max_by_key(*floor, at, |node| self.bounds[*node as usize].version.0);
         };
-        let (mut in_flight, mut found) = (BTreeMap::<(u64, u32), u32>::new(), Vec::new());
+        let mut in_flight = BTreeMap::<(u64, u32), u32>::new();
+        let mut found = Vec::new();
         for (at, node) in (0..).zip(&self.graph.nodes) {
             let op = self.graph.op(at);
             while let Some(completed) = in_flight.first_entry().filter(|entry| entry.key().0 < op.invoked) {
@@ -287,7 +299,8 @@ impl<'h> KnownOrder<'h> {
     /// Finds the operations whose version is older than a version that is visible to them. Returns
     /// `None` if the vector clocks would exceed the memory limit.
     pub(crate) fn visible_inversions(&self, edges: SessionEdges, memory_bytes_max: u64) -> Option<Vec<Inversion>> {
-        let (graph, sessions) = (&self.graph, SessionOrder::new(&self.graph, edges));
+        let graph = &self.graph;
+        let sessions = SessionOrder::new(&self.graph, edges);
         if graph.nodes.len() as u64 * sessions.chains() as u64 * 4 > memory_bytes_max {
             return None;
         }
@@ -340,8 +353,9 @@ impl<'h> KnownOrder<'h> {
         verdict.explanation.clear();
         for edge in graph.shortest(start, start).expect("the node is on a cycle") {
             let EdgeKind::Overwrite(Overwrite { older, newer, .. }) = edge.kind else { continue };
-            let (key, first, second) =
-                (self.graph.registers.key_of(self.graph.op(older)), self.describe(older), self.describe(newer));
+            let key = self.graph.registers.key_of(self.graph.op(older));
+            let first = self.describe(older);
+            let second = self.describe(newer);
             verdict.explanation.push(format!("Key {key}: {first}, and {second} with a newer version."));
             [older, newer].into_iter().for_each(|node| verdict.involve(self.graph.op(node).index));
         }
@@ -361,7 +375,8 @@ impl<'h> KnownOrder<'h> {
             *stale = inversions.len() as f64;
         }
 
-        let (first, second) = (self.graph.op(seen), self.graph.op(later));
+        let first = self.graph.op(seen);
+        let second = self.graph.op(later);
         verdict.operations = vec![first.index, second.index];
         let relation = match first.session == second.session {
             true => "in the same session",
@@ -377,7 +392,8 @@ impl<'h> KnownOrder<'h> {
             }
         }
 
-        let (newer, older) = (self.bounds[seen as usize], self.bounds[later as usize]);
+        let newer = self.bounds[seen as usize];
+        let older = self.bounds[later as usize];
         let reason = if older.is_initial {
             "it is the initial value, because no delete had begun".to_owned()
         } else if older.version.1 == 0 && second.absent {

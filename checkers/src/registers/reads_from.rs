@@ -71,7 +71,8 @@ impl<'h> Graph<'h> {
     /// Explains why reads cannot be matched to writes, if some value was written twice to one key.
     pub(crate) fn duplicate_write_message(&self) -> Option<String> {
         let (first, second) = self.duplicate_writes?;
-        let (first, second) = (&self.registers.ops[first as usize], &self.registers.ops[second as usize]);
+        let first = &self.registers.ops[first as usize];
+        let second = &self.registers.ops[second as usize];
         Some(format!(
             "Key {}: {} was written twice ({} and {}), so a read cannot be matched to its write. This model \
              requires unique values per key.",
@@ -110,7 +111,8 @@ impl<'h> Graph<'h> {
             }
             if op.is_change() || op.is_read() {
                 let version = graph.nodes.len() as u32;
-                let (op_position, is_read) = (position as u32, op.is_read());
+                let op_position = position as u32;
+                let is_read = op.is_read();
                 let node = Node { op: op_position, key: op.key, session: op.session, version, is_read };
                 graph.nodes.push(node);
             }

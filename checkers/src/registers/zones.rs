@@ -65,7 +65,8 @@ pub(crate) fn zones_by_key(registers: &Registers, nodes: &[Node], impossible: &[
     for (at, node) in nodes.iter().enumerate().filter(|(_, node)| !node.is_read) {
         let zones = &mut by_key[node.key as usize].zones;
         zone_of[at] = zones.len() as u32;
-        let (begin, end) = (time(op(node).invoked), time(op(node).completed));
+        let begin = time(op(node).invoked);
+        let end = time(op(node).completed);
         zones.push(Zone { first_end: end, write_begin: begin, last_read: BEFORE_ALL, took_effect: end != NEVER });
     }
 
@@ -138,7 +139,8 @@ impl Zones {
         if self.is_atomic(0) {
             return Some(0);
         }
-        let (mut low, mut high) = (0, NEVER as u64 / 2);
+        let mut low = 0;
+        let mut high = NEVER as u64 / 2;
         if !self.is_atomic(high) {
             return None;
         }

@@ -56,7 +56,9 @@ pub(crate) fn anomaly_panel(history: &TransactionHistory, finding: &Finding) -> 
     let between = &reasons[..reasons.len().saturating_sub(1)];
     let box_width = width_of(&boxes).max(width_of(between) + 3.0 * CHAR_WIDTH) + 2.0 * CHAR_WIDTH;
     let top = |at: usize| MARGIN / 2.0 + at as f64 * (BOX_HEIGHT + gap);
-    let (right, side, first) = (MARGIN + box_width, MARGIN + box_width + 48.0, top(0) + BOX_HEIGHT / 2.0);
+    let right = MARGIN + box_width;
+    let side = MARGIN + box_width + 48.0;
+    let first = top(0) + BOX_HEIGHT / 2.0;
     let end = top(boxes.len()) - gap + 2.0 * LINE;
 
     let body = html! {
@@ -68,13 +70,17 @@ pub(crate) fn anomaly_panel(history: &TransactionHistory, finding: &Finding) -> 
             @for (at, (edge, reason)) in finding.edges.iter().zip(&reasons).enumerate() {
                 @let color = color(edge.label);
                 @if at + 1 < boxes.len() {
-                    @let (x, from, to) = (MARGIN + 2.0 * CHAR_WIDTH, top(at) + BOX_HEIGHT, top(at + 1));
+                    @let x = MARGIN + 2.0 * CHAR_WIDTH;
+                    @let from = top(at) + BOX_HEIGHT;
+                    @let to = top(at + 1);
                     (arrow(format_args!("M{x} {from}"), (x, from), (x, to), color, None))
                     text x=(x + 2.0 * CHAR_WIDTH) y=(f64::midpoint(from, to) + 4.0) fill=(color) { (reason) }
                 } @else if is_cycle {
                     // The closing edge runs up the right side, with rounded corners.
                     @let last = top(at) + BOX_HEIGHT / 2.0;
-                    @let (turn, below, above) = (side - 10.0, last - 10.0, first + 10.0);
+                    @let turn = side - 10.0;
+                    @let below = last - 10.0;
+                    @let above = first + 10.0;
                     @let route = format!("M{right} {last}H{turn}Q{side} {last} {side} {below}V{above}Q{side} {first} {turn} {first}");
                     (arrow(route, (turn, first), (right, first), color, None))
                 }

@@ -24,7 +24,8 @@ impl Bands {
         let mut row_ends: Vec<f64> = Vec::new();
         let band = |fault: &FaultWindow| {
             let name = shortened(&format!("{} {}", fault.id, fault.name), NAME_LETTERS_MAX);
-            let (from, to) = (x_of(fault.from), x_of(fault.to).max(x_of(fault.from) + 1.0));
+            let from = x_of(fault.from);
+            let to = x_of(fault.to).max(x_of(fault.from) + 1.0);
             let end = to.max(from + name.chars().count() as f64 * LETTER) + LETTER;
             let row = row_ends.iter().position(|end| *end <= from).unwrap_or(row_ends.len());
             if row == row_ends.len() {

@@ -58,8 +58,9 @@ impl Bar {
             Outcome::Info => ", indeterminate",
         };
         let error = error.map_or_else(String::new, |error| format!(": {error}"));
-        let (text, note) = (text, format!("{}{ending}{error}", span.index));
-        let (short_text, short_note) = (shortened(&text, LETTERS_MAX), shortened(&note, LETTERS_MAX));
+        let note = format!("{}{ending}{error}", span.index);
+        let short_text = shortened(&text, LETTERS_MAX);
+        let short_note = shortened(&note, LETTERS_MAX);
         let tooltip =
             (short_text != text || short_note != note).then(|| shortened(&format!("{text}\n{note}"), TIP_LETTERS_MAX));
         Bar { span, lane, text: short_text, note: short_note, tooltip }
@@ -159,7 +160,8 @@ pub(super) fn lanes(
 
     let axis = Axis::of(&bars);
     let times = || axis.events.iter().filter_map(|(_, time, _)| *time);
-    let (first, last) = (times().min().unwrap_or(u64::MAX), times().max().unwrap_or(0));
+    let first = times().min().unwrap_or(u64::MAX);
+    let last = times().max().unwrap_or(0);
     let active = case.faults.iter().filter(|fault| fault.from <= last && fault.to >= first);
     let bands = Bands::new(active, |time| axis.x_between(time));
 

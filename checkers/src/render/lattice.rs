@@ -61,7 +61,8 @@ impl Lattice {
 
         let body = html! {
             @for (stronger, weaker) in self.implications() {
-                @let ((_, x1, y1), (_, x2, y2)) = (position_of(stronger), position_of(weaker));
+                @let (_, x1, y1) = position_of(stronger);
+                @let (_, x2, y2) = position_of(weaker);
                 path d={ "M" (x1) " " (y1 + 18.0) "L" (x2) " " (y2 - 18.0) } stroke="#b0bec5" stroke-width="1.5" {}
             }
             @for standing in &self.standings {
@@ -73,7 +74,8 @@ impl Lattice {
                 text x=(x) y=(y + 5.0) text-anchor="middle" fill=(INK) { (standing.model) }
             }
             @for (at, judgement) in [Judgement::Holds, Judgement::Violated, Judgement::Unknown].into_iter().enumerate() {
-                @let (x, (fill, line)) = (MARGIN + 100.0 * at as f64, colors(judgement));
+                @let x = MARGIN + 100.0 * at as f64;
+                @let (fill, line) = colors(judgement);
                 rect x=(x) y=(lowest + 46.0) width="16" height="16" rx="4" fill=(fill) stroke=(line) {}
                 text x=(x + 22.0) y=(lowest + 59.0) { (judgement) }
             }

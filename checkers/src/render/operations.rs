@@ -142,7 +142,8 @@ fn transaction_text(history: &TransactionHistory, id: TransactionId) -> String {
 }
 
 fn recorded_text(operation: &RecordedOperation<'_>) -> String {
-    let (f, value) = (operation.f(), operation.value());
+    let f = operation.f();
+    let value = operation.value();
     // A read that did not succeed has no result to show.
     let value = (operation.is_ok() || !value.is_nil()).then(|| value.to_string());
     let separator = if matches!(f, "read" | "write") { " = " } else { " " };
@@ -154,7 +155,8 @@ fn recorded_text(operation: &RecordedOperation<'_>) -> String {
 }
 
 fn register_text(operation: &Operation) -> String {
-    let (f, key) = (operation.f, &operation.key);
+    let f = operation.f;
+    let key = &operation.key;
     let value = text::format_value(operation.value);
     match f {
         Function::Read if operation.outcome == Outcome::Ok => format!("read {key} = {value}"),

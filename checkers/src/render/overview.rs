@@ -61,7 +61,8 @@ pub(super) fn overview(
         path
     };
     let began = |at: &usize| operations.spans[*at].began.time;
-    let (from, to) = (shown.iter().filter_map(began).min()?, shown.iter().filter_map(began).max()?);
+    let from = shown.iter().filter_map(began).min()?;
+    let to = shown.iter().filter_map(began).max()?;
     let body = html! {
         (bands.render(0.0, base))
         path d=(path(|(all, _)| *all)) fill="#7d98ad" {}

@@ -101,7 +101,8 @@ impl Register {
         let mut prompt = self.calls.clone();
         for (call, later) in prompt.iter_mut().zip(self.calls.iter().skip(PROMPT_CALLS)) {
             if call.ended.is_none() {
-                (call.ended, call.optional) = (Some(later.began), true);
+                call.ended = Some(later.began);
+                call.optional = true;
             }
         }
         if prompt.iter().any(|call| call.optional)
@@ -119,7 +120,8 @@ impl Register {
     fn check_sessions(&self, budget: &Budget) -> ObjectResult {
         let count = self.calls.len();
         let mut open: Vec<_> = self.initial.iter().map(|state| (*state, FixedBitSet::with_capacity(count))).collect();
-        let (mut visited, mut stuck) = (SortedSet::new(), 0);
+        let mut visited = SortedSet::new();
+        let mut stuck = 0;
 
         while let Some((state, done)) = open.pop() {
             let Some(missing) = done.zeroes().find(|at| self.calls[*at].ended.is_some()) else {
@@ -329,6 +331,7 @@ fn label(operation: &RecordedOperation<'_>) -> OperationLabel {
         (Some(Condition::Value(value)), _) => format!(" {link} the value was {not}{}", brief(value)),
         (Some(Condition::Version(version)), _) => format!(" {link} the version was {not}{version}"),
     };
-    let (index, process) = (operation.index(), operation.process().to_string());
+    let index = operation.index();
+    let process = operation.process().to_string();
     OperationLabel { index, process, action: format!("{verb}{version}{clause}") }
 }

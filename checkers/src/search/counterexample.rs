@@ -135,7 +135,8 @@ pub(crate) fn core<M: SequentialModel>(
         while back <= ends.len() && !minimizer.is_impossible(all_states, &since(ends[ends.len() - back])) {
             back *= 2;
         }
-        let (mut too_late, mut early) = (back / 2, back.min(ends.len()));
+        let mut too_late = back / 2;
+        let mut early = back.min(ends.len());
         if minimizer.is_impossible(all_states, &since(ends[ends.len() - early])) {
             while early - too_late > 1 {
                 let middle = usize::midpoint(too_late, early);
@@ -146,7 +147,8 @@ pub(crate) fn core<M: SequentialModel>(
                 }
             }
             prefix = since(ends[ends.len() - early]);
-            (start, from_any_state) = (all_states, true);
+            start = all_states;
+            from_any_state = true;
         }
     }
 

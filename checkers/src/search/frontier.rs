@@ -469,7 +469,8 @@ impl<'s> Search<'s> {
         if self.work + self.usage.created_bytes / BYTES_PER_WORK < WORK_PER_BUDGET_CHECK {
             return Ok(());
         }
-        (self.work, self.usage.created_bytes) = (0, 0);
+        self.work = 0;
+        self.usage.created_bytes = 0;
         if self.usage.bytes + allocated_bytes(&self.frontier) + open.bytes() + ended.bytes() > budget.memory_bytes_max {
             let message = format!(
                 "The search reached its memory limit of {}. Raise `--memory`, or set a shorter `key_life` in the campaign.",
@@ -618,7 +619,8 @@ impl<'s> Search<'s> {
             };
 
             let bit = 1_u128 << candidate;
-            let (used, free) = (config.used | bit, config.free & !bit);
+            let used = config.used | bit;
+            let free = config.free & !bit;
             let inversions = config.inversions + self.out_of_turn(&config, candidate);
             let mut after = Config { state, trail: config.trail, inversions, used, free };
             if self.hints.records_order {

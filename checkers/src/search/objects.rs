@@ -103,7 +103,8 @@ pub(super) fn brief(value: &Datum) -> String {
             format!("{} ... {} ({letters} characters)", Datum::text(&begin), Datum::text(&end))
         }
         Datum::List(items) if items.len() > ITEMS_SHOWN => {
-            let (begin, end) = (&items[..ITEMS_SHOWN / 2], &items[items.len() - ITEMS_SHOWN / 4..]);
+            let begin = &items[..ITEMS_SHOWN / 2];
+            let end = &items[items.len() - ITEMS_SHOWN / 4..];
             let written = |items: &[Datum]| items.iter().map(brief).collect::<Vec<_>>().join(" ");
             format!("[{} ... {}] ({} elements)", written(begin), written(end), items.len())
         }
@@ -200,7 +201,9 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
         values.dedup();
         let number = |value: Option<u64>| values.binary_search(&value).expect("every value was collected") as u32;
 
-        let (mut calls, mut labels, mut sessions) = (Vec::new(), Vec::new(), Vec::new());
+        let mut calls = Vec::new();
+        let mut labels = Vec::new();
+        let mut sessions = Vec::new();
         let mut read: Vec<Option<u64>> = operations.iter().filter(|op| is_read(op)).map(|op| op.value).collect();
         read.sort_unstable();
         for operation in operations {
@@ -246,7 +249,8 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
     let mut list = (is_text && is_list(operations)).then(ListEncoder::default);
     let expected = if list.is_some() { "a list" } else { "a string" };
 
-    let (mut labels, mut versions) = (Vec::new(), Vec::new());
+    let mut labels = Vec::new();
+    let mut versions = Vec::new();
     let mut add_label = |operation: &RecordedOperation<'_>, mut description: String| {
         if versioned {
             let version = version(operation);
@@ -267,7 +271,8 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
     let mut values = vec![Datum::Nil];
     let mut numbers: SortedMap<Datum, u32> = SortedMap::from_iter([(Datum::Nil, 0)]);
     for operation in operations.iter().filter(|operation| operation.outcome != Outcome::Fail) {
-        let (began, ended) = (u64::from(operation.began), operation.ended.map(u64::from));
+        let began = u64::from(operation.began);
+        let ended = operation.ended.map(u64::from);
         let problem = |expected: &str| Err(describe_invalid_value(operation, expected));
         let mut number = |value: &Datum| {
             let next_number = numbers.len() as u32;

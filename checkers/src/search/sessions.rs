@@ -172,7 +172,8 @@ struct Search<'c> {
 
 impl<'c> Search<'c> {
     fn new(calls: &'c [Called<RegisterCall>], sessions: &[ProcessId], values: usize, initial: usize) -> Search<'c> {
-        let (mut chains, mut numbers) = (Vec::new(), SortedMap::new());
+        let mut chains = Vec::new();
+        let mut numbers = SortedMap::new();
         for (at, (call, session)) in calls.iter().zip(sessions).enumerate() {
             let own = *numbers.entry(session).or_insert_with(|| {
                 chains.push(Chain::default());
@@ -184,7 +185,8 @@ impl<'c> Search<'c> {
             }
         }
 
-        let (cursors, uses) = (vec![0; chains.len()], vec![Uses::default(); values]);
+        let cursors = vec![0; chains.len()];
+        let uses = vec![Uses::default(); values];
         let mut search = Search { calls, chains, cursors, value: initial, uses, remaining: 0 };
         (0..calls.len()).for_each(|at| search.count(at, 1));
         search
@@ -271,7 +273,8 @@ impl<'c> Search<'c> {
                 let Some((chain, value, alternatives)) = path.pop() else { return self.explain(longest) };
                 self.cursors[chain] -= 1;
                 self.count(self.chains[chain].calls[self.cursors[chain] as usize], 1);
-                (self.value, candidates) = (value, alternatives);
+                self.value = value;
+                candidates = alternatives;
                 continue;
             };
 
@@ -287,7 +290,8 @@ impl<'c> Search<'c> {
             }
             attempts += 1;
 
-            let (at, before) = (self.next(chain).expect("a candidate has a next call"), self.value);
+            let at = self.next(chain).expect("a candidate has a next call");
+            let before = self.value;
             self.cursors[chain] += 1;
             self.count(at, -1);
             self.value = stored(self.calls[at].call).unwrap_or(before);

@@ -110,7 +110,9 @@ fn check(level: &BoundedLevel, case: &Case, options: &CheckOptions) -> Verdict {
         let checker = registry::find(neighbor.name()).expect("every level has a checker");
         Verdict { checker: level.name.to_owned(), ..uncertain_order::check_model(checker, case, options) }
     };
-    let (name, weaker_name, stronger_name) = (level.name, level.weaker.name(), level.stronger.name());
+    let name = level.name;
+    let weaker_name = level.weaker.name();
+    let stronger_name = level.stronger.name();
     let stronger = check_level(level.stronger);
     if stronger.judgement == Judgement::Holds {
         return stronger.because(Judgement::Holds, format!("{stronger_name} holds and implies {name}."));
@@ -183,7 +185,8 @@ pub(crate) fn note(name: &str) -> Option<String> {
 pub fn model_aliases() -> Vec<(&'static str, String)> {
     let mut all: Vec<_> = ALIASES.iter().map(|(alias, model)| (*alias, format!("`{model}`"))).collect();
     for level in &BOUNDED_LEVELS {
-        let (weaker, stronger) = (level.weaker.name(), level.stronger.name());
+        let weaker = level.weaker.name();
+        let stronger = level.stronger.name();
         all.push((level.name, format!("holds if `{stronger}` holds, violated if `{weaker}` is violated")));
         all.extend(level.adya_name.map(|name| (name, format!("`{}`", level.name))));
     }

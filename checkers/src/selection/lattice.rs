@@ -243,12 +243,15 @@ impl Lattice {
                 Judgement::Holds => format!("{from} holds and implies this model."),
                 _ => format!("This model implies {from}, which is violated."),
             };
-            let (mut operations, mut kinds, mut violations) = (Vec::new(), Vec::new(), 0);
+            let mut operations = Vec::new();
+            let mut kinds = Vec::new();
+            let mut violations = 0;
             if standing.judgement == Judgement::Violated
                 && let Some(violated) = find_standing(from).and_then(|from| from.verdict.as_ref())
             {
-                (operations, kinds, violations) =
-                    (violated.operations.clone(), violated.kinds.clone(), violated.violations);
+                operations = violated.operations.clone();
+                kinds = violated.kinds.clone();
+                violations = violated.violations;
             }
             let concluded = Verdict { explanation: Vec::new(), operations, kinds, violations, ..own };
             concluded.because(standing.judgement, why)

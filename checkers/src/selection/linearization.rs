@@ -138,7 +138,8 @@ fn register_order(calls: &[Called<RegisterCall>], zero: Option<u32>, budget: &Bu
         && let Some(other) = search_order(&CasRegister, &zero, calls, budget)
         && other.omitted.len() < order.omitted.len()
     {
-        (initial, order) = (zero, other);
+        initial = zero;
+        order = other;
     }
     order.confirm(&CasRegister, &initial, calls);
     Some(order)

@@ -116,7 +116,9 @@ impl TestSettings {
         recording.reading.starts_empty = true;
         for record in &mut recording.records {
             if &*record.f == "read" && maelstrom_error(record) == Some("key-does-not-exist") {
-                (record.kind, record.value, record.error) = (EventType::Ok, Datum::Nil, None);
+                record.kind = EventType::Ok;
+                record.value = Datum::Nil;
+                record.error = None;
             }
         }
         Some(
@@ -167,7 +169,8 @@ impl TestSettings {
             return Some(format!("The store names {workload}the consistency model {named}.{effect}"));
         }
 
-        let (workload, promise) = (self.workload.as_ref()?, self.promise()?);
+        let workload = self.workload.as_ref()?;
+        let promise = self.promise()?;
         Some(if required.iter().any(|model| model == promise) {
             let condition = if promise == STRICT_SERIALIZABLE { " by default" } else { "" };
             format!("The store names the workload `{workload}`, which promises `{promise}`{condition}.")

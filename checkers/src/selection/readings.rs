@@ -139,9 +139,11 @@ impl<E> Comparison<'_, E> {
             let changed = with_answer(&answers, front, answer);
             let (verdict, _) = self.check(&changed)?;
             if agree(&verdicts[0], &verdict) {
-                (answers, group) = (changed, back);
+                answers = changed;
+                group = back;
             } else {
-                (verdicts[1], group) = (verdict, front);
+                verdicts[1] = verdict;
+                group = front;
             }
         }
 

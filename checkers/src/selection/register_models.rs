@@ -21,7 +21,8 @@ pub const REGISTER_MODELS: &[RegisterModel] = &models::<{ count() }>();
 
 /// Counts the register models in the registry.
 const fn count() -> usize {
-    let (mut at, mut count) = (0, 0);
+    let mut at = 0;
+    let mut count = 0;
     while at < CHECKERS.len() {
         count += matches!(CHECKERS[at].domain, Domain::Registers(_)) as usize;
         at += 1;
@@ -32,7 +33,8 @@ const fn count() -> usize {
 /// Copies the name and properties of each register model from the registry.
 const fn models<const COUNT: usize>() -> [RegisterModel; COUNT] {
     let mut models = [RegisterModel { name: "", by_key: false, one_pass: false, unasked: false }; COUNT];
-    let (mut at, mut next) = (0, 0);
+    let mut at = 0;
+    let mut next = 0;
     while at < CHECKERS.len() {
         if let Checker { name, domain: Domain::Registers(properties), .. } = CHECKERS[at] {
             let one_pass = properties.one_pass.is_some();

@@ -30,7 +30,8 @@ fn check_if(is_reused: fn(&Case) -> bool, checker: &Checker, case: &Case, option
         return verdict;
     }
     let Ok(registers) = case.registers() else { return verdict };
-    let (mut registers, mut sessions) = (registers.into_owned(), Sessions::default());
+    let mut registers = registers.into_owned();
+    let mut sessions = Sessions::default();
     registers.ops.iter_mut().for_each(|op| op.session = sessions.of(op.process));
     registers.sessions = sessions.count;
 

@@ -178,7 +178,8 @@ fn check_visible(
 }
 
 fn registers_by_session(case: &Case, semantics: &Semantics) -> Registers {
-    let (mut registers, mut sessions) = (Registers::from_history(&case.history), Sessions::default());
+    let mut registers = Registers::from_history(&case.history);
+    let mut sessions = Sessions::default();
     for op in &mut registers.ops {
         op.session = sessions.of(semantics.sessions.get(&op.index).copied().unwrap_or(op.process));
     }

@@ -250,7 +250,8 @@ fn without_times(case: &Case, checker: &Checker) -> Case {
         let mut registers = registers.into_owned();
         if use_equal_times {
             for op in &mut registers.ops {
-                (op.invoked, op.completed) = (0, if op.completed == OPEN { OPEN } else { 0 });
+                op.invoked = 0;
+                op.completed = if op.completed == OPEN { OPEN } else { 0 };
             }
         }
         Registers { clock: if use_equal_times { Clock::Nanoseconds } else { Clock::Nothing }, ..registers }

@@ -65,7 +65,8 @@ pub(crate) fn account_for_mismatches(
 
     let Some(first) = unchecked.first() else { return verdict };
     let operations = recording.operations().unwrap_or_default().all;
-    let (place, reason) = (first.location(), first.reason());
+    let place = first.location();
+    let reason = first.reason();
     let is_violated = verdict.judgement == Judgement::Violated;
     let has_order = !recording.no_real_time && options.clock_error == 0;
     if is_violated && has_order && !may_explain(&verdict, checker, vocabulary, &operations, &unchecked) {

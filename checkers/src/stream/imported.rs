@@ -61,8 +61,10 @@ pub(crate) fn survey(
     nil_reads: Option<NilReads>,
 ) -> Result<Survey, Declined> {
     let mut survey = Survey { is_keyed, is_plain: true, ..Survey::default() };
-    let (mut has_nil_read, mut is_bare) = (false, true);
-    let (mut writes_collections, mut collection_read) = (false, None);
+    let mut has_nil_read = false;
+    let mut is_bare = true;
+    let mut writes_collections = false;
+    let mut collection_read = None;
     let (summary, unfinished) = read_operations(file, settings, is_keyed, &mut |record, _, open| {
         is_bare &= nil_reads::is_bare(record);
         writes_collections |= is_composite(&open.invocation.value);
@@ -178,7 +180,8 @@ fn read_operations(
     let mut reused = 0;
 
     let mut summary = read_records(&mut reader, settings, is_keyed, &mut |record, place| {
-        let (client, line) = (clients.of_number(place.client), record.line);
+        let client = clients.of_number(place.client);
+        let line = record.line;
         if has_further_meaning(&record) {
             return Err(format!("Line {line}: this record has fields that one pass cannot take into account."));
         }
@@ -263,7 +266,8 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for ImportedEvents<F> {
             };
             let value = if has_value { number(&record.value, survey.is_plain, texts, *text_bytes_max)? } else { None };
 
-            let (time, process) = (u64::from(place.position), ProcessId(place.client));
+            let time = u64::from(place.position);
+            let process = ProcessId(place.client);
             sink(&RegisterEvent { index: record.index, time, kind, process, f, key, value })
         })?;
 

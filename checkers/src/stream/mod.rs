@@ -278,7 +278,8 @@ pub fn check_stream<'r>(
         Ok(survey) => survey,
         Err(declined) => return Ok(unknown(models, &explain(declined)?, 0, Vec::new())),
     };
-    let (records, notes) = (survey.records, survey.notes.clone());
+    let records = survey.records;
+    let notes = survey.notes.clone();
     if !defaults.iter().any(|model| can_judge(model)) {
         return Ok(unknown(models, "The operations are not plain reads and writes of registers.", records, notes));
     }
@@ -512,14 +513,16 @@ fn proven(model: &str, summary: &PassSummary, options: &CheckOptions) -> Option<
 /// does not fit.
 fn groups(summary: &PassSummary, memory_max: u64) -> Option<Vec<usize>> {
     let capacity = memory_max / OPERATION_BYTES;
-    let (mut group, mut used) = (0, 0);
+    let mut group = 0;
+    let mut used = 0;
     let mut groups = Vec::with_capacity(summary.operations.len());
     for operations in &summary.operations {
         if *operations > capacity {
             return None;
         }
         if used + operations > capacity {
-            (group, used) = (group + 1, 0);
+            group = group + 1;
+            used = 0;
         }
         used += operations;
         groups.push(group);

@@ -66,7 +66,8 @@ pub(super) fn may_blame_initial_zero(verdicts: &[Verdict], lines: impl BufRead) 
         return false;
     }
 
-    let (mut zeroed_keys, mut has_early_zero) = (SortedSet::new(), false);
+    let mut zeroed_keys = SortedSet::new();
+    let mut has_early_zero = false;
     let read = read_events(lines, |event| {
         match (event.kind, event.f, event.value) {
             // The error ends the pass, usually within its first lines.

@@ -328,7 +328,8 @@ impl<'a> Reader<'a> {
             return self.load_records(request);
         };
 
-        let (records, notes) = (transactions.transactions().len() as u64, transactions.notes.clone());
+        let records = transactions.transactions().len() as u64;
+        let notes = transactions.notes.clone();
         let case = Case { transactions: Some(transactions), ..Case::default() };
         Ok(Routed { records, case, ..Routed::new(Route::Compact, Some(format), notes) })
     }
@@ -356,7 +357,8 @@ impl<'a> Reader<'a> {
 
         // If the records cannot be paired, the models report that error.
         let notes = [recording.notes.clone(), recording.operations().unwrap_or_default().notes].concat();
-        let (format, records) = (recording.format, recording.records.len() as u64);
+        let format = recording.format;
+        let records = recording.records.len() as u64;
         let case = Case { recording: Some(recording), ..Case::default() };
         Ok(Routed { records, description, case, ..Routed::new(Route::Records, format, notes) })
     }

@@ -227,7 +227,8 @@ impl Pass {
         let pairs = self.sessions.as_ref().map_or(0, |pairs| pairs.flags.len()) as u64;
         let bytes = self.keys.len() as u64 * KEY_BYTES + self.versions * VERSION_BYTES + pairs * PAIR_BYTES;
         if self.linearizability == Linearizability::Linearizable && bytes > self.settings.bytes_max {
-            let (keys, versions) = (self.keys.len(), self.versions);
+            let keys = self.keys.len();
+            let versions = self.versions;
             self.unknown(|| {
                 format!("The {versions} versions of {keys} keys that are in flight together do not fit into memory.")
             });
@@ -365,7 +366,9 @@ mod tests {
     fn history(steps: &[Step]) -> Vec<Event> {
         let mut open: [Option<(Function, &str, Option<u64>)>; 3] = [None; 3];
         let mut processes = [0, 1, 2];
-        let (mut written, mut time, mut events) = (Vec::new(), 0, Vec::new());
+        let mut written = Vec::new();
+        let mut time = 0;
+        let mut events = Vec::new();
         for (client, choice, back, passes) in steps {
             time += u64::from(*passes);
             let (kind, (f, key, value)) = match open[*client].take() {
@@ -437,7 +440,8 @@ mod tests {
         let zones = || zones_by_key(&registers, &graph.nodes, &graph.impossible);
         // The pass leaves a read that ends exactly when its write begins to the full models.
         let touches = |node: u32| {
-            let (read, version) = (graph.op(node), graph.nodes[node as usize].version);
+            let read = graph.op(node);
+            let version = graph.nodes[node as usize].version;
             read.is_read() && version < UNKNOWN && graph.op(version).invoked >= read.completed
         };
         let touches = (0..graph.nodes.len() as u32).any(touches);
@@ -456,8 +460,11 @@ mod tests {
                     value = asked.or(value);
                 }
                 let returned = if kind == EventType::Ok { value } else { asked };
-                let (time, process) = (events.len() as u64 * 10, ProcessId(operation % 5));
-                let (key, node, error) = ("x".to_owned(), None, None);
+                let time = events.len() as u64 * 10;
+                let process = ProcessId(operation % 5);
+                let key = "x".to_owned();
+                let node = None;
+                let error = None;
                 events.push(Event { index: 0, time, kind, process, f, key, value: returned, items: None, node, error });
             }
         }
@@ -498,7 +505,8 @@ mod tests {
             assert_eq!(summary.linearizability, Linearizability::Linearizable);
             summary.versions_max
         };
-        let (short, long) = (peak(10_000), peak(100_000));
+        let short = peak(10_000);
+        let long = peak(100_000);
         assert!(long <= short && long < 3_000, "{short} versions at once, then {long}");
     }
 

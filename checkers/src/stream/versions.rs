@@ -100,12 +100,15 @@ impl Versions {
 
     /// Returns the version with this value, and creates it if necessary.
     fn version(&mut self, value: u64) -> &mut Version {
-        let (live, new) = (&self.live, self.live.len() as u32);
+        let live = &self.live;
+        let new = self.live.len() as u32;
         let has_value = |at: u32| live[at as usize].value == value;
         let hash_of = |at: u32| hash_pair(live[at as usize].value, 0);
         let at = self.table.find_or_insert(hash_pair(value, 0), new, has_value, hash_of);
         if at == new {
-            let (written, first_end, last_begin) = (NEVER, NEVER, 0);
+            let written = NEVER;
+            let first_end = NEVER;
+            let last_begin = 0;
             self.live.push(Version { value, written, first_end, last_begin, open: false, failed: false });
         }
         &mut self.live[at as usize]
@@ -136,7 +139,8 @@ impl Versions {
     /// Records that a write failed.
     pub(crate) fn fail_write(&mut self, value: u64) -> Result<(), Conflict> {
         let version = self.version(value);
-        (version.open, version.failed) = (false, true);
+        version.open = false;
+        version.failed = true;
         if version.exists() { Err(Conflict(vec![Some(value)])) } else { Ok(()) }
     }
 
@@ -235,7 +239,8 @@ fn find_mutual_precedence(versions: &mut [Version]) -> Option<(u64, u64)> {
         (0..versions.len() as u32).map(|at| (versions[at as usize].last_begin, at)).collect();
     by_begin.sort_unstable();
     // Among the preceding versions, the two that began last.
-    let (mut latest, mut second): (Option<u32>, Option<u32>) = (None, None);
+    let mut latest: Option<u32> = None;
+    let mut second: Option<u32> = None;
     let begin_of = |at: Option<u32>| at.map_or(0, |at| versions[at as usize].last_begin);
     let mut next = 0;
     for (begin, at) in by_begin {

@@ -80,7 +80,9 @@ fn propagate_implications(levels: &mut [LevelVerdict], is_something_allowed: boo
     for at in 0..levels.len() {
         let level = levels[at].level;
         let below = level.implies().iter().find(|below| levels[index_of(**below)].judgement == Judgement::Violated);
-        if let (Judgement::Unknown, Some(below)) = (levels[at].judgement, below) {
+        if levels[at].judgement == Judgement::Unknown
+            && let Some(below) = below
+        {
             levels[at].follows(Judgement::Violated, format!("This level implies {}, which is violated.", below.name()));
         }
     }

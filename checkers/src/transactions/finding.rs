@@ -85,7 +85,9 @@ impl LevelVerdict {
 
     /// Sets a verdict that another level implies.
     pub(super) fn follows(&mut self, judgement: Judgement, reason: String) {
-        (self.judgement, self.reason, self.unknown) = (judgement, reason, None);
+        self.judgement = judgement;
+        self.reason = reason;
+        self.unknown = None;
     }
 }
 

@@ -65,7 +65,8 @@ impl TransactionHistory {
             } else {
                 others += 1;
                 if operation.outcome != Outcome::Fail && !ignorable::is_ignorable(operation) {
-                    let (line, f) = (operation.invocation.line, operation.f());
+                    let line = operation.invocation.line;
+                    let f = operation.f();
                     converter.builder.skip(|| format!("Line {line} does not fit: `{f}` is not a transaction."));
                 }
             }

@@ -47,14 +47,16 @@ pub(crate) fn order(case: &Case, level: Level, options: &CheckOptions) -> Option
 fn is_valid_order(history: &TransactionHistory, order: &[u32], scope: Scope) -> bool {
     let mut state: Vec<Vec<Value>> = vec![Vec::new(); history.key_count()];
     // The latest invocation time so far, and the highest transaction ID so far in each session.
-    let (mut invoked, mut last_of_session) = (0, vec![0; history.session_count()]);
+    let mut invoked = 0;
+    let mut last_of_session = vec![0; history.session_count()];
     order.iter().all(|id| {
         let transaction = history.transaction(TransactionId(*id));
         let is_ok = transaction.outcome == Outcome::Ok;
         let last = &mut last_of_session[transaction.session as usize];
         let keeps_session = scope == Scope::Plain || !is_ok || *last <= *id;
         let keeps_time = scope != Scope::RealTime || !is_ok || transaction.completed.is_none_or(|end| end >= invoked);
-        (*last, invoked) = ((*last).max(*id), invoked.max(transaction.invoked));
+        *last = (*last).max(*id);
+        invoked = invoked.max(transaction.invoked);
         let execute = |operation: &MicroOp| {
             let state = &mut state[operation.key().0 as usize];
             match *operation {

@@ -45,7 +45,8 @@ fn results(recording: &mut Recording) -> impl Iterator<Item = &mut i64> {
 #[test]
 fn linearizable_counters_match_their_definition() {
     let mut random = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
-    let (cases, mut decided) = (soak::cases(30_000) as usize, [0, 0]);
+    let cases = soak::cases(30_000) as usize;
+    let mut decided = [0, 0];
     for case in 0..cases {
         let amounts = [&[1][..], &[-2], &[0, 1, 2, 5], &[1, -1], &[3, -2, 1]][case % 5];
         let counter = Counter { value: 0, amounts, has_assignments: case % 2 == 0, returns_totals: case % 7 < 2 };

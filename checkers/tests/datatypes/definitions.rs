@@ -128,7 +128,8 @@ fn naive_set_full(recording: &Recording, linearizable: bool) -> Judgement {
     let holds = |read: &RecordedOperation<'_>, element: &Datum| read.value().items().unwrap().contains(element);
 
     let elements: BTreeSet<&Datum> = with_function(&operations, "add").map(|add| add.argument()).collect();
-    let (mut broken, mut stable) = (false, 0);
+    let mut broken = false;
+    let mut stable = 0;
     for element in &elements {
         let adds = with_function(&operations, "add").filter(|add| add.argument() == *element && add.is_ok());
         let seen = reads.iter().copied().filter(|read| holds(read, element));
@@ -238,7 +239,8 @@ fn naive_total_queue(recording: &Recording) -> Judgement {
     enqueues.order_by_key(|enqueue| enqueue.ended);
     // An element that was enqueued after a drain may still be in the queue.
     let has_drain = with_function(&operations, "drain").any(RecordedOperation::is_ok);
-    let (mut lost, mut remaining) = (0, 0);
+    let mut lost = 0;
+    let mut remaining = 0;
     for enqueue in enqueues {
         match left.iter().position(|element| element == enqueue.argument()) {
             Some(at) => drop(left.swap_remove(at)),
@@ -287,7 +289,8 @@ fn naive_long_fork(recording: &Recording) -> Judgement {
         };
         reads.push(value.as_list().unwrap().iter().map(saw).collect());
     }
-    let (mut broken, mut pairs) = (false, 0);
+    let mut broken = false;
+    let mut pairs = 0;
     for (at, a) in reads.iter().enumerate() {
         for b in reads[..at].iter().filter(|b| b.keys().eq(a.keys())) {
             pairs += 1;
@@ -432,7 +435,8 @@ fn naive_views(recording: &Recording) -> Judgement {
     let mut broken = false;
     let mut last: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for record in &recording.records {
-        let (active, passive) = (peers(record, "active"), peers(record, "passive"));
+        let active = peers(record, "active");
+        let passive = peers(record, "passive");
         for view in [&active, &passive] {
             broken |= view.contains(&node(record));
             broken |= view.iter().collect::<BTreeSet<_>>().len() < view.len();
@@ -522,7 +526,8 @@ fn keyed(calls: &[(i64, &str, Datum, Datum, EventType)]) -> Recording {
     for (number, (key, f, argument, result, kind)) in (0..).zip(calls) {
         for (kind, value) in [(EventType::Invoke, argument), (*kind, result)] {
             let mut record = Record::new(kind, Process::Client(number), f, value.clone());
-            (record.key, record.index) = (Some(Datum::Int(*key)), records.len() as u64);
+            record.key = Some(Datum::Int(*key));
+            record.index = records.len() as u64;
             records.push(record);
         }
     }

@@ -112,7 +112,8 @@ proptest! {
     fn locks_match_their_definition(
         choices in choices(), changes in changes(), clients in 2_u64..4, naming in 0_u8..3, renumbers: bool, kind in 0_usize..3,
     ) {
-        let (is_reentrant, permits) = (kind == 1, if kind == 2 { 2 } else { 1 });
+        let is_reentrant = kind == 1;
+        let permits = if kind == 2 { 2 } else { 1 };
         let lock = Lock { held: BTreeMap::new(), is_reentrant, permits, naming };
         let mut recording = run(lock, clients, &choices, renumbers);
         corrupt(&mut recording, &changes, &|_| Datum::Nil);

@@ -46,7 +46,10 @@ struct Comment {
 /// Generates three clients that write numbers, some of them twice, and read most of the elements.
 fn comments(dice: &[u32]) -> (Recording, Vec<Comment>) {
     let mut dice = Dice(dice.iter());
-    let (mut records, mut all, mut there, mut next) = (Vec::new(), Vec::new(), Vec::new(), 0);
+    let mut records = Vec::new();
+    let mut all = Vec::new();
+    let mut there = Vec::new();
+    let mut next = 0;
     let mut open: [Option<(u32, Option<i64>)>; 3] = [None; 3];
 
     for _ in 0..30 {
@@ -128,7 +131,8 @@ struct Operation {
 fn micro_operations(occurrences: &[Occurrence], returned: bool) -> Datum {
     let micro_operation = |occurrence: &Occurrence| {
         let pair = |value| Datum::List(vec![occurrence.offset.map_or(Datum::Nil, Datum::Int), value]);
-        let (key, value) = (Datum::Int(occurrence.key), Datum::Int(occurrence.value));
+        let key = Datum::Int(occurrence.key);
+        let value = Datum::Int(occurrence.value);
         Datum::List(match (occurrence.is_send, returned) {
             (true, true) => vec![Datum::keyword("send"), key, pair(value)],
             (true, false) => vec![Datum::keyword("send"), key, value],
@@ -142,7 +146,9 @@ fn micro_operations(occurrences: &[Occurrence], returned: bool) -> Datum {
 /// Generates three clients of two logs that follow the rules except for occasional faults.
 fn log(dice: &[u32], fault_rarity: u32) -> (Recording, Vec<Operation>) {
     let mut dice = Dice(dice.iter());
-    let (mut records, mut all, mut next) = (Vec::new(), Vec::new(), 0);
+    let mut records = Vec::new();
+    let mut all = Vec::new();
+    let mut next = 0;
     let mut logs: [Vec<(i64, i64)>; 2] = [Vec::new(), Vec::new()];
     let mut cursors = [[0_usize; 2]; 3];
     let mut open: [Option<Operation>; 3] = [None, None, None];
@@ -165,7 +171,8 @@ fn log(dice: &[u32], fault_rarity: u32) -> (Recording, Vec<Operation>) {
                 operation.began = add(&mut records, EventType::Invoke, process, "assign", value);
             } else {
                 for _ in 0..=dice.below(3) {
-                    let (is_send, key) = (dice.below(2) == 0, i64::from(dice.below(2)));
+                    let is_send = dice.below(2) == 0;
+                    let key = i64::from(dice.below(2));
                     let value = if dice.below(fault_rarity * 4) == 1 { 0 } else { next };
                     next += i64::from(is_send);
                     operation.occurrences.push(Occurrence { is_send, key, offset: None, value });
@@ -190,7 +197,8 @@ fn log(dice: &[u32], fault_rarity: u32) -> (Recording, Vec<Operation>) {
             let there = [logs[0].len(), logs[1].len()];
             let mut occurrences = Vec::new();
             for request in &operation.occurrences {
-                let (log, cursor) = (&mut logs[request.key as usize], &mut cursors[process][request.key as usize]);
+                let log = &mut logs[request.key as usize];
+                let cursor = &mut cursors[process][request.key as usize];
                 if request.is_send {
                     let offset = log.last().map_or(0, |(offset, _)| offset + 1 + i64::from(dice.below(4) == 0));
                     let offset = if dice.below(fault_rarity) == 1 { offset - 1 } else { offset };
@@ -308,7 +316,8 @@ impl<'a> Rules<'a> {
 
     /// Returns the place differences of consecutive messages, within operations and between them.
     fn deltas(&self, is_send: bool) -> (Vec<i64>, Vec<i64>) {
-        let (mut within, mut between) = (Vec::new(), Vec::new());
+        let mut within = Vec::new();
+        let mut between = Vec::new();
         for (at, operation) in self.all.iter().enumerate() {
             for key in 0..2 {
                 let occurrences_in = |operation: &Operation| -> Vec<Occurrence> {
@@ -405,7 +414,8 @@ impl<'a> Rules<'a> {
             operation.occurrences.iter().any(is_own)
         };
 
-        let ((polls_within, polls), (sends_within, sends)) = (self.deltas(false), self.deltas(true));
+        let (polls_within, polls) = self.deltas(false);
+        let (sends_within, sends) = self.deltas(true);
         let back = |deltas: &[i64]| deltas.iter().filter(|delta| **delta < 1).count() as u64;
         let skip = |deltas: &[i64]| deltas.iter().filter(|delta| **delta > 1).count() as u64;
         let several = self.logs.values().flat_map(BTreeMap::values).filter(|values| values.len() > 1);

@@ -132,7 +132,8 @@ fn each_history_selects_the_right_model() {
 
 /// Generates alternating insertions and removals, with more insertions at first.
 fn large_recording(operations: usize, is_stack: bool) -> Recording {
-    let (mut text, mut elements) = (String::new(), std::collections::BTreeMap::new());
+    let mut text = String::new();
+    let mut elements = std::collections::BTreeMap::new();
     for turn in 0..operations {
         // Generate scattered, unique priorities.
         let element = turn * 48_271 % 2_147_483_647;

@@ -233,7 +233,8 @@ fn text_values_get_the_same_verdicts_and_explanations_as_numbers() {
     for model in hearsay_checkers::REGISTER_MODELS.iter().map(|model| model.name) {
         for last in ["A", "B"] {
             let with = |a: &str, b: &str| verdict(read(&log.replace('?', last).replace('A', a).replace('B', b)), model);
-            let (numbers, texts) = (with("777", "888"), with("red", "green"));
+            let numbers = with("777", "888");
+            let texts = with("red", "green");
             assert_eq!(texts.judgement, numbers.judgement, "{model}");
             let expected = numbers.explanation.join(" ").replace("777", "\"red\"").replace("888", "\"green\"");
             assert_eq!(texts.explanation.join(" "), expected, "{model}");

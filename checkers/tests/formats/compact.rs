@@ -109,7 +109,9 @@ impl Editor {
 
     fn edit(&mut self) {
         let Some(both @ [start, end]) = self.operation() else { return };
-        let (either, value, f) = (self.pick(&both), self.pick(&VALUES), format!(":{}", self.pick(&FUNCTIONS)));
+        let either = self.pick(&both);
+        let value = self.pick(&VALUES);
+        let f = format!(":{}", self.pick(&FUNCTIONS));
         match draw(&mut self.seed, 24) {
             0 | 1 => self.set(end, "type", ":info"),
             2 | 3 => self.set(end, "type", ":fail"),
@@ -128,7 +130,8 @@ impl Editor {
                 self.set(end, "process", ":nemesis");
             }
             12 => {
-                let (time, first) = (self.pick(&["0", "1715000000000000000"]), self.pick(&[0, end]));
+                let time = self.pick(&["0", "1715000000000000000"]);
+                let first = self.pick(&[0, end]);
                 (first..self.lines.len()).for_each(|at| self.set(at, "time", time));
             }
             13 => {
@@ -214,12 +217,16 @@ fn compare(checked: &CompactCheck, file: &[u8], settings: &Settings, models: &[S
 /// Compares the two checks on edited copies of a history. `names` are models to request. Returns
 /// how many compact checks found a violation.
 fn compare_edited(history: &str, names: &[&str]) -> u64 {
-    let (seeds, mut results, mut violations) = (soak::seeds(500), 0, 0);
+    let seeds = soak::seeds(500);
+    let mut results = 0;
+    let mut violations = 0;
     for seed in 0..seeds {
         let mut editor = Editor { lines: history.lines().map(str::to_owned).collect(), seed };
         (0..seed % 4).for_each(|_| editor.edit());
         let file = editor.file();
-        let (mut settings, mut options, mut models) = (Settings::default(), CheckOptions::default(), Vec::new());
+        let mut settings = Settings::default();
+        let mut options = CheckOptions::default();
+        let mut models = Vec::new();
         settings.interpret_for_built_in_models(&[]);
         // An edit that repeats a value starts a search, which should end quickly.
         options.budget.steps_max = 10_000;
@@ -250,7 +257,8 @@ fn generated(write: fn(usize, &mut Vec<u8>)) -> String {
 }
 
 fn lists(transactions: usize) -> String {
-    let (isolation, lists) = (Isolation::Serializable, true);
+    let isolation = Isolation::Serializable;
+    let lists = true;
     let shape =
         Shape { isolation, lists, transactions, operations: 2, processes: 5, keys: 8, writes_per_key: 8, seed: 1 };
     database::edn(&database::simulate(shape))
@@ -369,7 +377,8 @@ fn formats_without_events_are_refused_before_they_are_parsed() {
 
 #[test]
 fn a_history_beyond_the_memory_limit_has_no_result() {
-    let (history, mut settings) = (lists(OPERATIONS), Settings::default());
+    let history = lists(OPERATIONS);
+    let mut settings = Settings::default();
     assert!(compact(history.as_bytes(), &settings, &[], &CheckOptions::default()).is_some());
     settings.memory_bytes_max = 100_000;
     assert!(compact(history.as_bytes(), &settings, &[], &CheckOptions::default()).is_none());

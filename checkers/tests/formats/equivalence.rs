@@ -27,7 +27,8 @@ fn events(steps: &[Step], deletes: bool) -> Vec<Event> {
     let mut open: [Option<(Function, usize, Option<u64>)>; 3] = [None; 3];
     let mut processes = [0, 1, 2];
     let mut versions: [Vec<Option<u64>>; 2] = [vec![None], vec![None]];
-    let (mut written, mut events) = (0, Vec::new());
+    let mut written = 0;
+    let mut events = Vec::new();
 
     for (client, key, function_choice, back, end) in steps.iter().copied() {
         let (kind, (f, key, value)) = match open[client].take() {

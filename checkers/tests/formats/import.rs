@@ -482,7 +482,8 @@ fn record(names: bool) -> impl Strategy<Value = hearsay_checkers::record::Record
 
 fn round_trip(mut records: Vec<hearsay_checkers::record::Record>, to: ExportFormat, format: Format) {
     for (at, record) in records.iter_mut().enumerate() {
-        (record.index, record.line) = (at as u64, at as u32 + 1);
+        record.index = at as u64;
+        record.line = at as u32 + 1;
     }
     let recording = Recording { records, ..Recording::default() };
     let mut bytes = Vec::new();

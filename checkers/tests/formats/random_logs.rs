@@ -49,7 +49,9 @@ struct Operation {
 
 /// A linearizable history. It ends with two writes and a read of one key, which do not overlap.
 fn valid_history(random: &mut Random) -> Vec<Operation> {
-    let (mut registers, mut free_from, mut operations) = ([None; 3], [0; 4], Vec::new());
+    let mut registers = [None; 3];
+    let mut free_from = [0; 4];
+    let mut operations = Vec::new();
     let count = 8 + random.below(30);
     for number in 0..count + 3 {
         // The operation takes effect at this moment.
@@ -242,7 +244,8 @@ fn check(recording: Recording) -> Judgement {
 
 #[test]
 fn a_valid_log_is_never_violated_and_a_broken_log_never_holds() {
-    let (mut decided, mut refused) = (0, 0);
+    let mut decided = 0;
+    let mut refused = 0;
     for seed in 0..u64::from(soak::cases(1_500)) {
         let mut random = Random(seed);
         let valid = valid_history(&mut random);
@@ -266,7 +269,8 @@ fn a_valid_log_is_never_violated_and_a_broken_log_never_holds() {
             }
 
             // Without this entry, the error could be the system's word for an absent key.
-            let (mut settings, mut reading) = (style.settings(&log), Reading::default());
+            let mut settings = style.settings(&log);
+            let mut reading = Reading::default();
             reading.assume("errors.boom", &["indeterminate"]).unwrap();
             settings.use_reading(reading);
             let recording = read(log.as_bytes(), &settings).unwrap_or_else(|error| panic!("{error}: {context}"));

@@ -359,7 +359,8 @@ type Step = (u64, u8, u8);
 /// Builds a timestamped register history from the steps.
 fn history(steps: &[Step]) -> Vec<Record> {
     let mut open: [Option<(&str, Datum)>; 3] = [const { None }; 3];
-    let (mut written, mut records) = (0_i64, Vec::new());
+    let mut written = 0_i64;
+    let mut records = Vec::new();
     for (at, (client, choice, back)) in (0_u64..).zip(steps) {
         let (kind, f, value) = match open[*client as usize].take() {
             None => {
@@ -380,7 +381,8 @@ fn history(steps: &[Step]) -> Vec<Record> {
             }
         };
         let mut record = Record::new(kind, Process::Client(*client), f, value);
-        (record.index, record.time) = (at, Some(1_000 + at * 1_000));
+        record.index = at;
+        record.time = Some(1_000 + at * 1_000);
         records.push(record);
     }
     records
@@ -444,7 +446,9 @@ proptest! {
             let judgement = |clock_error: u64| {
                 check_with(&complete, model, &CheckOptions { clock_error, ..CheckOptions::default() }).judgement
             };
-            let (none, some, more) = (judgement(0), judgement(error * 700), judgement(error * 1_400));
+            let none = judgement(0);
+            let some = judgement(error * 700);
+            let more = judgement(error * 1_400);
             if some == Judgement::Violated {
                 prop_assert_eq!(none, Judgement::Violated);
             }

@@ -15,11 +15,15 @@ const TIGHT: u64 = 325_000;
 const PADDING: u64 = 450;
 
 fn check(file: &str, model: &str, memory_bytes_max: u64) -> Result<(Route, Judgement), RouteError> {
-    let (mut settings, mut options, mut request) = (Settings::default(), CheckOptions::default(), Request::default());
+    let mut settings = Settings::default();
+    let mut options = CheckOptions::default();
+    let mut request = Request::default();
     let models = [model.to_owned()];
     settings.interpret_for_built_in_models(&[]);
-    (settings.memory_bytes_max, options.budget.memory_bytes_max) = (memory_bytes_max, memory_bytes_max);
-    (request.models, request.accepts_unknown) = (&models, true);
+    settings.memory_bytes_max = memory_bytes_max;
+    options.budget.memory_bytes_max = memory_bytes_max;
+    request.models = &models;
+    request.accepts_unknown = true;
 
     let reader = Reader::new(&settings).file("history", file.len() as u64, || file.as_bytes());
     let routed = reader.check_or_load(&request, &|| options.clone())?;
@@ -207,10 +211,13 @@ const LAYOUTS: [[&str; 3]; 5] = [
 
 #[test]
 fn threads_change_neither_records_nor_errors() {
-    let (seeds, mut errors) = (soak::seeds(40), 0);
+    let seeds = soak::seeds(40);
+    let mut errors = 0;
     for case in 0..seeds as usize {
-        let ([opening, record, ending], mut seed) = (LAYOUTS[case % LAYOUTS.len()], case as u64);
-        let (variant, unusual) = (case % 8, 900 + draw(&mut seed, 900));
+        let [opening, record, ending] = LAYOUTS[case % LAYOUTS.len()];
+        let mut seed = case as u64;
+        let variant = case % 8;
+        let unusual = 900 + draw(&mut seed, 900);
         let records = (0..2_000).map(|number| {
             let length = if (variant, number) == (0, unusual) { 700_000 } else { draw(&mut seed, 600) };
             let record = record.replace('@', &number.to_string()).replace('~', &"x".repeat(length));
@@ -236,7 +243,8 @@ fn threads_change_neither_records_nor_errors() {
             let mut reader = file.as_slice().chain(Failing.take(u64::from(variant == 7)));
             settings.read(&mut [("", &mut reader)]).recording.map_err(|error| error.to_string())
         };
-        let (sequential, parallel) = (read(1), read(2 + case as u64 % 3));
+        let sequential = read(1);
+        let parallel = read(2 + case as u64 % 3);
         assert_eq!(sequential.as_ref().err(), parallel.as_ref().err(), "case {case}");
         assert!(sequential == parallel, "case {case}");
         assert!(variant > 1 || sequential.is_ok(), "case {case}: {:?}", sequential.err());

@@ -68,7 +68,8 @@ fn a_cycle_is_named_by_its_edges_and_a_path_is_serializable() {
         let cycle = ring(&mut seed, transactions);
 
         let text = history(transactions, &cycle, |at| (at, 0));
-        let (broken, expected) = (analysis(&text, &mut snapshot), classify(&cycle));
+        let broken = analysis(&text, &mut snapshot);
+        let expected = classify(&cycle);
         let is_snapshot_isolated = broken.level(Level::SnapshotIsolation).judgement == Judgement::Holds;
         assert!(broken.findings.iter().any(|finding| finding.anomaly == expected), "{expected}\n{text}");
         assert_eq!(is_snapshot_isolated, expected == Anomaly::G2Item(Scope::Plain), "{text}");

@@ -119,16 +119,19 @@ pub(super) struct Simulation {
 impl Simulation {
     /// Generates a history. Its size, concurrency and error rate depend on the seed.
     pub(super) fn run(system: System, mut seed: u64, flaws: &[Flaw]) -> Simulation {
-        let (style, keys) = (draw(&mut seed, 5_040), pick(&mut seed, &[1, 1, 2, 3]));
+        let style = draw(&mut seed, 5_040);
+        let keys = pick(&mut seed, &[1, 1, 2, 3]);
         let is_long = draw(&mut seed, 40) == 0;
         let length = if is_long { 70 } else { pick(&mut seed, &[1, 3, 5, 6, 8, 8, 10, 12, 16, 22]) };
         let spread_ms = pick(&mut seed, &[2, 3, 5, 9]);
-        let (error_odds, flaw_odds) = (pick(&mut seed, &[6, 15, 1_000]), pick(&mut seed, &[2, 4, 8]));
+        let error_odds = pick(&mut seed, &[6, 15, 1_000]);
+        let flaw_odds = pick(&mut seed, &[2, 4, 8]);
         let final_reads = keys * pick(&mut seed, &[1, NODES, NODES]);
 
         // The process of each client, and the time from which it is idle.
         let mut clients: Vec<(usize, usize)> = (0..=draw(&mut seed, 3)).map(|client| (client, 0)).collect();
-        let (store, is_broken) = (Store::default(), !flaws.is_empty());
+        let store = Store::default();
+        let is_broken = !flaws.is_empty();
         let mut simulation = Simulation { seed: !seed, system, store, applied: vec![], operations: vec![], is_broken };
 
         for number in 0..length + final_reads {
@@ -143,7 +146,8 @@ impl Simulation {
             let client = pick(&mut seed, &idle);
             let (process, idle_ms) = clients[client];
             let key = if is_final { (number - length) * keys / final_reads } else { draw(&mut seed, keys) };
-            let (turn_seed, value) = (draw(&mut seed, 1 << 30) as u64, number as i64 + 1);
+            let turn_seed = draw(&mut seed, 1 << 30) as u64;
+            let value = number as i64 + 1;
             let turn = Turn { seed: turn_seed, style, client, process, key, keys, value, is_final };
 
             let flaw = (is_broken && draw(&mut seed, flaw_odds) == 0).then(|| pick(&mut seed, flaws));
@@ -243,8 +247,10 @@ impl Simulation {
         let mut text = phases();
         for Operation { turn, call, outcome, began_ms, ended_ms } in &self.operations {
             let value = if *outcome == "ok" { &call.result } else { &call.argument }.replace("nil", "null");
-            let (process, f, key, node) =
-                (turn.process, &call.f[..1], call.key.as_deref().unwrap_or("k0"), turn.client % NODES);
+            let process = turn.process;
+            let f = &call.f[..1];
+            let key = call.key.as_deref().unwrap_or("k0");
+            let node = turn.client % NODES;
             writeln!(text, "p{process} {f} {key}={value} [{began_ms}..{ended_ms}] {outcome} @n{node}").unwrap();
         }
 

@@ -86,7 +86,8 @@ pub(super) fn versioned_register(store: &mut Store, turn: Turn) -> Call {
 
 /// A list or a string. The parts of a string, such as `1` and `12`, can be ambiguous.
 pub(super) fn appendable(store: &mut Store, mut turn: Turn) -> Call {
-    let (is_list, value) = (turn.style.is_multiple_of(2), maybe_repeated(turn));
+    let is_list = turn.style.is_multiple_of(2);
+    let value = maybe_repeated(turn);
     let separator = if turn.style % 4 == 1 { "" } else { " " };
     let format = |parts: &[i64]| {
         if is_list {
@@ -113,7 +114,8 @@ pub(super) fn appendable(store: &mut Store, mut turn: Turn) -> Call {
 }
 
 fn transaction(store: &mut Store, mut turn: Turn, write: &str) -> Call {
-    let (mut asked, mut returned) = (Vec::new(), Vec::new());
+    let mut asked = Vec::new();
+    let mut returned = Vec::new();
     for step in 0..=turn.choose(4) as i64 {
         let key = if turn.is_final { turn.key } else { turn.choose(3.min(turn.keys + 1)) };
         let versions = &mut store.lists[key];
@@ -166,7 +168,9 @@ pub(super) fn bank(store: &mut Store, mut turn: Turn) -> Call {
         return call("read", "nil", result);
     }
 
-    let (from, to, amount) = (turn.choose(3), turn.choose(3), 1 + turn.choose(4) as i64);
+    let from = turn.choose(3);
+    let to = turn.choose(3);
+    let amount = 1 + turn.choose(4) as i64;
     store.lists[from].push(-amount);
     store.lists[to].push(amount);
     match turn.style % 4 {
@@ -176,7 +180,8 @@ pub(super) fn bank(store: &mut Store, mut turn: Turn) -> Call {
 }
 
 pub(super) fn grow_only_set(store: &mut Store, mut turn: Turn) -> Call {
-    let (elements, value) = (&mut store.lists[turn.key], maybe_repeated(turn));
+    let elements = &mut store.lists[turn.key];
+    let value = maybe_repeated(turn);
     if turn.choose(5) < 2 {
         return keyed(turn, call("read", "nil", list(elements)));
     }
@@ -250,7 +255,8 @@ pub(super) fn stack(store: &mut Store, mut turn: Turn) -> Call {
 }
 
 pub(super) fn priority_queue(store: &mut Store, mut turn: Turn) -> Call {
-    let (is_max, form) = (turn.style % 7 < 2, turn.style % 5);
+    let is_max = turn.style % 7 < 2;
+    let form = turn.style % 5;
     let format = |element: Option<&i64>| match (element, form) {
         (Some(element), 0) => format!("[{} {element}]", element / 10),
         (Some(element), 1) => format!("{{:priority {} :value {element}}}", element / 10),
@@ -311,7 +317,8 @@ pub(super) fn semaphore(store: &mut Store, mut turn: Turn) -> Call {
         return lock(store, turn, 3, false);
     }
 
-    let (holders, owner) = (&mut store.lists[0], turn.process as i64);
+    let holders = &mut store.lists[0];
+    let owner = turn.process as i64;
     let held = holders.iter().filter(|holder| **holder == owner).count();
     if held > 0 {
         holders.retain(|holder| *holder != owner);
@@ -327,7 +334,8 @@ pub(super) fn semaphore(store: &mut Store, mut turn: Turn) -> Call {
 pub(super) fn fenced_lock(store: &mut Store, turn: Turn) -> Call {
     let turn = Turn { key: 0, ..turn };
     store.revision += i64::from(store.lists[0].is_empty());
-    let (call, token) = (lock(store, turn, 1, turn.style % 5 < 2), store.revision + 1);
+    let call = lock(store, turn, 1, turn.style % 5 < 2);
+    let token = store.revision + 1;
 
     match (call.f, turn.style % 4) {
         ("acquire", 0..3) => Call { result: token.to_string(), ..call },
@@ -342,7 +350,8 @@ pub(super) fn election(store: &mut Store, mut turn: Turn) -> Call {
         leaders.push(turn.value);
     }
 
-    let (term, leader) = (leaders.len(), or_nil(leaders.last()));
+    let term = leaders.len();
+    let leader = or_nil(leaders.last());
     match turn.style % 3 {
         0 => call("inspect", "nil", format!("[\"n{leader}\" {term}]")),
         1 => call("status", "nil", format!("{{:node \"n{leader}\" :role :leader :term {term}}}")),
@@ -394,7 +403,8 @@ pub(super) fn kafka(store: &mut Store, mut turn: Turn) -> Call {
         _ => return update("crash", "nil"),
     };
 
-    let (mut asked, mut returned) = (Vec::new(), Vec::new());
+    let mut asked = Vec::new();
+    let mut returned = Vec::new();
     for _ in 0..polls {
         let logs = joined((0..turn.keys).map(|key| {
             let messages = consume(store, &mut turn, key);
@@ -405,7 +415,8 @@ pub(super) fn kafka(store: &mut Store, mut turn: Turn) -> Call {
     }
 
     for value in (2 * turn.value..).take(sends) {
-        let (key, messages) = (turn.key, &mut store.lists[turn.key]);
+        let key = turn.key;
+        let messages = &mut store.lists[turn.key];
         asked.push(format!("[:send {key} {value}]"));
         returned.push(format!("[:send {key} [{} {value}]]", messages.len()));
         messages.push(value);
@@ -415,7 +426,8 @@ pub(super) fn kafka(store: &mut Store, mut turn: Turn) -> Call {
 
 /// A log without transactions. Its consumers resume, start at an offset or read the entire log.
 pub(super) fn simple_log(store: &mut Store, mut turn: Turn) -> Call {
-    let (key, style) = (turn.key, turn.style);
+    let key = turn.key;
+    let style = turn.style;
     let format = |(offset, value): (usize, i64)| match style % 2 {
         0 => format!("[{offset} \"m{value}\"]"),
         _ => format!("{{:offset {offset} :value \"m{value}\"}}"),
@@ -424,14 +436,16 @@ pub(super) fn simple_log(store: &mut Store, mut turn: Turn) -> Call {
     let finish = |turn, call| if has_key_field { keyed(turn, call) } else { call };
 
     if turn.choose(2) == 1 {
-        let (offset, message) = (store.lists[key].len(), format!("\"m{}\"", turn.value));
+        let offset = store.lists[key].len();
+        let message = format!("\"m{}\"", turn.value);
         store.lists[key].push(turn.value);
         let argument = if has_key_field { message } else { format!("[{key} {message}]") };
         let result = if style % 5 < 2 { offset.to_string() } else { format((offset, turn.value)) };
         return finish(turn, call("send", argument, result));
     }
 
-    let (all, start) = (store.lists[key].clone().into_iter().enumerate(), turn.choose(3));
+    let all = store.lists[key].clone().into_iter().enumerate();
+    let start = turn.choose(3);
     let (f, argument, messages) = match style % 3 {
         0 => ("consume", "nil".to_owned(), consume(store, &mut turn, key)),
         1 => ("fetch", start.to_string(), all.skip(start).collect()),

@@ -63,7 +63,8 @@ fn operations(has_versions: bool) -> impl Strategy<Value = Vec<Operation>> {
             let call = [Get, Put, Delete, Cas(expected), IfAbsent, IfPresent, IfVersion(expected)][kind];
             let next = step(current, call, value);
             current = next.unwrap_or(current);
-            let (start, end) = (20 * at + 100 - 2 * before, 20 * at + 101 + 2 * after);
+            let start = 20 * at + 100 - 2 * before;
+            let end = 20 * at + 101 + 2 * after;
             Operation {
                 call,
                 state: next.unwrap_or((value, 0)),
@@ -99,7 +100,8 @@ fn is_violated(operations: &[Operation], has_versions: bool) -> bool {
         log += &format!("{client},{f},{cells},{status},{start},{end}\n");
     }
 
-    let (mut settings, mut reading) = (Settings::default(), Reading::default());
+    let mut settings = Settings::default();
+    let mut reading = Reading::default();
     reading.assume("initial", &["empty"]).unwrap();
     settings.use_reading(reading);
     settings.interpret_for_built_in_models(&[]);

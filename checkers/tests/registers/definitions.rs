@@ -212,7 +212,8 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
             // In two of six histories, times are compressed so that they tie within and across
             // sessions.
             if shape == 1 || shape == 2 {
-                (step.2, step.3) = (step.2 / 5, step.3 / 8);
+                step.2 = step.2 / 5;
+                step.3 = step.3 / 8;
             }
             // In two of six histories, a third of the operations are indeterminate.
             if shape == 2 || shape == 3 {
@@ -221,7 +222,8 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
             // In one of six histories, each session has a single operation.
             if shape == 4 {
                 step.0 += SINGLE;
-                (step.2, step.3) = (step.2 / 2, step.3 / 3);
+                step.2 = step.2 / 2;
+                step.3 = step.3 / 3;
             }
         }
         steps
@@ -232,7 +234,8 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
 /// earlier value or the next value, which may never be written.
 fn history(steps: &[Step], deletes: bool) -> History {
     let mut clients = Clients::new(3);
-    let (mut written, mut changes) = (0_u64, 0);
+    let mut written = 0_u64;
+    let mut changes = 0;
     for (client, selector, pause, length, outcome, returned) in steps.iter().copied() {
         let f = match selector {
             0..4 if changes < CHANGES_MAX => Function::Write,
@@ -313,7 +316,9 @@ fn agrees_without_deletes(model: &str) {
 }
 
 fn is_sound_with_deletes(model: &str) {
-    let (mut found, mut missed, mut unsure) = (0_u32, 0_u32, 0_u32);
+    let mut found = 0_u32;
+    let mut missed = 0_u32;
+    let mut unsure = 0_u32;
     for_histories(6_000, 14, true, |history| {
         for real_time in real_times(model).iter().copied() {
             let holds = model_holds(model, history, real_time);

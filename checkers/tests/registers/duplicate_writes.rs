@@ -85,7 +85,8 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
         for step in &mut steps {
             if shape < 3 {
                 // Compress times so that they tie within and across sessions.
-                (step.4, step.5) = (step.4 / 3, step.5 / 5);
+                step.4 = step.4 / 3;
+                step.5 = step.5 / 5;
             }
             if shape % 3 == 1 {
                 step.6 %= 8;
@@ -206,7 +207,8 @@ struct ImportedFile {
 fn imported(steps: &[Step], format: u8, zero: bool) -> ImportedFile {
     let mut open: Vec<Option<(usize, Step)>> = vec![None; 4];
     let mut processes = [0_u64, 1, 2, 3];
-    let (mut lines, mut ops): (Vec<String>, Vec<Option<Op>>) = (Vec::new(), Vec::new());
+    let mut lines: Vec<String> = Vec::new();
+    let mut ops: Vec<Option<Op>> = Vec::new();
 
     let datum = |value: u64| match value {
         0 if !zero => "nil".to_owned(),

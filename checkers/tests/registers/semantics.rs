@@ -28,7 +28,8 @@ impl Run {
             _ => format!("{} [{}..{}]\n", words[..3].join(" "), 100 * at, 100 * at + 10),
         };
         let mut case = dsl::case(&(0..).zip(&steps).map(line).collect::<String>()).unwrap();
-        let (mut semantics, mut versions) = (Semantics::default(), Vec::new());
+        let mut semantics = Semantics::default();
+        let mut versions = Vec::new();
         for (operation, words) in case.history.operations.iter_mut().zip(&steps) {
             let suffix = |prefix| words.get(3)?.strip_prefix(prefix)?.parse::<u64>().ok();
             semantics.sessions.insert(operation.index, ProcessId(operation.process.0 % 10));
@@ -236,7 +237,8 @@ fn too_few_deletes_for_the_missing_siblings_are_never_a_pass() {
         let rounds = (1..=rounds).map(|n| format!("p0 w x={n}; p0 r x=null"));
         let steps: Vec<_> = (1..=deletes).map(|n| format!("p{n}2 d x ?")).chain(rounds).collect();
         let mut run = Run::new(&steps.join("; "));
-        (run.options.siblings, run.options.budget.steps_max) = (true, 100_000_000);
+        run.options.siblings = true;
+        run.options.budget.steps_max = 100_000_000;
         run.verdict(OWN_WRITES).judgement
     };
     assert_eq!(judgement(8, 9), Judgement::Violated);
@@ -300,7 +302,8 @@ fn an_indeterminate_delete_that_was_read_earlier_does_not_explain_a_lost_write()
         let state = "p0 w x=1 [0..1]\nfinal replication=1 converged=1 deadline=9\nfinal n1 x=1";
         run.case.final_state = dsl::case(state).unwrap().final_state;
         let tombstone = &mut run.case.final_state.as_mut().unwrap().entries[0];
-        (tombstone.value, tombstone.stamp) = (None, 9);
+        tombstone.value = None;
+        tombstone.stamp = 9;
 
         let verdict = check_acknowledged_writes(&run.case, &run.options, &Facts::new(&run.semantics));
         assert_eq!(verdict.judgement, expected, "{version_read}");
@@ -346,8 +349,7 @@ fn an_expired_tombstone_cannot_be_newer_than_a_recent_write() {
 
 #[test]
 fn a_delete_may_lose_a_tie_only_with_a_timestamp_from_a_fast_clock() {
-    let mut fault = ClockFault::default();
-    (fault.to, fault.ahead) = (900 * MS, 900 * MS);
+    let fault = ClockFault { to: 900 * MS, ahead: 900 * MS, ..ClockFault::default() };
     let lowest = [(hearsay_checkers::OpIndex(0), 0), (hearsay_checkers::OpIndex(2), 100 * MS)];
     for (stamp, is_violated) in [(5 * MS, true), (500 * MS, false)] {
         let run = Run::in_real_time(&format!("p0 w x=1 v{stamp}; p1 d x v{stamp}; p1 r x=1"))

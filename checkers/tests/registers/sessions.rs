@@ -247,7 +247,8 @@ fn steps(length: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Step>> {
             // In two of six histories, times are compressed so that they tie within and across
             // sessions.
             if shape == 1 || shape == 2 {
-                (step.3, step.4) = (step.3 / 3, step.4 / 5);
+                step.3 = step.3 / 3;
+                step.4 = step.4 / 5;
             }
             // In two of six histories, a fifth of the operations are indeterminate.
             if (shape == 2 || shape == 3) && step.5 % 5 == 0 {
@@ -501,7 +502,8 @@ fn holds_with_some_deletes(model: &str, history: &mut History, deletes: &[Operat
 
 #[test]
 fn models_across_keys_agree_with_their_definitions_on_deletes() {
-    let (mut violated, mut missed) = (0, 0);
+    let mut violated = 0;
+    let mut missed = 0;
     run(5_000, &(steps(4..11), any::<u8>()), |(steps, mask)| {
         let mut written = history(&steps);
         let is_deleted = |value: Option<u64>| value.is_some_and(|value| mask >> value & 1 == 1);
@@ -509,7 +511,8 @@ fn models_across_keys_agree_with_their_definitions_on_deletes() {
         let deletes: Vec<Operation> = written.operations.iter().filter(is_delete).cloned().collect();
         let mut deleted = written.clone();
         for op in deleted.operations.iter_mut().filter(|op| is_deleted(op.value)) {
-            (op.f, op.value) = (if op.f == Function::Write { Function::Delete } else { op.f }, None);
+            op.f = if op.f == Function::Write { Function::Delete } else { op.f };
+            op.value = None;
         }
         let is_null = |op: &Operation| op.f == Function::Read && op.outcome == Outcome::Ok && op.value.is_none();
         let nulls: Vec<usize> = (0..written.operations.len()).filter(|at| is_null(&deleted.operations[*at])).collect();
@@ -547,12 +550,14 @@ fn mutate(history: &mut History, kind: u8, at: prop::sample::Index, other: prop:
         let all = history.operations.iter().enumerate();
         all.filter(|(_, op)| op.f == f && op.outcome == Outcome::Ok).map(|(at, _)| at).collect()
     };
-    let (reads, writes) = (indices_of(Function::Read), indices_of(Function::Write));
+    let reads = indices_of(Function::Read);
+    let writes = indices_of(Function::Write);
 
     match kind {
         // Swap the values of two reads of one key.
         0 if !reads.is_empty() => {
-            let (a, b) = (reads[at.index(reads.len())], reads[other.index(reads.len())]);
+            let a = reads[at.index(reads.len())];
+            let b = reads[other.index(reads.len())];
             if history.operations[a].key == history.operations[b].key {
                 let value = history.operations[a].value;
                 history.operations[a].value = history.operations[b].value;
@@ -567,10 +572,13 @@ fn mutate(history: &mut History, kind: u8, at: prop::sample::Index, other: prop:
             let process = history.operations[a].process;
             let later = (a + 1..history.operations.len()).find(|b| history.operations[*b].process == process);
             if let Some(b) = later.filter(|b| history.operations[*b].outcome == Outcome::Ok) {
-                let (first, second) = (history.operations[a].clone(), history.operations[b].clone());
+                let first = history.operations[a].clone();
+                let second = history.operations[b].clone();
                 for (place, from) in [(a, second), (b, first)] {
                     let operation = &mut history.operations[place];
-                    (operation.f, operation.key, operation.value) = (from.f, from.key, from.value);
+                    operation.f = from.f;
+                    operation.key = from.key;
+                    operation.value = from.value;
                 }
             }
         }

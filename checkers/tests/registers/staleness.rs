@@ -149,14 +149,16 @@ proptest! {
     fn a_linearizable_history_has_no_stale_read(
         steps in prop::collection::vec((0..5u8, 0..12u64, 0..8u8, 0..9u64, 1..9u64), 1..40),
     ) {
-        let (mut text, mut state) = (String::new(), "null".to_owned());
+        let mut text = String::new();
+        let mut state = "null".to_owned();
         for (at, (function, value, outcome, before, after)) in (10u64..).zip(steps) {
             let (operation, stored) = match function {
                 0 => ("d x".to_owned(), "null".to_owned()),
                 1 | 2 => (format!("w x={value}"), value.to_string()),
                 _ => (format!("r x={state}"), state.clone()),
             };
-            let (start, end) = (at * 3 - before, at * 3 + after);
+            let start = at * 3 - before;
+            let end = at * 3 + after;
             match (function, outcome) {
                 (0..3, 0) => writeln!(text, "p{at} {operation} [{start}..{end}] fail"),
                 (0..3, 1 | 2) => writeln!(text, "p{at} {operation} [{}..] info", start / 2),

@@ -36,7 +36,9 @@ fn history(steps: &[(usize, u8)], stale: &[usize], at_once: u64) -> Vec<Event> {
     let mut open: [Option<(Function, usize, Option<u64>)>; 3] = [None; 3];
     let mut versions: [Vec<Option<u64>>; 3] = Default::default();
     let mut processes = [0, 1, 2];
-    let (mut next, mut reads, mut events) = (0, 0, Vec::new());
+    let mut next = 0;
+    let mut reads = 0;
+    let mut events = Vec::new();
 
     for (client, choice) in steps {
         let (kind, (f, key, value)) = match open[*client].take() {
@@ -61,8 +63,11 @@ fn history(steps: &[(usize, u8)], stale: &[usize], at_once: u64) -> Vec<Event> {
             }
         };
 
-        let (time, process) = (10 * (events.len() as u64 / at_once), ProcessId(processes[*client]));
-        let (key, node, error) = (KEYS[key].to_owned(), None, None);
+        let time = 10 * (events.len() as u64 / at_once);
+        let process = ProcessId(processes[*client]);
+        let key = KEYS[key].to_owned();
+        let node = None;
+        let error = None;
         events.push(Event { index: 0, time, kind, process, f, key, value, items: None, node, error });
         if kind == EventType::Info {
             processes[*client] += 3;
@@ -142,7 +147,9 @@ fn edn(events: &[Event], pairs: bool, strings: bool, zero: bool) -> String {
             (true, _) => format!("[\"{}\" {value}]", event.key),
             (false, _) => format!("{value}, :key :{}", event.key),
         };
-        let (process, kind, f) = (event.process.0 % 3, event.kind.as_str(), event.f.as_str());
+        let process = event.process.0 % 3;
+        let kind = event.kind.as_str();
+        let f = event.f.as_str();
         let _ = writeln!(text, "{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}");
     }
     text
@@ -289,8 +296,11 @@ fn with_a_stale_read(keys: usize) -> Vec<u8> {
             } else {
                 asked
             };
-            let (time, process) = (10 * events.len() as u64, ProcessId(operation % 5));
-            let (key, node, error) = (KEYS[key].to_owned(), None, None);
+            let time = 10 * events.len() as u64;
+            let process = ProcessId(operation % 5);
+            let key = KEYS[key].to_owned();
+            let node = None;
+            let error = None;
             events.push(Event { index: 0, time, kind, process, f, key, value, items: None, node, error });
         }
     }

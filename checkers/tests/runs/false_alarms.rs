@@ -19,7 +19,8 @@ fn a_scan_may_return_a_value_that_was_written_again() {
 
 #[test]
 fn an_owner_keeps_its_token_until_it_has_released_every_hold() {
-    let (acquire, release) = ("acquire {'owner':'a'} ={'owner':'a','token':5}", "release {'owner':'a'}");
+    let acquire = "acquire {'owner':'a'} ={'owner':'a','token':5}";
+    let release = "release {'owner':'a'}";
     for (between, expected) in [
         (format!("{acquire}; {release}"), "holds"),
         (format!("acquire {{'owner':'a'}} info; {release}"), "holds"),

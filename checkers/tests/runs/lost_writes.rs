@@ -68,7 +68,9 @@ fn balances_agree_with_an_enumeration_of_all_subsets() {
         let mut script = String::new();
         let mut possible = vec![[0_i64; 3]];
         for _ in 0..7 {
-            let (from, to, amount) = (draw(&mut seed, 3), draw(&mut seed, 3), 1 + draw(&mut seed, 5) as i64);
+            let from = draw(&mut seed, 3);
+            let to = draw(&mut seed, 3);
+            let amount = 1 + draw(&mut seed, 5) as i64;
             let outcome = ["", "info", "info"][draw(&mut seed, 3)];
             script += &format!("transfer [{from},{to},{amount}] {outcome};");
 
@@ -80,8 +82,10 @@ fn balances_agree_with_an_enumeration_of_all_subsets() {
             possible.extend(skipped);
         }
 
-        let ([a, b, c], error) = (possible[draw(&mut seed, possible.len())], draw(&mut seed, 2) as i64);
-        let (a, b) = (a + error, b - error);
+        let [a, b, c] = possible[draw(&mut seed, possible.len())];
+        let error = draw(&mut seed, 2) as i64;
+        let a = a + error;
+        let b = b - error;
         let expected = (!possible.contains(&[a, b, c])).then_some("wrong-balance");
         expect(&format!("{script} final; read ={{'0':{a},'1':{b},'2':{c}}}"), expected);
     }
@@ -100,7 +104,8 @@ fn loss_in(script: &str) -> Option<String> {
 
 #[test]
 fn a_message_that_was_polled_once_must_still_be_in_the_final_polls() {
-    let (full, empty) = ("poll [['poll']] =[['poll',{'a':[[0,7]]}]]", "poll [['poll']] =[['poll',{}]]");
+    let full = "poll [['poll']] =[['poll',{'a':[[0,7]]}]]";
+    let empty = "poll [['poll']] =[['poll',{}]]";
     let check = |polls: &str| loss_in(&format!("send [['send','a',7]] =[['send','a',[0,7]]]; {full}; final; {polls}"));
     assert_eq!(check(&format!("{empty}; {full}")), None);
     assert_eq!(check(&format!("poll [['poll']] fail; {empty}")), None);

@@ -75,7 +75,8 @@ fn workload(mut seed: u64, clients: usize, length: usize, keys: usize, write: &s
         let steps = 0..=draw(&mut seed, length);
         let steps: String =
             steps.map(|_| format!("{}{} ", ["r", write][draw(&mut seed, 2)], draw(&mut seed, keys))).collect();
-        let (from, outcome) = (at / clients * 10, if at % clients == 0 { "" } else { "fail" });
+        let from = at / clients * 10;
+        let outcome = if at % clients == 0 { "" } else { "fail" };
         script += &format!("{} {from}..{} {outcome};", txn(&steps), from + 1);
     }
     run(&script)

@@ -34,9 +34,11 @@ fn line(action: &str, step: &Step) -> String {
 fn sequential_matches_its_definition() {
     for mut seed in 0..soak::seeds(4000) {
         let mut draw = |below| draw(&mut seed, below);
-        let (mut steps, mut script) = (Vec::new(), String::new());
+        let mut steps = Vec::new();
+        let mut script = String::new();
         for at in 0..3 + draw(6) {
-            let (from, to) = (draw(4), 1 + draw(3));
+            let from = draw(4);
+            let to = 1 + draw(3);
             let old = ["null", "1", "2", "3"][from];
             let (action, expects, stores) = match if at == 1 { 0 } else { draw(4) } {
                 0 => (format!("cas [{old},{to}]"), Some(from), Some(to)),
@@ -62,7 +64,8 @@ fn sequential_matches_its_definition() {
 fn removals_lie_between_regular_and_linearizable() {
     for mut seed in 0..soak::seeds(4000) {
         let mut draw = |below| draw(&mut seed, below);
-        let (mut steps, mut script) = (Vec::new(), String::new());
+        let mut steps = Vec::new();
+        let mut script = String::new();
         for process in 0..3 + draw(6) {
             let (action, expects, stores) = [
                 ("add 1", None, Some(1)),

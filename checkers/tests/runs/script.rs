@@ -13,7 +13,8 @@ pub(super) const MILLISECOND: u64 = 1_000_000;
 /// The word `final` starts the final reads. After a read, it marks that read. `@` alone means no node.
 pub(super) fn run(script: &str) -> Case {
     let mut phases = vec![Phase { name: "warmup".to_owned(), from: 0, to: u64::MAX }];
-    let (mut records, mut now) = (Vec::new(), 0);
+    let mut records = Vec::new();
+    let mut now = 0;
     for (number, line) in (1000_u64..).zip(script.split(';')) {
         let mut words = line.split_whitespace();
         let Some(f) = words.next() else { continue };
@@ -24,7 +25,9 @@ pub(super) fn run(script: &str) -> Case {
 
         let parse = |text: &str| serde_json::from_str::<Value>(&text.replace('\'', "\"")).expect(text);
         let mut record = json!({ "type": "invoke", "process": number, "f": f, "node": "n1", "value": null });
-        let (mut outcome, mut result, mut times) = ("ok", None, (now + 1, now + 2));
+        let mut outcome = "ok";
+        let mut result = None;
+        let mut times = (now + 1, now + 2);
         for word in words {
             match (word.split_at(1), word.split_once("..")) {
                 _ if matches!(word, "fail" | "info") => outcome = word,
@@ -49,7 +52,8 @@ pub(super) fn run(script: &str) -> Case {
     records.order_by_key(|(time, _)| *time);
     let mut text = String::new();
     for (index, (time, mut record)) in records.into_iter().enumerate() {
-        (record["index"], record["time"]) = (index.into(), (time * MILLISECOND).into());
+        record["index"] = index.into();
+        record["time"] = (time * MILLISECOND).into();
         text += &format!("{record}\n");
     }
 

@@ -50,8 +50,11 @@ fn imported_watches_must_report_deletes() {
 /// `100 n`, unless it is lost. Each watcher runs at most every fourth operation.
 fn simulate(mut seed: u64, length: usize, copies: usize) -> String {
     let mut draw = |below| draw(&mut seed, below);
-    let (reports_absent, spread) = (draw(2) == 0, [40, 200, 900][draw(3)]);
-    let (mut script, mut log, mut is_present) = (String::new(), Vec::new(), false);
+    let reports_absent = draw(2) == 0;
+    let spread = [40, 200, 900][draw(3)];
+    let mut script = String::new();
+    let mut log = Vec::new();
+    let mut is_present = false;
     let mut watchers = [0, 1, 2, 3].map(|process| (process, 0));
 
     for step in 10..10 + length {
@@ -74,7 +77,8 @@ fn simulate(mut seed: u64, length: usize, copies: usize) -> String {
 
         let (process, cursor) = &mut watchers[step % 4];
         if draw(6) == 0 {
-            (*process, *cursor) = (*process + 4, draw(log.len() + 1));
+            *process = *process + 4;
+            *cursor = draw(log.len() + 1);
         }
         let is_final = draw(3) > 0;
         let may_stop =
@@ -82,7 +86,8 @@ fn simulate(mut seed: u64, length: usize, copies: usize) -> String {
         let stops: Vec<usize> = (*cursor..=log.len()).filter(may_stop).collect();
         let stop = stops[draw(stops.len())];
 
-        let (f, seen) = (if is_final { "final-watch" } else { "watch" }, json!(log[*cursor..stop]));
+        let f = if is_final { "final-watch" } else { "watch" };
+        let seen = json!(log[*cursor..stop]);
         script += &format!("{f} ={seen} p{process} {}..{};", now - 1 - draw(190), now + 1 + draw(190));
         *cursor = stop;
     }

@@ -176,7 +176,8 @@ fn compare(functions: &'static [&'static str], unique: bool, find: impl Fn(&Case
         Config { cases: 1_000, failure_persistence: None, ..Config::default() },
         proptest::test_runner::TestRng::deterministic_rng(proptest::test_runner::RngAlgorithm::ChaCha),
     );
-    let (mut with, mut without) = (std::cell::Cell::new(0), std::cell::Cell::new(0));
+    let mut with = std::cell::Cell::new(0);
+    let mut without = std::cell::Cell::new(0);
     let outcome = runner.run(&steps(functions, unique), |steps| {
         let recording = recording(&steps);
         let case = Case { recording: Some(recording), ..Case::default() };

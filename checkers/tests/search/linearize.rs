@@ -75,7 +75,8 @@ fn steps(clients: usize, length: usize) -> impl Strategy<Value = Vec<Step>> {
         for step in &mut steps {
             // In one of four histories, times are compressed so that they tie.
             if shape == 1 {
-                (step.4, step.5) = (step.4 / 4, step.5 / 9);
+                step.4 = step.4 / 4;
+                step.5 = step.5 / 9;
             }
             // In one of four histories, at least a third of the calls are indeterminate.
             if shape == 2 {

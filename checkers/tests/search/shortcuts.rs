@@ -200,7 +200,8 @@ fn try_all<S: Strategy>(cases: u32, strategy: &S, mut property: impl FnMut(S::Va
 
 #[test]
 fn append_verdicts_match_brute_force() {
-    let (mut seen, mut without_search) = ([0_u32; 3], 0);
+    let mut seen = [0_u32; 3];
+    let mut without_search = 0;
     let strategy = (steps(9), 0..6_u8, any::<prop::sample::Index>(), any::<bool>());
     try_all(6_000, &strategy, |(steps, mutation, victim, is_list)| {
         let shape = if is_list { Shape::List } else { Shape::Text };
@@ -258,7 +259,8 @@ fn append_verdicts_match_brute_force() {
 
 #[test]
 fn versioned_register_verdicts_match_brute_force() {
-    let (mut seen, mut by_version) = ([0_u32; 3], 0);
+    let mut seen = [0_u32; 3];
+    let mut by_version = 0;
     let strategy = (steps(11), 0..5_u8, any::<prop::sample::Index>(), any::<bool>(), any::<bool>());
     try_all(8_000, &strategy, |(steps, mutation, victim, pairs, gaps)| {
         let shape = if pairs { Shape::Pairs } else { Shape::Register };
@@ -283,7 +285,8 @@ fn versioned_register_verdicts_match_brute_force() {
         }
 
         let file = file(&ops, shape);
-        let (with_versions, by_value) = (some_order(&ops, true), some_order(&ops, false));
+        let with_versions = some_order(&ops, true);
+        let by_value = some_order(&ops, false);
         let verdict = verdict(&file, &CheckOptions::default());
         let message = describe(&verdict, &file);
         match verdict.judgement {
@@ -359,7 +362,8 @@ fn violation_stands_when_minimization_times_out() {
         )
     };
 
-    let (mut was_violated, mut cut_short_count) = (false, 0);
+    let mut was_violated = false;
+    let mut cut_short_count = 0;
     for deadline_checks in 0..200 {
         let verdict = check(deadline_checks);
         let text = verdict.explanation.join(" ");
@@ -381,7 +385,8 @@ fn large_states_respect_time_and_memory_limits() {
     let mut file = String::new();
     for kind in ["invoke", "ok"] {
         for at in 0..12 {
-            let (f, text) = (if at == 0 { "write" } else { "append" }, format!("{at}").repeat(50_000));
+            let f = if at == 0 { "write" } else { "append" };
+            let text = format!("{at}").repeat(50_000);
             writeln!(file, "{{:process {at}, :type :{kind}, :f :{f}, :value \"{text}\"}}").unwrap();
         }
     }
@@ -435,8 +440,11 @@ fn larger_states_cause_more_frequent_deadline_checks() {
             optional: false,
         };
         let calls: Vec<Called<AppendCall>> = (0..9).map(append).collect();
-        let (steps, longest, last) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)), AtomicU64::new(0));
-        let (counted, most) = (Arc::clone(&steps), Arc::clone(&longest));
+        let steps = Arc::new(AtomicU64::new(0));
+        let longest = Arc::new(AtomicU64::new(0));
+        let last = AtomicU64::new(0);
+        let counted = Arc::clone(&steps);
+        let most = Arc::clone(&longest);
         let deadline_checks = AtomicU64::new(0);
         let stop = StopFn::new(move || {
             let now = counted.load(Ordering::Relaxed);
@@ -461,26 +469,33 @@ fn large_versioned_histories_need_no_search() {
         (random >> 33) % below
     };
 
-    let (mut file, mut value, mut version, mut process) = (String::new(), 0_u64, 0_u64, 20_u64);
+    let mut file = String::new();
+    let mut value = 0_u64;
+    let mut version = 0_u64;
+    let mut process = 20_u64;
     let mut clients: Vec<u64> = (0..20).collect();
     for _ in 0..10_000 {
         let mut ended = Vec::new();
         for client in &mut clients {
-            let (is_read, new) = (next(2) == 0, next(5));
+            let is_read = next(2) == 0;
+            let new = next(5);
             let asked = if is_read { "nil".to_owned() } else { new.to_string() };
             let f = if is_read { "read" } else { "write" };
             writeln!(file, "{{:process {client}, :type :invoke, :f :{f}, :value {asked}}}").unwrap();
             if !is_read && next(10) == 0 {
                 // Half of the indeterminate writes take effect.
                 if next(2) == 0 {
-                    (value, version) = (new, version + 1);
+                    value = new;
+                    version = version + 1;
                 }
-                (*client, process) = (process, process + 1);
+                *client = process;
+                process = process + 1;
                 continue;
             }
 
             if !is_read {
-                (value, version) = (new, version + 1 + next(3));
+                value = new;
+                version = version + 1 + next(3);
             }
             if version > 0 {
                 ended.push(format!(

@@ -28,13 +28,15 @@ struct Operation {
 
 /// Operations of three processes, with distinct times.
 fn operations(random: &mut Random, mut steps: impl FnMut(&mut Random) -> Vec<Step>) -> Vec<Operation> {
-    let (mut clocks, mut processes) = ([0; 3], [0, 1, 2]);
+    let mut clocks = [0; 3];
+    let mut processes = [0, 1, 2];
     let count = 3 + random.below(4);
     let operation = |at: u64| {
         let client = random.below(3) as usize;
         let start = clocks[client] + 1 + random.below(4);
         let end = start + 1 + random.below(3);
-        let (process, is_ok) = (processes[client], random.below(8) > 0);
+        let process = processes[client];
+        let is_ok = random.below(8) > 0;
         clocks[client] = end;
         processes[client] += if is_ok { 0 } else { 3 };
         Operation { process, start: start * 10 + at, end: end * 10 + at, is_ok, steps: steps(random) }
@@ -75,7 +77,8 @@ fn unique_steps(length: u64) -> impl FnMut(&mut Random) -> Vec<Step> {
     move |random| {
         let count = 1 + random.below(length);
         let step = |_| {
-            let (writes, key) = (random.below(2) == 0, random.below(3) / 2);
+            let writes = random.below(2) == 0;
+            let key = random.below(3) / 2;
             let last = &mut written[key as usize];
             *last += u64::from(writes);
             (writes, key, if writes { *last } else { last.saturating_sub(random.below(3)) })
@@ -128,7 +131,8 @@ fn has_order(
     step: fn(&mut [u64; 2], Step) -> bool,
 ) -> bool {
     let can_start = |at: usize| {
-        let (mut rest, mut state) = (waiting.to_vec(), state);
+        let mut rest = waiting.to_vec();
+        let mut state = state;
         let next = rest.remove(at);
         !rest.iter().any(|other| other.is_ok && precedes(other, next))
             && next.steps.iter().all(|access| step(&mut state, *access) || !next.is_ok)
@@ -163,7 +167,8 @@ fn transactions_with_repeated_values_agree_with_all_orders() {
             (0..2).map(step).collect()
         });
         operations[..2].iter_mut().for_each(|operation| operation.steps[0] = (true, 0, 1));
-        let (case, all) = (case(&operations, transaction), operations.iter().collect::<Vec<_>>());
+        let case = case(&operations, transaction);
+        let all = operations.iter().collect::<Vec<_>>();
         let in_session = |a: &Operation, b: &Operation| a.process == b.process && a.end < b.start;
         assert_agrees(&case, "serializable", has_order(&all, [0; 2], |_, _| false, step));
         assert_agrees(&case, "strong-session-serializable", has_order(&all, [0; 2], in_session, step));
@@ -182,7 +187,8 @@ fn increments_agree_with_all_orders() {
         state[0] += u64::from(increments);
         state[0] == value
     };
-    let (mut valid, mut broken) = (0, 0);
+    let mut valid = 0;
+    let mut broken = 0;
     for seed in 0..1_000 {
         let mut count = 0;
         let operations = operations(&mut Random(seed), |random| {

@@ -40,7 +40,8 @@ fn litmus_tests_match_the_papers() {
 fn every_model_has_a_checker_and_appears_in_the_table_and_diagram() {
     let case = dsl::case("p1 w x=1 [0..10]\np1 w x=2 [20..30]\np2 r x=2 [40..50]\np2 r x=1 [60..70]").unwrap();
     let lattice = strongest(&case, &CheckOptions::default());
-    let (text, svg) = (lattice.to_text(), lattice.to_svg());
+    let text = lattice.to_text();
+    let svg = lattice.to_svg();
     for standing in &lattice.standings {
         assert!(checkers().iter().any(|checker| checker.name == standing.model));
         assert!(text.contains(standing.model) && svg.contains(standing.model), "{}", standing.model);
@@ -75,7 +76,8 @@ fn transaction_histories_use_the_isolation_lattice() {
     assert_eq!(lattice.strongest(), ["strong-snapshot-isolation"], "{}", lattice.to_text());
     assert_eq!(lattice.weakest_broken(), ["serializable"]);
 
-    let (text, svg) = (lattice.to_text(), lattice.to_svg());
+    let text = lattice.to_text();
+    let svg = lattice.to_svg();
     for level in Level::ALL {
         assert!(text.contains(level.name()) && svg.contains(level.name()), "{}", level.name());
     }

@@ -9,7 +9,8 @@ use hearsay_checkers::{Case, CheckOptions, judge};
 /// Writes sequential operations as EDN. Each is `PROCESS FUNCTION ARGUMENT => TYPE RESULT`, or
 /// `pause`. The argument and the result may be followed by further fields.
 fn edn(script: &str) -> String {
-    let (mut text, mut time) = (String::new(), 0_u64);
+    let mut text = String::new();
+    let mut time = 0_u64;
     for step in script.split("; ") {
         let Some((call, completion)) = step.split_once(" => ") else {
             time += 10_000_000_000;
@@ -26,7 +27,8 @@ fn edn(script: &str) -> String {
 
 /// Returns the worst verdict of the default models for a history in a directory with this name.
 fn check(directory: &str, script: &str) -> Judgement {
-    let (settings, options) = (read_settings(&[directory], ""), CheckOptions::default());
+    let settings = read_settings(&[directory], "");
+    let options = CheckOptions::default();
     let mut recording = read_recording(edn(script).as_bytes(), &ImportOptions::default()).unwrap();
     settings.interpret(&mut recording);
     let case = Case { recording: Some(recording), ..Case::default() };

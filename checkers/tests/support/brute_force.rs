@@ -140,7 +140,8 @@ pub fn corrupt(recording: &mut Recording, changes: &[(usize, u8)], fresh: &dyn F
             // Keep `info` records, which explain why a client continues as a new process.
             2 if is_end && record.kind != EventType::Info => {
                 // Find the operation's invocation.
-                let (f, process) = (record.f.clone(), record.process.clone());
+                let f = record.f.clone();
+                let process = record.process.clone();
                 let begins = (0..at).rev().find(|before| recording.records[*before].process == process);
                 if let Some(begins) = begins.filter(|begins| recording.records[*begins].f == f) {
                     recording.records.remove(at);

@@ -80,7 +80,9 @@ pub(crate) fn text(history: &History) -> String {
         };
         let value = op.value.map_or("null".to_owned(), |value| value.to_string());
         let end = op.completed.map_or(String::new(), |end| end.to_string());
-        let (process, key, began) = (op.process.0, &op.key, op.invoked);
+        let process = op.process.0;
+        let key = &op.key;
+        let began = op.invoked;
         format!("p{process} {f} {key}={value} [{began}..{end}] {:?} # {}\n", op.outcome, op.index)
     };
     history.operations.iter().map(line).collect()

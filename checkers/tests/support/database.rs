@@ -81,7 +81,9 @@ struct Open {
 }
 
 pub(crate) fn simulate(shape: Shape) -> Vec<Txn> {
-    let (mut seed, mut now, mut next_value) = (shape.seed, 0_u64, 0_i64);
+    let mut seed = shape.seed;
+    let mut now = 0_u64;
+    let mut next_value = 0_i64;
     let mut store = Store::default();
     // The current key in each slot, and its number of writes.
     let mut places: Vec<(usize, usize)> = (0..shape.keys).map(|key| (key, 0)).collect();

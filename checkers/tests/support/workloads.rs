@@ -27,7 +27,10 @@ trait System {
 }
 
 fn write_history(system: &mut impl System, operations: usize, out: &mut impl Write) {
-    let (mut seed, mut begun, mut index, mut time) = (1, 0, 0, 0);
+    let mut seed = 1;
+    let mut begun = 0;
+    let mut index = 0;
+    let mut time = 0;
     let mut in_flight = [None; CLIENTS];
     while index < 2 * operations {
         time += 1 + draw(&mut seed, 20_000);

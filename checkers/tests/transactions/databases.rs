@@ -175,7 +175,8 @@ fn planted_anomalies_are_found() {
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
             let Op::Read(key, read) = &txns[at].ops[position] else { unreachable!("the operation is a read") };
-            let (key, last) = (*key, *read.last().unwrap());
+            let key = *key;
+            let last = *read.last().unwrap();
             let wrote = |op: &Op| matches!(op, Op::Write(written_key, value) if (*written_key, *value) == (key, last));
             let writer = txns.iter_mut().find(|txn| txn.ops.iter().any(wrote)).unwrap();
             writer.outcome = Outcome::Fail;
@@ -189,7 +190,8 @@ fn planted_anomalies_are_found() {
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
             let Op::Read(key, read) = &txns[at].ops[position] else { unreachable!("the operation is a read") };
-            let (key, last) = (*key, *read.last().unwrap());
+            let key = *key;
+            let last = *read.last().unwrap();
             for txn in txns.iter_mut() {
                 txn.ops
                     .retain(|op| !matches!(op, Op::Write(written_key, value) if (*written_key, *value) == (key, last)));

@@ -68,7 +68,8 @@ fn raws() -> impl Strategy<Value = ([bool; KEYS], Vec<Raw>, bool)> {
 fn build_history(lists: [bool; KEYS], raws: &[Raw], honest: u8, has_tied_times: bool) -> SmallHistory {
     let mut value = 0;
     let mut txns: Vec<Txn> = Vec::new();
-    let (mut ends, mut now) = ([0; 3], 0);
+    let mut ends = [0; 3];
+    let mut now = 0;
 
     // Generate the writes first, so that reads can return future values.
     let mut written: [Vec<i64>; KEYS] = Default::default();
@@ -184,7 +185,8 @@ impl SmallHistory {
     }
 
     fn before(&self, order: Order, a: usize, b: usize) -> bool {
-        let (first, other) = (&self.txns[a], &self.txns[b]);
+        let first = &self.txns[a];
+        let other = &self.txns[b];
         let ended = first.outcome == Outcome::Ok && first.completed < other.invoked;
         // A session is sequential even if its times tie.
         let in_session = first.outcome == Outcome::Ok && first.process == other.process && a < b;
@@ -197,7 +199,8 @@ impl SmallHistory {
 
     /// Returns true if both transactions wrote a common key and `a` has the lower commit number.
     fn commits_before(&self, a: usize, b: usize) -> bool {
-        let (first, other) = (self.txns[a].version, self.txns[b].version);
+        let first = self.txns[a].version;
+        let other = self.txns[b].version;
         first.is_some()
             && other.is_some()
             && first < other

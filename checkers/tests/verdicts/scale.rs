@@ -25,7 +25,8 @@ fn events(operations: u64, keys: u64, clients: u64, deletes: bool) -> (Vec<Event
     let mut registers = vec![None; keys as usize];
     let mut open: Vec<Option<(u64, Function, Option<u64>)>> = vec![None; clients as usize];
     let mut events: Vec<Event> = Vec::new();
-    let (mut begun, mut time) = (0, 0);
+    let mut begun = 0;
+    let mut time = 0;
 
     while begun < operations || open.iter().any(Option::is_some) {
         time += 1 + random.below(20_000);
@@ -118,7 +119,9 @@ fn is_decided_within_a_linear_budget(operations: u64, keys: u64, clients: u64, d
             older.entry(operation.key.clone()).or_insert(value);
         } else if operation.f == Function::Read {
             reads += 1;
-            if let (0, Some(value)) = (reads % 100, older.get(&operation.key)) {
+            if reads % 100 == 0
+                && let Some(value) = older.get(&operation.key)
+            {
                 operation.value = Some(*value);
             }
         }
@@ -172,12 +175,14 @@ fn a_hundred_keys() {
 /// and 5% of changes are deletes. The read number `stale` returns the previous version.
 fn under_faults(operations: u64, stale: Option<u64>) -> Case {
     let mut random = Random(5);
-    let (keys, clients) = (420, 40);
+    let keys = 420;
+    let clients = 40;
     let mut versions: Vec<Vec<Option<u64>>> = vec![Vec::new(); keys];
     let mut processes: Vec<u64> = (0..clients).collect();
     let mut open: Vec<Option<(Function, usize, Option<u64>)>> = vec![None; clients as usize];
     let mut events: Vec<Event> = Vec::new();
-    let (mut begun, mut reads) = (0, 0);
+    let mut begun = 0;
+    let mut reads = 0;
 
     while begun < operations || open.iter().any(Option::is_some) {
         let client = random.below(clients) as usize;
@@ -214,8 +219,10 @@ fn under_faults(operations: u64, stale: Option<u64>) -> Case {
             }
         };
 
-        let (index, time) = (events.len() as u64, 1_000 * events.len() as u64);
-        let (process, key) = (ProcessId(processes[client]), format!("k{key}"));
+        let index = events.len() as u64;
+        let time = 1_000 * events.len() as u64;
+        let process = ProcessId(processes[client]);
+        let key = format!("k{key}");
         events.push(Event { index, time, kind, process, f, key, value, node: None, error: None, items: None });
         if kind == EventType::Info {
             processes[client] += clients;

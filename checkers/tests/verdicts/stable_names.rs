@@ -31,7 +31,8 @@ fn final_state_violations_have_stable_kinds() {
     let end = |held: [&str; 2], converged: &str| {
         format!("final replication=2{converged} deadline=1000\nfinal n1 x={}\nfinal n2 x={}", held[0], held[1])
     };
-    let (in_time, written) = (" converged=100", "p1 w x=5 [0..10]\np2 w x=7 [20..30]\n");
+    let in_time = " converged=100";
+    let written = "p1 w x=5 [0..10]\np2 w x=7 [20..30]\n";
     let lost = format!("{written}{}", end(["5", "5"], in_time));
     assert_eq!(kinds("acknowledged-writes", &lost), ["lost-write 1"]);
     assert_eq!(kinds("convergence", &lost), ["lost-write 1"]);

@@ -178,14 +178,16 @@ fn merkle(keys: usize) {
 
     let sync =
         |node: NodeId| AntiEntropy::new(&ring, node, 0, u64::from(node.0), ChaCha8Rng::from_seed([1; 32]), Time(0));
-    let (mut a, mut b) = (sync(A), sync(B));
+    let mut a = sync(A);
+    let mut b = sync(B);
     let mut mine = Host { table: table.clone(), sent: Vec::new() };
     let mut theirs = Host { table, sent: Vec::new() };
     for index in 0..DIFFERING.min(keys) {
         let side = if index % 2 == 0 { &mut mine } else { &mut theirs };
         side.table.merge(key(spread(index, keys)), version(4));
     }
-    let (mut bytes, mut compared) = (0, 0);
+    let mut bytes = 0;
+    let mut compared = 0;
     let stopwatch = Stopwatch::now();
     let report: SessionReport = {
         a.request_session(Time(0), B, &mut mine);
@@ -242,7 +244,8 @@ fn node(id: NodeId) -> Node {
 
 /// Runs one exchange from A to B. Returns the number of pages and of encoded bytes.
 fn exchange(a: &mut Node, b: &mut Node) -> (usize, usize) {
-    let (mut pages, mut bytes) = (0, 0);
+    let mut pages = 0;
+    let mut bytes = 0;
     let wire = |message: ExchangeMessage, bytes: &mut usize| -> ExchangeMessage {
         let frame = codec::encode(&message);
         *bytes += frame.len();
@@ -262,7 +265,8 @@ fn exchange(a: &mut Node, b: &mut Node) -> (usize, usize) {
 }
 
 fn version_vectors(keys: usize) {
-    let (mut a, mut b) = (node(A), node(B));
+    let mut a = node(A);
+    let mut b = node(B);
     // Both stores are empty, so this exchange counts as a full comparison.
     exchange(&mut a, &mut b);
     a.exchanges.on_compared(B);

@@ -314,7 +314,8 @@ impl KvCommand {
                 }
                 ClientResponse::Rows { rows, next } => {
                     for row in &rows {
-                        let (key, value) = (String::from_utf8_lossy(&row.key.0), String::from_utf8_lossy(&row.value.0));
+                        let key = String::from_utf8_lossy(&row.key.0);
+                        let value = String::from_utf8_lossy(&row.value.0);
                         out.extend_from_slice(format!("{key}\t{}\t{value}\n", row.stamp.0).as_bytes());
                     }
                     let printed = u32::try_from(rows.len()).unwrap_or(u32::MAX);
@@ -323,7 +324,8 @@ impl KvCommand {
                 }
                 ClientResponse::SiblingRows { rows, next } => {
                     for row in &rows {
-                        let (key, context) = (String::from_utf8_lossy(&row.key.0), hexadecimal(&row.context));
+                        let key = String::from_utf8_lossy(&row.key.0);
+                        let context = hexadecimal(&row.context);
                         for Value(value) in &row.values {
                             let value = String::from_utf8_lossy(value);
                             out.extend_from_slice(format!("{key}\t{context}\t{value}\n").as_bytes());
@@ -543,7 +545,9 @@ fn with_outcome(message: &str, outcome: &str) -> String {
 fn print_members(members: &[KnownMember], out: &mut Vec<u8>) {
     for KnownMember { member, down } in members {
         let down = down.map_or(String::new(), |by| format!("\tmarked down by {by}"));
-        let (node, state, incarnation) = (member.node, member.state.name(), member.incarnation);
+        let node = member.node;
+        let state = member.state.name();
+        let incarnation = member.incarnation;
         out.extend_from_slice(format!("{node}\t{state}\t{incarnation}\t{}{down}\n", member.vnodes).as_bytes());
     }
 }
@@ -645,7 +649,8 @@ mod tests {
     #[test]
     fn only_errors_of_modifying_requests_report_an_outcome() {
         let error = |kind| ClientError { kind, message: "the time ran out".to_owned() };
-        let (key, level) = (Key(b"k".to_vec()), Level::One);
+        let key = Key(b"k".to_vec());
+        let level = Level::One;
         let delete = ClientRequest::Delete { key: key.clone(), level };
         assert_eq!(
             describe_error(&delete, &error(ClientErrorKind::Timeout)),

@@ -80,7 +80,8 @@ impl NodeArgs {
             Err(error) => return fail(1, &error),
         };
         let result = runtime.block_on(async {
-            let (terminate, interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+            let terminate = signal(SignalKind::terminate())?;
+            let interrupt = signal(SignalKind::interrupt())?;
             Ok::<_, std::io::Error>(node::run_with(planted, &config, wait_for_signal(name, terminate, interrupt)).await)
         });
 

@@ -83,7 +83,8 @@ impl ClientEndpoint {
             ));
             Ok(config)
         };
-        let (by_name, any_node) = (config(None)?, config(Some(cluster))?);
+        let by_name = config(None)?;
+        let any_node = config(Some(cluster))?;
         settings::enlarge_buffers(&socket);
         let runtime = Arc::new(quinn::TokioRuntime);
         let endpoint = quinn::Endpoint::new(quinn::EndpointConfig::default(), None, socket, runtime)?;

@@ -165,7 +165,8 @@ impl Committer {
         };
         let disk = Arc::new(disk);
         for slot in 0..IN_FLIGHT_MAX {
-            let (shared, disk) = (Arc::clone(&committer.shared), Arc::clone(&disk));
+            let shared = Arc::clone(&committer.shared);
+            let disk = Arc::clone(&disk);
             let thread = std::thread::Builder::new().name(format!("commit-{slot}")).stack_size(512 << 10);
             committer.threads.push(thread.spawn(move || commit_loop(slot, &shared, &*disk))?);
         }
@@ -265,7 +266,8 @@ impl Shared {
     fn pass_turn(&self) {
         let mut state = lock(&self.state);
         state.turn += 1;
-        let (turn, should_wake) = (state.turn, state.group.len() > 0 || state.closing);
+        let turn = state.turn;
+        let should_wake = state.group.len() > 0 || state.closing;
         drop(state);
         if should_wake {
             self.turns[thread_index(turn)].notify_one();

@@ -116,7 +116,8 @@ mod tests {
 
     fn read(group: &Group) -> Vec<(String, Option<String>)> {
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
-        let (mut seen, mut rest) = (Vec::new(), group.encoded());
+        let mut seen = Vec::new();
+        let mut rest = group.encoded();
         while !rest.is_empty() {
             let ((key, value), remaining) = decode(rest).unwrap();
             seen.push((text(key), value.map(text)));

@@ -37,7 +37,8 @@ impl Relabeling {
         node: NodeId,
         contents: &mut RecoveredState,
     ) -> Result<(), ConfigError> {
-        let ([stored_name, placement], [name, _]) = (self.stored, self.current);
+        let [stored_name, placement] = self.stored;
+        let [name, _] = self.current;
         if stored_name.is_some_and(|stored| stored != name) {
             let message = "the store belongs to a cluster with another name\n\
                 help: set `data` to this node's own directory or to an empty one";

@@ -352,7 +352,8 @@ impl Disk for Store {
         segments.durable_end = segments.durable_end.max(durable_end);
         if let Some(first) = segments.sealed.filter(|first| *first <= segments.durable_end) {
             self.files.table.set_urgent(false);
-            let (files, segment) = (Arc::clone(&self.files), segments.current - 1);
+            let files = Arc::clone(&self.files);
+            let segment = segments.current - 1;
             let thread = std::thread::Builder::new().name("checkpoint".into()).stack_size(512 << 10);
             // If spawning fails, the next group retries, or a waiting writer performs the
             // checkpoint.

@@ -229,7 +229,9 @@ fn specimen() -> Specimen {
         store.wait_until_idle();
         before = killed.replace((Stored::read_from(directory.path()), store.ends()[3]));
     }
-    let ((killed, end), (before, begin), ends) = (killed.unwrap(), before.unwrap(), store.ends());
+    let (killed, end) = killed.unwrap();
+    let (before, begin) = before.unwrap();
+    let ends = store.ends();
     assert!(lock(&store.segments).sealed.is_some(), "two segments are in the journals");
     drop(store);
     let closed = Stored::read_from(directory.path());
@@ -447,7 +449,8 @@ fn writers_wait_for_the_checkpoint_of_the_previous_segment() {
 
     std::thread::scope(|scope| {
         let (placed, is_placed) = std::sync::mpsc::channel();
-        let (store, counters) = (&store, &counters);
+        let store = &store;
+        let counters = &counters;
         scope.spawn(move || {
             let next = group(&[put(&format!("key {written}"), &value(written))]);
             let place = store.place(written, &next, counters).unwrap();
@@ -491,7 +494,8 @@ fn a_journal_with_a_group_missing_or_without_its_table_is_refused() {
     for index in [2, 3] {
         let journal = &files.journals[index];
         for record in [0, 1] {
-            let (begin, end) = (LOG_OFFSET + 64 * record, LOG_OFFSET + 64 * (record + 1));
+            let begin = LOG_OFFSET + 64 * record;
+            let end = LOG_OFFSET + 64 * (record + 1);
             let reason = files.with_journal(index, [&journal[..begin], &journal[end..]].concat()).refused();
             assert!(reason.contains("is out of place"), "{reason}");
         }

@@ -127,7 +127,8 @@ impl Table {
         let table = transaction.open_table(ENTRIES).map_err(missing_table_error)?;
         for entry in table.iter()? {
             let (key, value) = entry?;
-            let (key, (stored_checksum, value)) = (key.value(), value.value());
+            let key = key.value();
+            let (stored_checksum, value) = value.value();
             if stored_checksum != entry_checksum(key, value) {
                 return Err(damaged(format_args!("checksum mismatch in entry {}", entries.len())));
             }

@@ -21,7 +21,8 @@ const LATE_STEPS_MAX: u32 = 16;
 /// Waits for `handshake` until its timeout.
 pub(super) async fn await_handshake<T>(handshake: impl Future<Output = T>) -> Result<T, Elapsed> {
     let mut handshake = pin!(handshake);
-    let (mut steps, mut late_steps) = (0, 0);
+    let mut steps = 0;
+    let mut late_steps = 0;
     loop {
         let due = Instant::now() + HANDSHAKE_TIMEOUT / STEPS;
         let result = timeout_at(due, &mut handshake).await;

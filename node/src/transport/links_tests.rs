@@ -46,7 +46,8 @@ fn address(port: u16) -> SocketAddr {
 
 /// Returns an offer from a process of `peer` at its configured address.
 fn an_offer(peer: u16, incarnation: u64, dial: Option<LinkId>) -> Offer<Fake> {
-    let (peer, from) = (NodeId(peer), address(7000 + peer));
+    let from = address(7000 + peer);
+    let peer = NodeId(peer);
     Offer { peer, incarnation, from, silent: None, dial, connection: Fake::default() }
 }
 
@@ -174,7 +175,8 @@ fn the_smaller_id_wins_simultaneous_dials() {
 #[test]
 fn an_expected_connection_that_never_comes_is_dialled_again() {
     let mut links = links(2);
-    let (now, expectation) = (Instant::now(), Duration::from_millis(EXPECTATION_MS));
+    let now = Instant::now();
+    let expectation = Duration::from_millis(EXPECTATION_MS);
     let attempt = dial(&mut links, now, 1);
     links.dial_failed(now, NodeId(1), attempt, true);
     assert_eq!(links.send(now + expectation / 2, NodeId(1), Lane::Data, b"x"), None);
@@ -255,7 +257,8 @@ impl World {
     }
 
     fn receive(&mut self, side: usize, at: usize) {
-        let (peer, now) = (World::peer(side), self.now);
+        let peer = World::peer(side);
+        let now = self.now;
         let message = self.wire[side].remove(at);
         let node = &mut self.nodes[side];
 

@@ -54,11 +54,13 @@ fn generate(spec: &DataSpec, operations: &mut [GeneratedOperation], _seed: u64) 
 
 /// Returns a read of all accounts, or a transfer from the action's key to another account.
 fn operation(_: DataType, action: &Action, keys: u32) -> DataOperation {
-    let (key, written) = (action.key(), written(action));
+    let key = action.key();
+    let written = written(action);
     let mut accounts: Vec<String> = neighbours(key, keys, u64::from(keys)).chain([key.to_owned()]).collect();
     let value = match written {
         Some(value) => {
-            let (to, amount) = (scramble(value) % (accounts.len() as u64 - 1).max(1), 1 + value % TRANSFER_MAX);
+            let to = scramble(value) % (accounts.len() as u64 - 1).max(1);
+            let amount = 1 + value % TRANSFER_MAX;
             Datum::List(vec![Datum::text(key), Datum::text(&accounts[to as usize]), number(amount)])
         }
         None => {

@@ -44,7 +44,8 @@ const VALUES: u64 = 5;
 /// Makes most comparisons expect the value that the plan has last given to the key. The comparisons of
 /// a burst then race for one value, and only one of them may succeed.
 fn generate(_: &DataSpec, operations: &mut [GeneratedOperation], seed: u64) {
-    let (mut random, mut likely) = (stream(seed, "cas", 0), BTreeMap::<String, u64>::new());
+    let mut random = stream(seed, "cas", 0);
+    let mut likely = BTreeMap::<String, u64>::new();
     for burst in by_time(operations).chunk_by_mut(|first, second| first.at_ms == second.at_ms) {
         let mut changes = BTreeMap::new();
         for operation in burst.iter_mut().filter(|operation| written(&operation.action).is_some()) {

@@ -51,9 +51,12 @@ const POLLS_PER_ASSIGN: u32 = 8;
 const ASSIGNED_MAX: u32 = 8;
 
 fn generate(spec: &DataSpec, operations: &mut [GeneratedOperation], seed: u64) {
-    let (mut random, slots, mut pool) = (stream(seed, "log", 0), spec.load.weighted_keys(), KeyPool::new(&spec.load));
+    let mut random = stream(seed, "log", 0);
+    let slots = spec.load.weighted_keys();
+    let mut pool = KeyPool::new(&spec.load);
     for operation in by_time(operations) {
-        let (at_ms, message) = (operation.at_ms, written(&operation.action));
+        let at_ms = operation.at_ms;
+        let message = written(&operation.action);
         let key = key_name(pool.access(slot_of(&operation.action, &spec.load), at_ms, message.is_some()));
         operation.action = match message {
             Some(message) => call("send", &key, message.into()),

@@ -211,7 +211,8 @@ mod tests {
 
     #[test]
     fn transactions_write_each_value_once_and_touch_their_key() {
-        let (mut written, mut lengths) = (BTreeSet::new(), BTreeSet::new());
+        let mut written = BTreeSet::new();
+        let mut lengths = BTreeSet::new();
         for value in 1..300 {
             let transaction = operation(MaelstromWorkload::TxnRwRegister, Some(value)).value;
             let steps = transaction.as_list().unwrap();

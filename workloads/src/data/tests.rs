@@ -69,7 +69,8 @@ fn every_definition_names_real_checkers_and_generates_valid_actions() {
 #[test]
 fn transactions_have_every_shape_and_keys_retire() {
     let workload = spec(DataType::ListAppend, json!({"txn_length": 3, "writes_per_key": 8}));
-    let (mut shapes, mut writes) = (BTreeSet::new(), BTreeMap::<String, u32>::new());
+    let mut shapes = BTreeSet::new();
+    let mut writes = BTreeMap::<String, u32>::new();
     for operation in workload.generate(3, 60_000, 1) {
         let steps = workload.steps(&operation.action);
         let first_use = |key: &Value| steps.iter().position(|step| step[1] == *key);

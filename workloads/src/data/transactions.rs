@@ -93,8 +93,10 @@ fn generate(spec: &DataSpec, operations: &mut [GeneratedOperation], seed: u64) {
         _ => super::MaelstromSpec::DEFAULT,
     };
     let length_max = spec.load.settings.get(Setting::TxnLength).unwrap_or(default.txn_length_max.into()).max(1);
-    let (mut random, popularity) = (stream(seed, "transaction", 0), spec.load.weighted_keys());
-    let (mut pool, mut values) = (KeyPool::new(&spec.load), spec.load.settings.first_value()..);
+    let mut random = stream(seed, "transaction", 0);
+    let popularity = spec.load.weighted_keys();
+    let mut pool = KeyPool::new(&spec.load);
+    let mut values = spec.load.settings.first_value()..;
 
     let has_pairs = spec.load.keys > 1 && length_max > 1 && spec.load.settings.get(Setting::Bursts) > Some(0);
     let is_together = |first: &&mut GeneratedOperation, second: &&mut GeneratedOperation| {
@@ -144,7 +146,8 @@ fn any_accesses(popularity: &Weighted<u32>, length_max: u64, has_write: bool, ra
 /// Samples a transaction that uses both keys of a pair. The shortest cycle of most anomalies, such as
 /// write skew, consists of two such transactions.
 fn accesses_of_pair(pair: [u32; 2], length_max: u64, has_write: bool, random: &mut impl Rng) -> Vec<Access> {
-    let (length, first) = (random.random_range(2..=length_max), random.random_range(0..2));
+    let length = random.random_range(2..=length_max);
+    let first = random.random_range(0..2);
     let access = |position: u64| {
         let index = if position < 2 { (first + position) % 2 } else { random.random_range(0..2) };
         (pair[index as usize], has_write && (position + 1 == length || random.random_ratio(1, 3)))

@@ -34,7 +34,8 @@ pub(super) fn list(items: impl IntoIterator<Item = Datum>) -> Datum {
 /// Returns up to `count` keys that follow `key`, wrapping around within its generation of keys.
 pub fn neighbours(key: &str, keys: u32, count: u64) -> impl Iterator<Item = String> {
     let number = key_number(key);
-    let (generation, position) = (number / u64::from(keys), number % u64::from(keys));
+    let generation = number / u64::from(keys);
+    let position = number % u64::from(keys);
     let count = count.min(u64::from(keys) - 1);
     (1..=count).map(move |step| format!("k{}", generation * u64::from(keys) + (position + step) % u64::from(keys)))
 }

@@ -43,7 +43,8 @@ const WATCHES_PER_NODE: u32 = 8;
 /// Keeps each watcher at one node for a while. A watch that moves is reopened, and a reopened watch
 /// replays stored events instead of testing live delivery.
 fn generate(_: &DataSpec, operations: &mut [GeneratedOperation], seed: u64) {
-    let (mut random, mut nodes) = (stream(seed, "watch-node", 0), BTreeMap::new());
+    let mut random = stream(seed, "watch-node", 0);
+    let mut nodes = BTreeMap::new();
     for operation in operations {
         let Action::Read { key } = &operation.action else { continue };
         let node = nodes.entry((operation.client, key.clone())).or_insert(operation.node);

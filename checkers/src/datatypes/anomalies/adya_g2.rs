@@ -76,7 +76,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
 
     // `contested` counts the keys with a committed insert and another attempt. `skewed` lists the
     // keys with two committed inserts.
-    let (mut contested, mut skewed) = (0_u64, Vec::new());
+    let mut contested = 0_u64;
+    let mut skewed = Vec::new();
     for (key, inserts) in &by_key {
         let committed: Vec<_> = inserts.iter().filter(|insert| insert.is_ok()).collect();
         contested += u64::from(inserts.len() > 1 && !committed.is_empty());

@@ -51,7 +51,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     // For each group of keys, the distinct results, each with the first read that returned it.
     let mut groups: SortedMap<Vec<&Datum>, SortedMap<State<'_>, &RecordedOperation<'_>>> = SortedMap::new();
     let mut written: SortedMap<&Datum, &RecordedOperation<'_>> = SortedMap::new();
-    let (mut reads, mut others) = (0_u64, 0_u64);
+    let mut reads = 0_u64;
+    let mut others = 0_u64;
     // The number of reads of each group, including reads with equal results.
     let mut reads_of: SortedMap<Vec<&Datum>, u64> = SortedMap::new();
 
@@ -101,7 +102,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             states.iter().map(|(state, read)| (state, *read)).collect();
         chain.order_by_pair(|(state, read)| (seen(state) as u64, read.began.into()));
         for pair in chain.windows(2) {
-            let ((fewer, first), (more, second)) = (pair[0], pair[1]);
+            let (fewer, first) = pair[0];
+            let (more, second) = pair[1];
             let both = || fewer.iter().zip(more.iter()).map(|((key, a), (_, b))| (*key, *a, *b));
             if let Some((key, a, b)) = both().find(|(_, a, b)| !a.is_nil() && !b.is_nil() && a != b) {
                 let reason = format!(

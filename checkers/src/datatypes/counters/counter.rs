@@ -195,9 +195,11 @@ fn find_wrong_reads(
     let mut totals = Totals::default();
     let mut indeterminate = Sums::of(Vec::new(), unit, RANGES_MAX);
     // These hold the amounts of the successful adds, before and after their acknowledgment.
-    let (mut in_flight, mut acknowledged) = (Vec::new(), Vec::new());
+    let mut in_flight = Vec::new();
+    let mut acknowledged = Vec::new();
     let mut at_start = vec![(totals, 0); reads.len()];
-    let (mut wrong, mut widest) = (Vec::new(), 0);
+    let mut wrong = Vec::new();
+    let mut widest = 0;
 
     for (.., event) in events {
         match *event {
@@ -219,7 +221,8 @@ fn find_wrong_reads(
             }
             Event::ReadBegins(at) => at_start[at] = (totals, acknowledged.len()),
             Event::ReadEnds(at) => {
-                let (value, (before, count)) = (reads[at].1, at_start[at]);
+                let value = reads[at].1;
+                let (before, count) = at_start[at];
                 let lowest = before.acknowledged_increments + totals.started_decrements;
                 let highest = totals.started_increments + before.acknowledged_decrements;
                 widest = widest.max(highest - lowest);
@@ -254,7 +257,8 @@ pub(super) fn check_key(operations: &[RecordedOperation<'_>], initial: i128, mut
     // Each entry has a position in the history, a tie-breaking rank, and the event.
     let mut events: Vec<(u32, u8, Event)> = Vec::new();
     let mut reads: Vec<(&RecordedOperation<'_>, i128)> = Vec::new();
-    let (mut adds, mut acknowledged) = (0_u64, 0_u64);
+    let mut adds = 0_u64;
+    let mut acknowledged = 0_u64;
     for operation in operations {
         let delta = match operation.f() {
             f if sign(f).is_some() => change(f, operation.argument()),

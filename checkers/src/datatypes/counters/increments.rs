@@ -102,8 +102,8 @@ pub(crate) fn check(
         return verdict;
     }
 
-    let (previous, creates) =
-        (check_with_convention(RETURNS_PREVIOUS_VALUE), check_with_convention(FIRST_INCREMENT_CREATES));
+    let previous = check_with_convention(RETURNS_PREVIOUS_VALUE);
+    let creates = check_with_convention(FIRST_INCREMENT_CREATES);
     // A result of 0 cannot be a new value if the counter only grows, or if it is the first result.
     let changes = || operations.iter().filter_map(|it| Some((it, change(it.f(), it.argument())?)));
     let starts_at_zero = match changes().find(|(it, _)| it.is_ok()) {

@@ -89,7 +89,9 @@ enum Finding {
 fn check_periods(operations: &[RecordedOperation<'_>], model: &Counter) -> Finding {
     let end = |op: &RecordedOperation<'_>| op.ended.unwrap_or(u32::MAX);
     let mut periods = operations.chunk_by(|_, next| !is_assignment(next.f())).peekable();
-    let (mut open, mut assigned_until, mut is_exact) = (Vec::new(), None, true);
+    let mut open = Vec::new();
+    let mut assigned_until = None;
+    let mut is_exact = true;
 
     while let Some(period) = periods.next() {
         let assignment = period.first().filter(|first| is_assignment(first.f()));
@@ -110,7 +112,9 @@ fn check_periods(operations: &[RecordedOperation<'_>], model: &Counter) -> Findi
         let mut relaxed = open.clone();
         for op in &mut relaxed {
             if Some(op.began) <= assigned_until || next.is_some_and(|next| end(op) >= next) {
-                (op.outcome, op.ended, is_exact) = (Outcome::Info, None, false);
+                op.outcome = Outcome::Info;
+                op.ended = None;
+                is_exact = false;
             }
         }
 
@@ -133,7 +137,8 @@ fn check_periods(operations: &[RecordedOperation<'_>], model: &Counter) -> Findi
 
 /// Checks the adds and reads of a counter that starts with the `assigned` value, or else is absent.
 fn check_period(operations: &[RecordedOperation<'_>], assigned: Option<i64>, model: &Counter) -> Finding {
-    let (initial, verdict) = (model.start(assigned).value, Verdict::new(CHECKER.name));
+    let initial = model.start(assigned).value;
+    let verdict = Verdict::new(CHECKER.name);
     let amounts = || operations.iter().filter_map(amount).filter(|amount| *amount != 0);
     let finds_nothing = operations.iter().any(|op| is_read(op.f()) && op.is_ok() && op.value().is_nil());
 
@@ -143,7 +148,8 @@ fn check_period(operations: &[RecordedOperation<'_>], assigned: Option<i64>, mod
         }
         Some(totals) if totals.initial != 0 && finds_nothing => return Finding::Undecided,
         totals => {
-            let (bounds, first) = (counter::check_key(operations, initial, verdict), amounts().next().unwrap_or(1));
+            let bounds = counter::check_key(operations, initial, verdict);
+            let first = amounts().next().unwrap_or(1);
             let is_monotonic = amounts().all(|amount| amount.signum() == first.signum());
             let conflict = (is_monotonic && bounds.judgement != Judgement::Violated)
                 .then(|| find_conflicting_reads(operations, initial, first.signum().into()));
@@ -172,7 +178,8 @@ fn find_conflicting_reads(operations: &[RecordedOperation<'_>], initial: i128, d
     events.sort_unstable();
 
     // `progress` is the least distance from the initial value. `witness` last raised it by a read.
-    let (mut progress, mut witness) = (0, None);
+    let mut progress = 0;
+    let mut witness = None;
     let mut pending: BTreeMap<(u32, usize), i128> = BTreeMap::new();
     for (position, is_end, at) in events {
         let op = &operations[at];
@@ -202,7 +209,8 @@ fn find_conflicting_reads(operations: &[RecordedOperation<'_>], initial: i128, d
                 {
                     let part = amount.min(seen - progress);
                     pending.extend((part < amount).then_some((add, amount - part)));
-                    (progress, witness) = (progress + part, Some(op));
+                    progress = progress + part;
+                    witness = Some(op);
                 }
             }
             (None, ..) => {}
@@ -220,12 +228,15 @@ fn search(
 ) -> Verdict {
     let mut object = Object { key: None, calls: Vec::new(), labels: Vec::new() };
     for (op, call) in operations.iter().zip(steps) {
-        let (process, action) = (op.process().to_string(), Call::of(op).to_string());
+        let process = op.process().to_string();
+        let action = Call::of(op).to_string();
         object.labels.push(OperationLabel { index: op.index(), process, action });
         object.calls.push(Called { call, began: op.began.into(), ended: op.ended.map(u64::from), optional: false });
     }
 
-    let (initial, budget, verdict) = ([model.start(None)], &options.budget, Verdict::new(CHECKER.name));
+    let initial = [model.start(None)];
+    let budget = &options.budget;
+    let verdict = Verdict::new(CHECKER.name);
     check_objects(&[object], verdict, options, "not-linearizable", PriorCounts::default(), |object| {
         let hints = SearchHints { width: WIDTH, ..SearchHints::default() };
         let result = match explore(model, &initial, &object.calls, Limits { budget }, hints).ended {

@@ -45,7 +45,8 @@ impl Sums {
 
     /// Includes an amount that may or may not count.
     pub(crate) fn include(&mut self, amount: i64) {
-        let (amount, count) = (i128::from(amount), self.ranges.len());
+        let amount = i128::from(amount);
+        let count = self.ranges.len();
         self.ranges.extend_from_within(..);
         self.ranges[count..].iter_mut().for_each(|range| *range = (range.0 + amount, range.1 + amount));
 
@@ -61,7 +62,8 @@ impl Sums {
         });
 
         if self.ranges.len() > self.ranges_max {
-            (self.ranges, self.is_exact) = (vec![self.bounds()], false);
+            self.ranges = vec![self.bounds()];
+            self.is_exact = false;
         }
     }
 

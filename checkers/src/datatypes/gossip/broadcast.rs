@@ -208,7 +208,8 @@ impl<'r> Broadcast<'r> {
         }
 
         // A correct node must deliver its own acknowledged messages, and any that another node did.
-        let (mut validity_violations, mut agreement_violations) = (Vec::new(), Vec::new());
+        let mut validity_violations = Vec::new();
+        let mut agreement_violations = Vec::new();
         let no_deliveries = SortedMap::new();
         for (message, published) in &self.messages {
             let deliverers = self.deliveries.get(message).unwrap_or(&no_deliveries);
@@ -253,7 +254,8 @@ impl<'r> Broadcast<'r> {
             verdict.found("duplicate", self.duplicates.len() as u64);
             verdict.involve(before.op_index());
             verdict.involve(record.op_index());
-            let (first, second) = (before.op_index(), record.op_index());
+            let first = before.op_index();
+            let second = record.op_index();
             verdict
                 .explanation
                 .push(format!("Node {} delivered {message} twice ({first} and {second}).", node_of(record)));

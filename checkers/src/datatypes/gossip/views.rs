@@ -154,9 +154,12 @@ impl<'r> Sample<'r> {
         };
 
         let value = &record.value;
-        let (active, passive) = (value.get("active"), value.get("passive"));
+        let active = value.get("active");
+        let passive = value.get("passive");
         let is_member_list = active.or(passive).is_none() && !value.entries().is_some_and(<[_]>::is_empty);
-        let (active, passive, unclear) = (names(active)?, names(passive)?, SortedMap::new());
+        let active = names(active)?;
+        let passive = names(passive)?;
+        let unclear = SortedMap::new();
         let is_full = is_member_list && members::has_statuses(value);
         let mut sample = Sample { record, is_full, active, passive, unclear, is_member_list, may_have_left: false };
 
@@ -239,7 +242,8 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &SortedSet
             neighbors[other].insert(at);
             let theirs = &last[peer];
             if !links.contains(&(peer, node)) && at != other && !sample.unclear.contains_key(peer) {
-                let (here, there) = (sample.record.op_index(), theirs.record.op_index());
+                let here = sample.record.op_index();
+                let there = theirs.record.op_index();
                 let message = format!(
                     "Node {node} has {peer} in its active view ({here}), but {peer} does not have {node} ({there})."
                 );
@@ -486,7 +490,9 @@ fn clustering(neighbors: &[SortedSet<usize>]) -> f64 {
 /// `None` if there is no such pair.
 fn path_length(neighbors: &[SortedSet<usize>]) -> Option<(f64, u64)> {
     let step = neighbors.len().div_ceil(PATH_SOURCES_MAX).max(1);
-    let (mut sum, mut pairs, mut longest) = (0_u64, 0_u64, 0_u64);
+    let mut sum = 0_u64;
+    let mut pairs = 0_u64;
+    let mut longest = 0_u64;
     for source in (0..neighbors.len()).step_by(step) {
         let mut distance = vec![u64::MAX; neighbors.len()];
         distance[source] = 0;
@@ -495,7 +501,9 @@ fn path_length(neighbors: &[SortedSet<usize>]) -> Option<(f64, u64)> {
             for peer in &neighbors[at] {
                 if distance[*peer] == u64::MAX {
                     distance[*peer] = distance[at] + 1;
-                    (sum, pairs, longest) = (sum + distance[*peer], pairs + 1, longest.max(distance[*peer]));
+                    sum = sum + distance[*peer];
+                    pairs = pairs + 1;
+                    longest = longest.max(distance[*peer]);
                     queue.push_back(*peer);
                 }
             }

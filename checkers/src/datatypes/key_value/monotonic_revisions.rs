@@ -93,7 +93,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     for operation in operations.iter().filter(|operation| operation.is_ok()) {
         let requested = operation.result().filter(|_| operation.f() == "revision").and_then(Datum::as_int);
         let Some(revision) = requested.or_else(|| field(operation)) else {
-            let (who, value) = (capitalized(&operation_label(operation)), operation.value());
+            let who = capitalized(&operation_label(operation));
+            let value = operation.value();
             return verdict
                 .unknown(Reason::Malformed, format!("{who} received the revision {value}, which is not an integer."));
         };
@@ -108,7 +109,9 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     let mut by_end = revisions.clone();
     by_end.order_by_key(|(_, operation)| operation.ended.map(u64::from));
     let mut by_end = by_end.into_iter().peekable();
-    let (mut highest, mut first_violation, mut constrained_requests) = (None, None, 0);
+    let mut highest = None;
+    let mut first_violation = None;
+    let mut constrained_requests = 0;
     for (revision, operation) in revisions {
         while let Some(completed) = by_end.next_if(|(_, other)| other.ended < Some(operation.began)) {
             highest = highest.into_iter().chain([completed]).max_by_key(|(revision, _)| *revision);

@@ -122,7 +122,10 @@ pub(crate) fn check(case: &Case, options: &CheckOptions, semantics: &Semantics) 
 
     let changes_by_key = group_changes_by_key(&operations);
     let scans = operations.iter().filter(|operation| operation.f() == "scan" && operation.is_ok());
-    let (mut checked, mut row_count, mut absent, mut scans_at_limit) = (0_u64, 0_u64, 0_u64, 0_u64);
+    let mut checked = 0_u64;
+    let mut row_count = 0_u64;
+    let mut absent = 0_u64;
+    let mut scans_at_limit = 0_u64;
     let mut violations = Vec::new();
     let replacements = Replacements::find(&operations, semantics).filter(|_| options.siblings);
     let mut has_deleted_row = false;

@@ -163,7 +163,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
             return verdict.unknown(Reason::Malformed, reason);
         };
         watches += 1;
-        let (process, ended) = (watch.client(), watch.ended.expect("a successful operation has ended"));
+        let process = watch.client();
+        let ended = watch.ended.expect("a successful operation has ended");
         for seen in log {
             if seen.is_nil() && !deletes.is_empty() {
                 changes.links += u64::from(last_seen.contains_key(&process));
@@ -185,7 +186,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
                 }
             };
             let change = &mut changes.all[at as usize];
-            (change.is_seen, change.ended) = (true, change.ended.min(ended));
+            change.is_seen = true;
+            change.ended = change.ended.min(ended);
             if let Some(write) = change.write.filter(|write| ended < write.began) {
                 violations.push(explain_read_before_write(watch, write, seen));
             }
@@ -265,7 +267,8 @@ fn conclude(violations: &[Violation<'_, '_>], links: u64, seen: u64, processes: 
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::NothingToJudge, "No process saw two changes, so there is no order to check.");
     }
-    let (seen, processes) = (counted(seen, "change"), counted(processes, "watching client"));
+    let seen = counted(seen, "change");
+    let processes = counted(processes, "watching client");
     verdict
         .because(Judgement::Holds, format!("{processes} saw {seen} in a consistent order, with no duplicates or gaps."))
 }
@@ -402,7 +405,8 @@ impl<'o, 'r> Changes<'o, 'r> {
     fn explain_fork(&self, fork: &Fork<'o, 'r>) -> Violation<'o, 'r> {
         let side = if fork.is_after { "after" } else { "before" };
         let saw = |link: &Link<'o, 'r>| {
-            let (who, other) = (capitalized(&operation_label(link.watch)), self.value(link.other));
+            let who = capitalized(&operation_label(link.watch));
+            let other = self.value(link.other);
             format!("{who} saw {other} immediately {side} {}.", self.value(fork.change))
         };
         let mut explanation: Vec<String> = fork.links.iter().map(saw).collect();
@@ -413,7 +417,8 @@ impl<'o, 'r> Changes<'o, 'r> {
         let missed = has_both(first, second).or_else(|| has_both(second, first));
         let kind = match missed {
             Some((short, complete)) => {
-                let (who, value) = (short.watch.process(), self.value(complete.other));
+                let who = short.watch.process();
+                let value = self.value(complete.other);
                 explanation.push(capitalized(&format!(
                     "{who} therefore missed {value} at that point: the other process saw both values."
                 )));
@@ -449,10 +454,12 @@ impl<'o, 'r> Changes<'o, 'r> {
                 }
                 run.earliest_end = run.earliest_end.min((change.ended, at));
                 if change.began > run.began.0 {
-                    (run.began, run.is_watch) = ((change.began, at), false);
+                    run.began = (change.began, at);
+                    run.is_watch = false;
                 }
                 if let Some(watch) = change.final_watch.filter(|watch| watch.began > run.began.0) {
-                    (run.began, run.is_watch) = ((watch.began, at), true);
+                    run.began = (watch.began, at);
+                    run.is_watch = true;
                 }
                 next = change.next.map(|link| link.other);
             }
@@ -470,7 +477,8 @@ impl<'o, 'r> Changes<'o, 'r> {
 
     /// Describes a change that ended before an earlier member of its run began.
     fn explain_late(&self, run: Run, late: u32) -> Violation<'o, 'r> {
-        let (change, value) = (&self.all[late as usize], self.value(late));
+        let change = &self.all[late as usize];
+        let value = self.value(late);
         let link = change.previous.expect("a late change has a predecessor");
         let (began, by) = self.describe_start(run);
         let kind = if run.is_watch { "missed-change" } else { "other-order" };
@@ -499,13 +507,16 @@ impl<'o, 'r> Changes<'o, 'r> {
 
     /// Describes a cycle of observations that starts at the change with the index `first`.
     fn explain_cycle(&self, first: u32) -> Violation<'o, 'r> {
-        let (mut explanation, mut involved, mut at) = (Vec::new(), Vec::new(), first);
+        let mut explanation = Vec::new();
+        let mut involved = Vec::new();
+        let mut at = first;
         while let Some(link) = self.all[at as usize].next {
             if explanation.len() == LISTED_LINKS_MAX {
                 explanation.push("The remaining steps are not shown.".to_owned());
                 break;
             }
-            let (who, after) = (capitalized(&operation_label(link.watch)), self.value(link.other));
+            let who = capitalized(&operation_label(link.watch));
+            let after = self.value(link.other);
             explanation.push(format!("{who} saw {after} immediately after {}.", self.value(at)));
             involved.push(link.watch);
             at = link.other;
@@ -557,7 +568,8 @@ impl<'o, 'r> Changes<'o, 'r> {
 
     /// Describes a change of `run` that must lie within the run `around`, whose watches missed it.
     fn explain_interleaved(&self, around: Run, run: Run) -> Violation<'o, 'r> {
-        let (missed, first) = (run.earliest_end.1, around.earliest_end.1);
+        let missed = run.earliest_end.1;
+        let first = around.earliest_end.1;
         let (began, by) = self.describe_start(run);
         let (ended, until) = self.describe_start(around);
         let explanation = vec![

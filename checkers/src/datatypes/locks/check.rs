@@ -154,7 +154,8 @@ fn check_lock(
         return verdict.unknown(Reason::TooLittle, "Fewer than two acquires succeeded, so no conflict was possible.");
     }
 
-    let (acquires, owners) = (counted(acquires, "acquire"), counted(lock_ops.owners.len() as u64, "owner"));
+    let acquires = counted(acquires, "acquire");
+    let owners = counted(lock_ops.owners.len() as u64, "owner");
     let summary = match (rules.is_exclusive, rules.permits) {
         (true, _) => "no two owners held the lock at the same time".to_owned(),
         (false, permits) => {
@@ -180,8 +181,10 @@ fn possible_continuation(lock_ops: &LockOperations<'_, '_>, release: usize) -> O
     let mut before = (0..release).filter(|at| lock_ops.all[*at].ended().is_none() && lock_ops.all[*at].began() < first);
     let retired = before.find(|at| is_last(*at))?;
     let retired = lock_ops.all[retired].operation;
-    let (who, index) = (by.operation.process(), by.operation.index());
-    let (process, last) = (retired.process(), retired.index());
+    let who = by.operation.process();
+    let index = by.operation.index();
+    let process = retired.process();
+    let last = retired.index();
     Some(format!(
         "{} released a lock or permit that it had not acquired ({index}). It may be the same client as {process}, \
          which stopped after an indeterminate operation ({last}). To resolve this, name the owner in each \
@@ -267,7 +270,8 @@ fn explain(
         }
         Violation::AcquiredTwice { since, again } => {
             verdict.found("acquired-twice", violations);
-            let (first, second) = (operation(*since), operation(*again));
+            let first = operation(*since);
+            let second = operation(*again);
             verdict.involve(first.index());
             verdict.involve(second.index());
             let who = capitalized(&format_owner(lock_ops, *since));

@@ -77,9 +77,11 @@ fn find_equal_tokens(
     let mut violations = Vec::new();
     for same_token in by_token.chunk_by(|a, b| granted[*a].1 == granted[*b].1) {
         // The acquire that began the current hold, and the number of acquires in that hold.
-        let (mut first, mut acquired) = (granted[same_token[0]].0, 1);
+        let mut first = granted[same_token[0]].0;
+        let mut acquired = 1;
         for pair in same_token.windows(2) {
-            let (next, ends) = (granted[pair[1]].0, &releases[first.owner as usize]);
+            let next = granted[pair[1]].0;
+            let ends = &releases[first.owner as usize];
             let later = &ends[ends.partition_point(|end| Some(*end) <= first.ended())..];
             let released = later.partition_point(|end| *end < next.began());
             let maybe_acquired = indeterminate[first.owner as usize].partition_point(|began| *began < next.began());
@@ -88,7 +90,8 @@ fn find_equal_tokens(
                 acquired += 1;
             } else {
                 violations.push(("equal-token", pair[0], pair[1]));
-                (first, acquired) = (next, 1);
+                first = next;
+                acquired = 1;
             }
         }
     }
@@ -106,7 +109,8 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
 
     // Each entry has the kind of violation and the indices of two acquires in `granted`.
     let mut violations = find_equal_tokens(lock_ops, &granted);
-    let (mut next, mut highest): (usize, Option<usize>) = (0, None);
+    let mut next: usize = 0;
+    let mut highest: Option<usize> = None;
     for (at, (op, token)) in granted.iter().enumerate() {
         while let Some(other) = ended.get(next).filter(|other| granted[**other].0.ended() < Some(op.began())) {
             if highest.is_none_or(|highest| granted[*other].1 > granted[highest].1) {

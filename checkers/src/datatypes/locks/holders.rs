@@ -131,7 +131,8 @@ pub(super) fn analyze(lock_ops: &LockOperations<'_, '_>, rules: Rules) -> Analys
 
     // For each owner: the number of permits held, and the acquire that began the hold.
     let mut held: Vec<(u64, usize)> = vec![(0, 0); lock_ops.owners.len()];
-    let (mut total, mut totals) = (0, Vec::with_capacity(changes.len()));
+    let mut total = 0;
+    let mut totals = Vec::with_capacity(changes.len());
     for (position, change) in changes.iter().enumerate() {
         let (before, since) = held[change.owner as usize];
         held[change.owner as usize] = (change.held, if before == 0 { change.by } else { since });
@@ -186,10 +187,13 @@ impl OwnerHolds {
     fn add_owner(&mut self, all: &[LockOperation<'_, '_>], indices: &[usize], rules: Rules) {
         // The time, balance and index of each operation that took effect.
         let mut balances: Vec<(u64, u64, usize)> = Vec::with_capacity(indices.len());
-        let (mut balance, mut ended) = (0_u64, 0_u64);
+        let mut balance = 0_u64;
+        let mut ended = 0_u64;
         // The indeterminate operations, oldest first.
-        let (mut acquires, mut releases): (Vec<usize>, Vec<usize>) = (Vec::new(), Vec::new());
-        let (mut next_acquire, mut next_release) = (0, 0);
+        let mut acquires: Vec<usize> = Vec::new();
+        let mut releases: Vec<usize> = Vec::new();
+        let mut next_acquire = 0;
+        let mut next_release = 0;
         // The number of indeterminate acquires that precede the owner's latest successful release.
         let mut acquires_before_release = 0;
 
@@ -267,7 +271,9 @@ impl OwnerHolds {
             min_later_balance[position] = minimum;
         }
 
-        let (mut unused, mut released_permits, mut held) = (unused.iter().peekable(), 0_u64, 0_u64);
+        let mut unused = unused.iter().peekable();
+        let mut released_permits = 0_u64;
+        let mut held = 0_u64;
         for (position, (time, balance, by)) in balances.iter().enumerate() {
             let owner = all[*by].owner;
             while let Some(release) = unused.next_if(|release| all[**release].began() <= *time) {

@@ -204,7 +204,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     let mut first_reports: SortedMap<i64, &Report<'_, '_>> = SortedMap::new();
     let mut last_term: SortedMap<&Process, i64> = SortedMap::new();
     let mut conflicting_reports: SortedMap<i64, &Report<'_, '_>> = SortedMap::new();
-    let (mut agreeing_reports, mut term_decreases) = (0_u64, 0_u64);
+    let mut agreeing_reports = 0_u64;
+    let mut term_decreases = 0_u64;
     for report in &reports {
         let known = first_reports.entry(report.term).or_insert(report);
         if known.leader != report.leader {

@@ -152,9 +152,13 @@ impl ValueRole {
         let mut uses: SortedMap<&Datum, Uses<'_>> = SortedMap::new();
         let mut first_values: SortedMap<&Process, &Datum> = SortedMap::new();
         let mut retired: SortedSet<&Process> = SortedSet::new();
-        let (mut processes_share_value, mut process_uses_several_values, mut value_acquired_twice) =
-            (false, false, false);
-        let (mut calls_lock, mut all_numbers, mut has_owners, mut has_ids) = (false, true, false, false);
+        let mut processes_share_value = false;
+        let mut process_uses_several_values = false;
+        let mut value_acquired_twice = false;
+        let mut calls_lock = false;
+        let mut all_numbers = true;
+        let mut has_owners = false;
+        let mut has_ids = false;
 
         for record in recording.client_records() {
             let Some(acquires) = acquires(&record.f) else { continue };

@@ -148,7 +148,8 @@ fn group_writes_by_element<'o, 'r>(
 /// Checks the operations on one key and records the result in `verdict`.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     if let Some(removal) = operations.iter().find(|operation| removes(operation.f())) {
-        let (label, f) = (capitalized(&per_key::operation_label(removal)), removal.f());
+        let label = capitalized(&per_key::operation_label(removal));
+        let f = removal.f();
         let reason =
             format!("{label} called `{f}`, but this model applies only if elements are never removed or replaced.");
         return verdict.unknown(Reason::NotApplicable, reason);
@@ -162,7 +163,10 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     // of a flag avoids clearing the vector between reads.
     let mut last_read_containing = vec![0_usize; elements.len()];
     let mut elements_read: Vec<u32> = Vec::new();
-    let (mut reads, mut constrained_reads, mut violating_reads, mut missing) = (0_usize, 0_u64, 0_u64, 0_u64);
+    let mut reads = 0_usize;
+    let mut constrained_reads = 0_u64;
+    let mut violating_reads = 0_u64;
+    let mut missing = 0_u64;
     let mut counterexample: Option<Counterexample<'_, '_>> = None;
     for read in operations.iter().filter(|operation| matches!(operation.f(), "read" | "get") && operation.is_ok()) {
         let Some(items) = read.value().items() else {
@@ -276,7 +280,8 @@ impl Counterexample<'_, '_> {
     /// Adds the three operations and a description of each to the verdict.
     fn explain(&self, verdict: &mut Verdict) {
         let value = |write: &RecordedOperation<'_>| -> Datum { write.argument().clone() };
-        let (earlier, later) = (value(self.earlier), value(self.later));
+        let earlier = value(self.earlier);
+        let later = value(self.later);
         for operation in [self.earlier, self.later, self.read] {
             verdict.involve(operation.index());
         }

@@ -54,7 +54,8 @@ pub(super) fn find_cycle(messages: &Messages, order: &Order) -> Option<PollCycle
     let mut latest_start: Vec<(u32, Option<&Edge>)> = (0..steps).map(|step| (began(step), None)).collect();
     let mut ready: Vec<usize> = (0..steps).filter(|step| in_degree[*step] == 0).collect();
 
-    let (mut ended_too_early, mut shortest_path): (u64, Option<Vec<Edge>>) = (0, None);
+    let mut ended_too_early: u64 = 0;
+    let mut shortest_path: Option<Vec<Edge>> = None;
     while let Some(step) = ready.pop() {
         if messages.steps[step].operation.ended.is_some_and(|ended| ended < latest_start[step].0) {
             ended_too_early += 1;
@@ -143,7 +144,8 @@ fn find_poll_cycle(edges: &[Edge], in_degree: &[u32]) -> Option<Vec<Edge>> {
     // Every remaining step has a remaining predecessor, so walking backwards reaches a cycle.
     let mut incoming_edge = vec![None; in_degree.len()];
     remaining.iter().for_each(|edge| incoming_edge[edge.to] = Some(*edge));
-    let (mut path, mut seen): (Vec<Edge>, SortedSet<usize>) = (Vec::new(), SortedSet::new());
+    let mut path: Vec<Edge> = Vec::new();
+    let mut seen: SortedSet<usize> = SortedSet::new();
     let mut at = remaining.first()?.to;
     while seen.insert(at) {
         let edge = incoming_edge[at]?;

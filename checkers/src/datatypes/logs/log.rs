@@ -79,7 +79,8 @@ static OPERATIONS: Vocabulary = Vocabulary {
 
 /// Whether clients send and poll messages, or receive offsets for their appends.
 fn applies(workload: &Workload<'_>) -> bool {
-    let (recording, any) = (workload.recording, |is_match: fn(&str) -> bool| workload.has_any(is_match));
+    let recording = workload.recording;
+    let any = |is_match: fn(&str) -> bool| workload.has_any(is_match);
     if any(|f| matches!(f, "send" | "poll" | "txn")) {
         let mut records = recording.client_records();
         if records.any(|record| messages::micro_operations(&record.value).is_some()) {
@@ -177,7 +178,8 @@ pub(crate) fn check_log(messages: &Messages, mut verdict: Verdict) -> Verdict {
         return verdict;
     }
 
-    let (polled, compared) = (log.count(|status| status.polled), log.count_messages_in_several_steps());
+    let polled = log.count(|status| status.polled);
+    let compared = log.count_messages_in_several_steps();
     let mut verdict = match (polled, compared) {
         (0, _) => verdict.unknown(Reason::TooLittle, "No message was polled, so there is nothing to check."),
         (_, 0) => verdict.unknown(
@@ -291,8 +293,8 @@ impl Log<'_> {
         let same = |a: &Slot, b: &Slot| (a.key, a.offset) == (b.key, b.offset);
         let mut several = self.order.slots.chunk_by(same).filter(|slots| slots.len() > 1);
         let Some(first) = several.next() else { return Findings::default() };
-        let ((first_description, first_step), (second_description, second_step)) =
-            (self.describe_slot(&first[0]), self.describe_slot(&first[1]));
+        let (first_description, first_step) = self.describe_slot(&first[0]);
+        let (second_description, second_step) = self.describe_slot(&first[1]);
         let key = self.messages.format_key_suffix(first[0].key);
         let explanation = format!(
             "Offset {}{key} holds {} messages: {first_description}, and {second_description}.",
@@ -312,9 +314,10 @@ impl Log<'_> {
             },
             |message| {
                 let (first, last, count) = self.order.slots_of(message).expect("the message has several slots");
-                let ((first_description, first_step), (second_description, second_step)) =
-                    (self.describe_slot(first), self.describe_slot(last));
-                let (value, key) = (self.messages.value(message), self.messages.format_key_suffix(first.key));
+                let (first_description, first_step) = self.describe_slot(first);
+                let (second_description, second_step) = self.describe_slot(last);
+                let value = self.messages.value(message);
+                let key = self.messages.format_key_suffix(first.key);
                 let explanation = format!(
                     "Message {value}{key} appears at {count} offsets: {first_description}, and {second_description}."
                 );
@@ -329,7 +332,9 @@ impl Log<'_> {
     fn farthest_polled_slots(&self) -> Vec<Option<&Slot>> {
         let mut farthest: Vec<Option<&Slot>> = vec![None; self.messages.keys()];
         for (status, message) in self.order.statuses.iter().zip(0..) {
-            if let (true, Some((first, ..))) = (status.polled, self.order.slots_of(message)) {
+            if status.polled
+                && let Some((first, ..)) = self.order.slots_of(message)
+            {
                 let farthest_on_key = &mut farthest[first.key as usize];
                 if farthest_on_key.is_none_or(|current| current.rank < first.rank) {
                     *farthest_on_key = Some(first);
@@ -458,10 +463,8 @@ impl Log<'_> {
             if let Some(own) = occurrences.iter().find(is_own) {
                 found.count += 1;
                 found.example.get_or_insert_with(|| {
-                    let (value, key) = (
-                        self.messages.value(own.message),
-                        self.messages.format_key_suffix(self.messages.key_of(own.message)),
-                    );
+                    let value = self.messages.value(own.message);
+                    let key = self.messages.format_key_suffix(self.messages.key_of(own.message));
                     let label = capitalized(&self.label(at));
                     let explanation = format!(
                         "{label} polled {value}{key}, which the same operation had sent but not yet committed."
@@ -562,8 +565,10 @@ impl Log<'_> {
             let next = steps[(at + 1) % steps.len()];
             match messages[at] {
                 Some(message) => {
-                    let (value, key) = (self.messages.value(message), self.messages.key_of(message));
-                    let (key, label) = (self.messages.format_key_suffix(key), self.label(next));
+                    let value = self.messages.value(message);
+                    let key = self.messages.key_of(message);
+                    let key = self.messages.format_key_suffix(key);
+                    let label = self.label(next);
                     format!("{label} polled {value}{key}, which {} sent", self.label(steps[at]))
                 }
                 None => format!("{} completed before {} began", self.label(steps[at]), self.label(next)),
@@ -581,10 +586,12 @@ impl Log<'_> {
             let (first, then) = jump.steps;
             let index = self.messages.steps[then].operation.index;
             let next = if first == then { String::new() } else { format!(" ({index})") };
-            let (label, key) = (capitalized(&self.label(first)), self.messages.format_key_suffix(jump.before.key));
+            let label = capitalized(&self.label(first));
+            let key = self.messages.format_key_suffix(jump.before.key);
             let between = self.order.between(&jump.before, &jump.after);
             let skipped = between.map_or_else(String::new, |slot| format!(", skipping {}", self.format_slot(slot)));
-            let (before, after) = (self.format_slot(&jump.before), self.format_slot(&jump.after));
+            let before = self.format_slot(&jump.before);
+            let after = self.format_slot(&jump.after);
             let explanation = format!("{label} {action} {before}{key}, then {action} {after}{next}{skipped}.");
             Example { explanation, steps: if first == then { vec![first] } else { vec![first, then] } }
         };

@@ -167,7 +167,8 @@ impl Messages {
             format!("{}{line}: {problem}.", capitalized(&per_key::operation_label(operation)))
         })?;
         if let Some(action) = action {
-            let (occurrences, rebalanced) = (from..self.occurrences.len(), self.parse_rebalanced_keys(operation));
+            let occurrences = from..self.occurrences.len();
+            let rebalanced = self.parse_rebalanced_keys(operation);
             self.steps.push(Step { operation: OperationSummary::of(operation), action, occurrences, rebalanced });
         }
         Ok(())
@@ -217,7 +218,8 @@ impl Messages {
     /// Records that the current operation sent or polled a message.
     fn add(&mut self, is_send: bool, key: u32, offset: Option<i64>, value: &Datum) {
         let message = (key, self.values.number(value));
-        let (all, new) = (&self.all, self.all.len() as u32);
+        let all = &self.all;
+        let new = self.all.len() as u32;
         let hash_of = |(key, value): (u32, u32)| hash_pair(u64::from(key), u64::from(value));
         let matches = |index: u32| all[index as usize] == message;
         let number = match self.first_with_value.get(message.1 as usize) {
@@ -323,13 +325,16 @@ impl Messages {
         result: &Datum,
         keyed_sends: bool,
     ) -> Result<(), String> {
-        let (mut key, mut argument, mut result) = (operation.key(), operation.argument(), result);
-        if let (true, Some([log_key, value])) = (keyed_sends, argument.as_list()) {
+        let mut key = operation.key();
+        let mut argument = operation.argument();
+        let mut result = result;
+        if keyed_sends && let Some([log_key, value]) = argument.as_list() {
             result = match result.as_list() {
                 Some([same, rest]) if same == log_key => rest,
                 _ => result,
             };
-            (key, argument) = (Some(log_key), value);
+            key = Some(log_key);
+            argument = value;
         }
         let offset = match result {
             _ if result == argument || !operation.is_ok() => None,

@@ -89,7 +89,9 @@ impl Order {
                 slots[at].rank = slots[at - 1].rank + u32::from(slots[at].offset != slots[at - 1].offset);
             }
             let (first, last, count) = &mut ranges[slots[at].message as usize];
-            (*first, *last, *count) = (if *count == 0 { at as u32 } else { *first }, at as u32, *count + 1);
+            *first = if *count == 0 { at as u32 } else { *first };
+            *last = at as u32;
+            *count = *count + 1;
         }
         Order { statuses, slots, ranges }
     }

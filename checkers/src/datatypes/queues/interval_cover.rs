@@ -17,7 +17,8 @@ impl Cover {
     /// Adds the span from one time to another.
     pub(super) fn add(&mut self, (mut from, mut to): (u64, u64)) {
         if let Some((start, end)) = self.spans.range(..=from).next_back().filter(|(_, end)| **end >= from) {
-            (from, to) = (*start, to.max(*end));
+            from = *start;
+            to = to.max(*end);
         }
         while let Some((start, end)) = self.spans.range(from..=to).next() {
             to = to.max(*end);

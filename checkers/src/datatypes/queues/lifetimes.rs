@@ -44,7 +44,8 @@ impl Lifetime<'_, '_> {
     pub(super) fn inside(&self) -> Option<(u64, u64)> {
         let ends = self.peeks.iter().map(|peek| end(peek)).chain([end(self.inserted), self.removal.1]);
         let begins = self.peeks.iter().map(|peek| begin(peek)).chain([begin(self.inserted)]);
-        let (from, to) = (ends.min()?, begins.max()?);
+        let from = ends.min()?;
+        let to = begins.max()?;
         let to = if self.removed.is_none() && self.removal.0 == NEVER { NEVER } else { to.max(self.removal.0) };
         (from < to).then_some((from, to))
     }
@@ -249,7 +250,8 @@ pub(super) fn find_minimal_subset(
     budget: &Budget,
     fail: impl Fn(&[usize]) -> bool,
 ) -> Option<Vec<usize>> {
-    let (mut needed, mut others): (Vec<usize>, Vec<usize>) = (Vec::new(), all);
+    let mut needed: Vec<usize> = Vec::new();
+    let mut others: Vec<usize> = all;
     while !fail(&needed) {
         // Find the shortest prefix of `others` that fails with `needed`. Its last element is
         // needed.
@@ -258,7 +260,8 @@ pub(super) fn find_minimal_subset(
         while enough < others.len() && !fails(enough) {
             enough = (2 * enough).min(others.len());
         }
-        let (mut too_few, mut enough) = (enough / 2, enough);
+        let mut too_few = enough / 2;
+        let mut enough = enough;
         while too_few + 1 < enough {
             if budget.is_over() || needed.len() >= LISTED_ELEMENTS_MAX {
                 return None;
@@ -321,7 +324,8 @@ pub(super) fn explain_blockers(
         if let Some(removed) = removed {
             verdict.involve(removed.index());
         }
-        let (who, element) = (capitalized(&per_key::operation_label(inserted)), inserted.argument());
+        let who = capitalized(&per_key::operation_label(inserted));
+        let element = inserted.argument();
         verdict.explanation.push(format!("{who} inserted {element}; {taken} removed it."));
     }
     if blocking.len() > LISTED_ELEMENTS_MAX {

@@ -124,7 +124,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
 
     let mut queued: SortedMap<&Datum, u64> = SortedMap::new();
     let mut last_dequeues: SortedMap<&Datum, &RecordedOperation<'_>> = SortedMap::new();
-    let (mut enqueues, mut dequeues) = (0_u64, 0_u64);
+    let mut enqueues = 0_u64;
+    let mut dequeues = 0_u64;
     // Each entry has an element, its invalid dequeue, and its previous dequeue if there was one.
     let mut violations: Vec<(&Datum, &RecordedOperation<'_>, Option<&RecordedOperation<'_>>)> = Vec::new();
     for (_, is_dequeue, operation) in &events {

@@ -30,7 +30,8 @@ impl MinTree {
     /// Returns the minimum in the inclusive range, and its position.
     pub(super) fn range_minimum(&self, first: usize, last: usize) -> (u64, usize) {
         let size = self.nodes.len() / 2;
-        let (mut from, mut to) = (size + first, size + last + 1);
+        let mut from = size + first;
+        let mut to = size + last + 1;
         let mut best = size + first;
         while from < to {
             if from % 2 == 1 {
@@ -41,7 +42,8 @@ impl MinTree {
                 to -= 1;
                 best = if self.nodes[to] < self.nodes[best] { to } else { best };
             }
-            (from, to) = (from / 2, to / 2);
+            from = from / 2;
+            to = to / 2;
         }
         let number = self.nodes[best];
         while best < size {
@@ -109,7 +111,8 @@ impl CountTree {
         if to - from == 1 {
             return Some(from);
         }
-        let (middle, ancestor_sum) = (from.midpoint(to), ancestor_sum + self.nodes[node].0);
+        let middle = from.midpoint(to);
+        let ancestor_sum = ancestor_sum + self.nodes[node].0;
         let left = self.find_zero_in_subtree(2 * node, from, middle, (first, end), ancestor_sum);
         left.or_else(|| self.find_zero_in_subtree(2 * node + 1, middle, to, (first, end), ancestor_sum))
     }

@@ -147,7 +147,8 @@ fn overdue(elements: &Elements<'_, '_>) -> Vec<(u64, usize)> {
     let popped: Vec<&Lifetime<'_, '_>> = lifetimes.iter().filter(|lifetime| lifetime.removed.is_some()).collect();
     let remaining = lifetimes.iter().enumerate().filter(|(_, lifetime)| lifetime.removed.is_none());
     let deadline = |lifetime: &Lifetime<'_, '_>| {
-        let (began, ended) = (begin(lifetime.inserted), end(lifetime.inserted));
+        let began = begin(lifetime.inserted);
+        let ended = end(lifetime.inserted);
         let popped_below = popped.iter().filter(|other| end(other.inserted) < began && ended < other.removal.0);
         let empty = elements.found_empty.iter().filter(|pop| ended < begin(pop)).map(|pop| end(pop));
         popped_below.map(|other| other.removal.1).chain(empty).min()

@@ -110,9 +110,11 @@ fn check_key(
     shows_draining: bool,
     has_batches: bool,
 ) -> Verdict {
-    let (emptied, batches) = (last_found_empty(operations), Batches::of(operations));
+    let emptied = last_found_empty(operations);
+    let batches = Batches::of(operations);
     let mut elements: SortedMap<&Datum, Element<'_, '_>> = SortedMap::new();
-    let (mut indeterminate_dequeues, mut has_indeterminate_drain) = (0_u64, false);
+    let mut indeterminate_dequeues = 0_u64;
+    let mut has_indeterminate_drain = false;
     for operation in operations {
         match (operation.f(), operation.outcome) {
             ("enqueue", outcome) => {
@@ -138,7 +140,9 @@ fn check_key(
     }
 
     let sum = |count: fn(&Element<'_, '_>) -> u64| elements.values().map(count).sum::<u64>();
-    let (attempts, acknowledged, dequeue_count) = (sum(|e| e.attempts), sum(|e| e.acknowledged), sum(|e| e.dequeued));
+    let attempts = sum(|e| e.attempts);
+    let acknowledged = sum(|e| e.acknowledged);
+    let dequeue_count = sum(|e| e.dequeued);
     let lost = sum(|e| e.must_be_dequeued.saturating_sub(e.dequeued));
     let remaining = sum(|e| e.acknowledged.saturating_sub(e.dequeued)) - lost;
     let unexpected = sum(|e| if e.attempts == 0 { e.dequeued } else { 0 });

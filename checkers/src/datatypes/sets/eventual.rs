@@ -318,7 +318,8 @@ fn check_set<'o, 'r: 'o>(
     }
 
     verdict.liveness = false;
-    let (elements, nodes) = (counted(required.len() as u64, "element"), counted(contents.len() as u64, "node"));
+    let elements = counted(required.len() as u64, "element");
+    let nodes = counted(contents.len() as u64, "node");
     verdict.because(
         Judgement::Holds,
         format!("The final reads at {nodes} contain every expected element exactly once ({elements})."),
@@ -334,7 +335,8 @@ fn explain_missing(element: &Datum, missing: &[&Datum], contents: &[Contents<'_,
     let nodes = |these: &[&Contents<'_, '_>]| {
         text::listed(&these.iter().map(|(node, ..)| (*node).to_owned()).collect::<Vec<_>>())
     };
-    let (with, without) = (nodes(&with), nodes(&without));
+    let with = nodes(&with);
+    let without = nodes(&without);
     verdict
         .explanation
         .push(format!("In the final reads, that element is present at {with} but missing at {without}."));
@@ -394,7 +396,8 @@ fn check_counter(adds: &[&RecordedOperation<'_>], last: &FinalReads<'_, '_>, mut
         verdict.assume(BOUNDS_ONLY);
     }
 
-    let (min_sum, max_sum) = (acknowledged_sum + sums.bounds().0, acknowledged_sum + sums.bounds().1);
+    let min_sum = acknowledged_sum + sums.bounds().0;
+    let max_sum = acknowledged_sum + sums.bounds().1;
     let is_possible = |sum: i128| sums.contains(sum - acknowledged_sum);
     let read = |read: &RecordedOperation<'_>| i128::from(read.value().as_int().unwrap_or_default());
     let impossible_reads: Vec<_> = last.iter().filter(|(_, operation)| !is_possible(read(operation))).collect();
@@ -402,7 +405,8 @@ fn check_counter(adds: &[&RecordedOperation<'_>], last: &FinalReads<'_, '_>, mut
         if min_sum == max_sum { acknowledged_sum.to_string() } else { format!("between {min_sum} and {max_sum}") };
     verdict.violations = impossible_reads.len() as u64;
     let Some((node, first)) = impossible_reads.first() else {
-        let (nodes, adds) = (counted(last.len() as u64, "node"), counted(adds.len() as u64, "add"));
+        let nodes = counted(last.len() as u64, "node");
+        let adds = counted(adds.len() as u64, "add");
         return verdict.because(
             Judgement::Holds,
             format!("The final reads at {nodes} match the total of {adds}, which is {expected}."),

@@ -128,7 +128,8 @@ impl SetHistoryBuilder {
 
     /// Adds an operation. Operations other than adds and reads are ignored.
     pub(crate) fn push(&mut self, recorded: &RecordedOperation<'_>) {
-        let (operation, ended_at) = (OperationSummary::of(recorded), recorded.ended_at());
+        let operation = OperationSummary::of(recorded);
+        let ended_at = recorded.ended_at();
         if is_add(recorded) {
             let element = self.elements.number(recorded.argument());
             let is_write = !matches!(recorded.f(), "add" | "broadcast");
@@ -141,7 +142,8 @@ impl SetHistoryBuilder {
                 }
                 None => Err(recorded.value().clone()),
             };
-            let (is_final, node) = (final_reads::is_marked(recorded), final_reads::node(recorded).cloned());
+            let is_final = final_reads::is_marked(recorded);
+            let node = final_reads::node(recorded).cloned();
             self.reads.push(Read { operation, ended_at, is_final, node, result });
         }
     }

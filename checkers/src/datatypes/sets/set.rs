@@ -203,7 +203,8 @@ pub(super) fn account_for_final_reads(history: &SetHistory, last: Option<&Read>,
 
 /// Compares one read with the adds, and reports lost, unexpected and revived elements.
 fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdict {
-    let (result, read) = (read.result(), &read.operation);
+    let result = read.result();
+    let read = &read.operation;
     let reader = format!("The final read, by {},", read.label());
     let elements = match result {
         Ok(elements) => elements,

@@ -140,10 +140,15 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
     let ReadAnomalies { mut unexpected, duplicated } = apply_reads(history, &reads, &mut states);
 
     let began = |read: Option<&OperationSummary>| read.map(|read| read.began);
-    let (mut stable, mut lost, mut stale, mut never_read) = (0_u64, Vec::new(), Vec::new(), 0_u64);
-    let (mut stable_latencies, mut lost_latencies) = (Vec::new(), Vec::new());
+    let mut stable = 0_u64;
+    let mut lost = Vec::new();
+    let mut stale = Vec::new();
+    let mut never_read = 0_u64;
+    let mut stable_latencies = Vec::new();
+    let mut lost_latencies = Vec::new();
     for (at, state) in states.iter().enumerate() {
-        let (present, absent) = (began(state.last_present), began(state.last_absent));
+        let present = began(state.last_present);
+        let absent = began(state.last_absent);
         let after_known = state.known.is_some_and(|(known, _)| absent > Some(known));
         if present.is_some() && present > absent {
             stable += 1;
@@ -323,8 +328,9 @@ fn report_revived(history: &SetHistory, states: &[Element<'_>], verdict: &mut Ve
         verdict.found("revived", revived.len() as u64);
         verdict.involve(add.index);
         verdict.involve(read.index);
-        let (adder, reader, element) =
-            (capitalized(&add.label()), capitalized(&read.label()), history.element(*element));
+        let adder = capitalized(&add.label());
+        let reader = capitalized(&read.label());
+        let element = history.element(*element);
         verdict.explanation.push(format!("{adder} tried to add {element}, and the add failed."));
         verdict.explanation.push(format!("{reader} read {element} anyway."));
     }

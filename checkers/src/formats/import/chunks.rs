@@ -74,7 +74,8 @@ impl Chunk {
         self.rows.clear();
         self.cells.clear();
 
-        let (mut at, mut row) = (0, Row::default());
+        let mut at = 0;
+        let mut row = Row::default();
         for _ in 0..GUESSES_MAX {
             let Some(brace) = self.text.get(at..).and_then(|rest| memchr::memchr(b'{', rest)) else { return };
             at += brace;
@@ -141,7 +142,8 @@ impl Chunks {
             self.submitted_end = self.submitted_end.max(source.consumed());
             while pipeline.pending() <= CHUNKS_AHEAD {
                 let mut chunk = std::mem::take(&mut self.current);
-                (chunk.offset, chunk.is_json) = (self.submitted_end, self.is_json);
+                chunk.offset = self.submitted_end;
+                chunk.is_json = self.is_json;
                 chunk.share_fields(fields);
                 source.peek(chunk.offset, CHUNK_BYTES, &mut chunk.text);
                 self.submitted_end += CHUNK_BYTES as u64;

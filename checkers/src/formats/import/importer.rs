@@ -166,7 +166,9 @@ impl Settings {
         let names: Vec<&str> = files.iter().map(|(name, _)| *name).collect();
         let mut readers: Vec<&mut dyn Read> =
             files.iter_mut().map(|(_, reader)| &mut **reader as &mut dyn Read).collect();
-        let (mut scan, mut records, mut bytes) = (Scan::default(), Vec::new(), 0);
+        let mut scan = Scan::default();
+        let mut records = Vec::new();
+        let mut bytes = 0;
         let is_limited = self.memory_bytes_max < u64::MAX;
         let scanned = scan.run(&mut readers, self, &mut |record, _| {
             if is_limited {
@@ -276,7 +278,8 @@ impl Settings {
         }
         sort::arrange(&mut recording, &numbered);
         if has_intervals {
-            (recording.reading.tied, recording.reading.paired_by_index) = (tied, true);
+            recording.reading.tied = tied;
+            recording.reading.paired_by_index = true;
         }
         if is_textual {
             if !has_intervals {
@@ -326,7 +329,8 @@ impl Settings {
             is_textual: scan.rows.as_ref().is_some_and(|rows| rows.decoder.is_textual),
             has_unterminated_line: !scan.last_lines.is_empty(),
         };
-        let (format, no_real_time) = (scan.formats[0], scan.no_real_time || scan.hints.sessions_only);
+        let format = scan.formats[0];
+        let no_real_time = scan.no_real_time || scan.hints.sessions_only;
         Ok((Streamed { format, notes, no_real_time, numbered: scan.numbered }, facts))
     }
 }
@@ -355,7 +359,8 @@ fn skipped_function_notes(recording: &Recording) -> Vec<String> {
     let note = |name: &str| {
         let mut skipped = operations.iter().filter(|operation| operation.f() == name && is_ignorable(operation));
         let first = Mismatch { operation: *skipped.next()?, problem: Problem::Function };
-        let (place, count) = (capitalized(&first.location()), counted(1 + skipped.count() as u64, "operation"));
+        let place = capitalized(&first.location());
+        let count = counted(1 + skipped.count() as u64, "operation");
         Some(format!("{place}: `{name}` ({count}) is skipped, because its name says that it does not affect the data."))
     };
     names.into_iter().filter_map(note).collect()

@@ -56,7 +56,8 @@ impl Settings {
     ///
     /// This is off by default, because a model of your own expects the functions of the file.
     pub fn interpret_for_built_in_models(&mut self, ignored: &[String]) {
-        (self.synonyms.is_enabled, self.synonyms.ignored) = (true, ignored.to_vec());
+        self.synonyms.is_enabled = true;
+        self.synonyms.ignored = ignored.to_vec();
     }
 
     /// Reads histories with the entries of `reading` instead of inferring them. A format, a time unit

@@ -89,7 +89,8 @@ pub(crate) fn read_sample(
     settings: &Settings,
     records_max: usize,
 ) -> Result<Sample, ImportError> {
-    let (mut records, mut bytes) = (Vec::new(), 0);
+    let mut records = Vec::new();
+    let mut bytes = 0;
     let bytes_max = SAMPLE_BYTES.min(settings.memory_bytes_max / 4);
     let (streamed, facts) = settings.stream(reader, &mut |record, _| {
         bytes += record.bytes();
@@ -145,7 +146,9 @@ pub(crate) fn read_records(
     notes.extend(pass.grouping.note().filter(|_| !pass.order.is_timed() && !has_indices));
     notes.extend(split_notes(pass.pairs, pass.results_without_pair));
     notes.extend(pass.detector.doubt().filter(|_| detects_keys));
-    let (format, records, is_plain) = (streamed.format, u64::from(pass.position), pass.is_plain);
+    let format = streamed.format;
+    let records = u64::from(pass.position);
+    let is_plain = pass.is_plain;
     Ok(FileSummary { format, records, has_indices, is_plain, description: facts.description, notes })
 }
 
@@ -172,7 +175,8 @@ impl Pass {
         if !is_event {
             return Err("A history with one record per operation has to be sorted by time in memory.".to_owned());
         }
-        let (position, line) = (self.position, record.line);
+        let position = self.position;
+        let line = record.line;
         self.position += 1;
         self.is_plain &= record.time.is_none_or(|time| time < UNIX_TIME_MIN);
 

@@ -120,7 +120,8 @@ impl<'r> RowFile<'r> {
                 Format::Json => json::blank(window, ended),
                 _ => jepsen_edn::blank(window, ended, &mut fields.names),
             })?;
-            (row.line, row.column) = (source.line(), source.column());
+            row.line = source.line();
+            row.column = source.column();
             if format == Format::Json
                 && inside.is_none()
                 && let Next::Form(Some(prose)) = source.next(json::prose)?
@@ -151,7 +152,9 @@ impl<'r> RowFile<'r> {
                     if source.line() > row.line {
                         row.newlines.extend(memchr::memchr_iter(b'\n', source.form_since(start)));
                     }
-                    (row.is_text, row.has_decimal_comma, row.unterminated) = (false, false, None);
+                    row.is_text = false;
+                    row.has_decimal_comma = false;
+                    row.unterminated = None;
                     return Ok(true);
                 }
                 Next::Form(Piece::Open(close)) => *inside = Some(close),
@@ -323,7 +326,9 @@ impl Rows {
 
     /// Checks that the mapping accounts for everything in the files.
     pub(crate) fn check_end(&self, settings: &Settings, has_several_files: bool) -> Result<(), LoadError> {
-        let (fields, mapping, map) = (&self.fields, &self.decoder.mapping, &settings.map);
+        let fields = &self.fields;
+        let mapping = &self.decoder.mapping;
+        let map = &settings.map;
         audit::check_map(fields, mapping, map).map_err(LoadError::Mapping)?;
         let reports_success = self.decoder.conventions.confirms_any();
         let context = Context { fields, mapping, map, is_edn: self.is_edn, reports_success, has_several_files };
@@ -390,7 +395,8 @@ impl Rows {
         file.skipped.add(&self.row);
         self.row.prose = None;
 
-        let (uses, count) = (&mut self.decoder.mapping.uses, self.fields.all.len());
+        let uses = &mut self.decoder.mapping.uses;
+        let count = self.fields.all.len();
         self.sample.unrelated_fields.extend(uses.len()..count);
         uses.resize(count, Use::Leftover);
         self.decoder.used.resize(count, false);

@@ -76,7 +76,8 @@ impl Scan {
         sink: Sink<'_>,
     ) -> Result<(), LoadError> {
         let has_several_files = readers.len() > 1;
-        let (mut opened, mut row_files) = (Vec::new(), Vec::new());
+        let mut opened = Vec::new();
+        let mut row_files = Vec::new();
         for (number, reader) in readers.iter_mut().enumerate() {
             let in_file = |error| LoadError::in_file(number, error);
             let mut source = Source::new(*reader, settings.memory_bytes_max);
@@ -213,8 +214,11 @@ impl Scan {
     }
 
     fn read_log(&mut self, number: usize, source: &mut Source<'_>, sink: Sink<'_>) -> Result<(), ImportError> {
-        let (mut names, mut hints, mut other_lines) = (Names::default(), None, 0_u64);
-        let (records_before, mut logfmt_line) = (self.records, None);
+        let mut names = Names::default();
+        let mut hints = None;
+        let mut other_lines = 0_u64;
+        let records_before = self.records;
+        let mut logfmt_line = None;
         while !self.is_stopped {
             let line = source.line();
             let next =
@@ -260,7 +264,8 @@ impl Scan {
     }
 
     fn read_transactions(&mut self, source: &mut Source<'_>, sink: Sink<'_>) -> Result<(), ImportError> {
-        let (format, mut notes) = (self.formats[0], Vec::new());
+        let format = self.formats[0];
+        let mut notes = Vec::new();
         self.no_real_time = true;
         for record in transactions(source, format, &mut notes)?.finish(format != Format::Awdit) {
             self.add(record, false, sink)?;

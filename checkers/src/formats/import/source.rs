@@ -183,7 +183,8 @@ impl<'r> Source<'r> {
             return match parse(line.strip_suffix(b"\r").unwrap_or(line), is_terminated) {
                 Ok(parsed) => {
                     self.start += used;
-                    (self.line, self.column) = (self.line + 1, 0);
+                    self.line = self.line + 1;
+                    self.column = 0;
                     Ok(Some(parsed))
                 }
                 Err(Stop::Invalid { at, problem }) => Err(self.error(at, problem)),
@@ -194,7 +195,8 @@ impl<'r> Source<'r> {
 
     /// Creates an error at an offset in the window.
     pub(crate) fn error(&self, at: usize, problem: String) -> ImportError {
-        let (mut line, mut column) = (self.line, self.column);
+        let mut line = self.line;
+        let mut column = self.column;
         advance(&self.buffer[self.start..][..at], &mut line, &mut column);
         ImportError::Malformed { line, column: column + 1, problem }
     }
@@ -283,7 +285,8 @@ fn parsed_bytes(bytes: usize, items: usize) -> u64 {
 fn advance(bytes: &[u8], line: &mut u64, column: &mut usize) {
     // Most forms fit on one line, and a single line end separates them.
     if bytes == b"\n" {
-        (*line, *column) = (*line + 1, 0);
+        *line = *line + 1;
+        *column = 0;
         return;
     }
     match memchr::memrchr(b'\n', bytes) {

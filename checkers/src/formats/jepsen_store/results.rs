@@ -43,7 +43,8 @@ pub struct StoredResult {
 impl StoredResult {
     /// Parses `results.edn`. Returns `None` unless it is an EDN map with the key `:valid?`.
     pub fn parse(bytes: &[u8]) -> Option<StoredResult> {
-        let (mut cursor, mut names) = (Cursor::new(bytes, true), Names::default());
+        let mut cursor = Cursor::new(bytes, true);
+        let mut names = Names::default();
         cursor.blank(&mut names, 0).ok()?;
         let results = cursor.datum(&mut names, 0).ok()?;
         let verdict = validity(&results)?;

@@ -28,7 +28,8 @@ fn map_entry(log: &str, key: &str) -> Option<Vec<String>> {
     let (_, map) = log.split_once("Running test:")?;
     let marker = format!(":{key}");
     let value = map.match_indices(&marker).find_map(|(at, _)| {
-        let (before, value) = (&map[..at], &map[at + marker.len()..]);
+        let before = &map[..at];
+        let value = &map[at + marker.len()..];
         let is_top_level = ["\n ", "\n{", "\n {"].iter().any(|indentation| before.ends_with(indentation));
         (is_top_level && value.starts_with(char::is_whitespace)).then_some(value)
     })?;

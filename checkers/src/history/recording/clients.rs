@@ -94,7 +94,9 @@ pub(crate) fn is_nemesis(name: &str) -> bool {
 
 /// Scans the records for named clients, by the rules in the module documentation.
 fn names(records: &[Record]) -> Clients {
-    let (mut clients, mut nodes, mut invokers) = (SortedSet::new(), SortedSet::new(), SortedSet::new());
+    let mut clients = SortedSet::new();
+    let mut nodes = SortedSet::new();
+    let mut invokers = SortedSet::new();
     for record in records {
         let Process::Named(name) = &record.process else { continue };
         if matches!(record.f.as_ref(), "view" | "deliver") {

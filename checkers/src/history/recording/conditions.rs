@@ -24,7 +24,9 @@ impl<'r> Condition<&'r Datum> {
     pub(crate) const FIELD: &'static str = "hearsay-condition";
 
     pub(crate) fn of(operation: &RecordedOperation<'r>) -> Option<Self> {
-        if let ("cas" | "compare-and-set", Some([expected, _])) = (operation.f(), operation.argument().items()) {
+        if matches!(operation.f(), "cas" | "compare-and-set")
+            && let Some([expected, _]) = operation.argument().items()
+        {
             return Some(Condition::Value(expected));
         }
         Condition::attached(operation.invocation)

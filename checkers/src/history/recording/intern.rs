@@ -59,7 +59,8 @@ impl ValueInterner {
             self.slots.resize(self.slots.len().max(slot + 1), NONE);
             self.slots[slot] = new;
         } else {
-            let (hashed, hash) = (&self.hashed, hash_of(datum));
+            let hashed = &self.hashed;
+            let hash = hash_of(datum);
             self.table.find_or_insert(hash, hashed.len() as u32, |_| false, |index| hashed[index as usize].0);
             self.hashed.push((hash, new));
         }

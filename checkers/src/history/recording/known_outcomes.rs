@@ -186,7 +186,8 @@ pub(super) fn apply<'r>(all: &mut [RecordedOperation<'r>], records: &'r [Record]
             // An operation can count as successful only if it has no result to check.
             if !writes_only(operation.argument()).unwrap_or_else(|| !have_results.contains(operation.f())) {
                 // The operation did not fail, but its result is unknown.
-                (operation.outcome, operation.ended) = (Outcome::Info, None);
+                operation.outcome = Outcome::Info;
+                operation.ended = None;
                 continue;
             }
             operation.outcome = Outcome::Ok;

@@ -122,7 +122,8 @@ impl Record {
     pub(crate) fn split_key(&mut self) -> bool {
         match keyed::split_pair(std::mem::replace(&mut self.value, Datum::Nil)) {
             Ok((key, value)) => {
-                (self.key, self.value) = (Some(key), value);
+                self.key = Some(key);
+                self.value = value;
                 true
             }
             Err(value) => {
@@ -200,7 +201,8 @@ impl Recording {
 
     /// Returns a copy with only the records that `predicate` accepts.
     pub(crate) fn only(&self, predicate: impl Fn(&Record) -> bool) -> Recording {
-        let (mut records, mut reading) = (Vec::new(), self.reading.clone());
+        let mut records = Vec::new();
+        let mut reading = self.reading.clone();
         reading.known.clear();
         for (record, position) in self.records.iter().zip(0_u32..).filter(|(record, _)| predicate(record)) {
             if let Some(known) = self.reading.known.get(&position) {
@@ -233,7 +235,8 @@ impl Recording {
     /// completion whose value is not a pair keeps its value, and its operation uses the key of the
     /// invocation.
     pub fn split_keys(&mut self) {
-        let (mut split, mut others) = (0_u64, 0_u64);
+        let mut split = 0_u64;
+        let mut others = 0_u64;
         let clients = Clients::of(&self.records);
         for record in self.records.iter_mut().filter(|record| clients.has(&record.process) && record.key.is_none()) {
             match record.split_key() {

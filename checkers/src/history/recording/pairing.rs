@@ -64,7 +64,9 @@ pub struct Operations<'r> {
 impl<'r> RecordedOperation<'r> {
     /// Creates an operation that is in flight. If it has no invocation, `record` is its completion.
     pub(crate) fn begun(record: &'r Record, began: u32, code: u32) -> RecordedOperation<'r> {
-        let (completion, ended, outcome) = (None, None, Outcome::Info);
+        let completion = None;
+        let ended = None;
+        let outcome = Outcome::Info;
         RecordedOperation { invocation: record, completion, began, ended, outcome, code, earliest: began }
     }
 
@@ -374,12 +376,15 @@ fn with_article(f: &str) -> String {
 }
 
 fn overlap_message(record: &Record, open: &Record) -> String {
-    let (process, f) = (&record.process, &record.f);
+    let process = &record.process;
+    let f = &record.f;
     format!("{process} starts {} while its {} from line {} is still in flight", with_article(f), open.f, open.line)
 }
 
 fn mismatch_message(record: &Record, open: &Record) -> String {
-    let (process, kind, f) = (&record.process, record.kind.as_str(), with_article(&record.f));
+    let process = &record.process;
+    let kind = record.kind.as_str();
+    let f = with_article(&record.f);
     format!("{process} completes ({kind}) {f}, but its operation in flight is the {} from line {}", open.f, open.line)
 }
 

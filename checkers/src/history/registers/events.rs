@@ -243,7 +243,8 @@ pub(crate) fn read_events(
     let mut events = 0_u64;
     let mut line = 1;
     let mut emit = |event: &RegisterEvent<'_>, line: u64| {
-        let (index, is_misplaced) = (event.index, event.index != events);
+        let index = event.index;
+        let is_misplaced = event.index != events;
         let result = if is_misplaced { Err(out_of_order(events)) } else { sink(event) };
         events += 1;
         result.map_err(|problem| ReadError::History { line, source: HistoryError { index, problem, is_misplaced } })

@@ -89,7 +89,8 @@ pub(crate) fn registers_of_keys<E: Events>(
 
         let op = &mut registers.ops[begun.token as usize];
         if op.f == Function::Read && event.kind == EventType::Ok {
-            (op.value, op.absent) = (event.value.unwrap_or_default(), event.value.is_none());
+            op.value = event.value.unwrap_or_default();
+            op.absent = event.value.is_none();
         }
         (op.outcome, op.completed) = match event.kind {
             EventType::Ok => (Outcome::Ok, event.time),

@@ -21,7 +21,8 @@ impl SharedPrefix {
     /// Takes a read that occupies the end of `elements`, and returns a range with the same
     /// contents. If the stored list can hold the read, the read's own copy is removed.
     pub(super) fn share(&mut self, elements: &mut Vec<Value>, read: List) -> List {
-        let (stored_from, read_from) = (self.list.from as usize, read.from as usize);
+        let stored_from = self.list.from as usize;
+        let read_from = read.from as usize;
         let common = self.list.len.min(read.len) as usize;
         let agrees = elements[stored_from..][..common] == elements[read_from..][..common];
         if agrees && read.len <= self.capacity {

@@ -388,7 +388,9 @@ mod tests {
     #[test]
     fn transactions_are_sorted_with_their_operations_and_values_keep_their_text() {
         let mut builder = TransactionHistoryBuilder::default();
-        let (x, seven, text_value) = (builder.key("x"), builder.value("7"), builder.value("007"));
+        let x = builder.key("x");
+        let seven = builder.value("7");
+        let text_value = builder.value("007");
         builder.begin(OpIndex(4), ProcessId(1), 20);
         builder.push(MicroOp::Append(x, text_value));
         builder.end(Outcome::Ok, Some(30));

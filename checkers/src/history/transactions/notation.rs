@@ -19,7 +19,8 @@ const MILLISECOND: u64 = 1_000_000;
 pub(crate) fn is_transaction_line(line: &str) -> bool {
     let code = line.split('#').next().unwrap_or_default();
     let mut tokens = code.split_ascii_whitespace();
-    let (first, second) = (tokens.next(), tokens.next());
+    let first = tokens.next();
+    let second = tokens.next();
     second == Some("txn") || (first == Some("untimed") && second.is_none())
 }
 
@@ -115,11 +116,13 @@ fn operation(builder: &mut TransactionHistoryBuilder, token: &str) -> Result<(),
 
     match (name, arguments.split_once(','), result.strip_prefix('=')) {
         ("append", Some((key, value)), None) => {
-            let (key, value) = (builder.key(key), builder.value(value));
+            let key = builder.key(key);
+            let value = builder.value(value);
             builder.push(MicroOp::Append(key, value));
         }
         ("w", Some((key, value)), None) => {
-            let (key, value) = (builder.key(key), builder.value(value));
+            let key = builder.key(key);
+            let value = builder.value(value);
             builder.push(MicroOp::Write(key, value));
         }
         ("r", None, result) => {
@@ -154,7 +157,8 @@ pub fn written(history: &TransactionHistory) -> String {
             out.push(' ');
             out.push_str(&operation_text(history, *operation).replace(", ", ","));
         }
-        let (from, to) = (transaction.invoked, transaction.completed.map_or_else(String::new, |to| to.to_string()));
+        let from = transaction.invoked;
+        let to = transaction.completed.map_or_else(String::new, |to| to.to_string());
         let outcome = match transaction.outcome {
             Outcome::Ok => "",
             Outcome::Fail => " fail",
@@ -193,6 +197,7 @@ pub(crate) fn list_text(history: &TransactionHistory, elements: &[Value]) -> Str
     if elements.len() <= 2 * SHOWN + 1 {
         return format!("[{}]", text(elements));
     }
-    let (first, last) = (&elements[..SHOWN], &elements[elements.len() - SHOWN..]);
+    let first = &elements[..SHOWN];
+    let last = &elements[elements.len() - SHOWN..];
     format!("[{}, .. {} more .., {}]", text(first), elements.len() - 2 * SHOWN, text(last))
 }

@@ -110,8 +110,10 @@ fn is_register_read(f: &str) -> bool {
 
 /// Finds reads that return a different kind of value than every write stores.
 fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
-    let (mut writes_scalars, mut writes_collections) = (false, false);
-    let (mut scalar_reads, mut collection_reads) = (false, false);
+    let mut writes_scalars = false;
+    let mut writes_collections = false;
+    let mut scalar_reads = false;
+    let mut collection_reads = false;
     let is_scalar = |value: &Datum| !is_composite(value) && !matches!(value, Datum::Nil | Datum::Int(0));
     for operation in operations {
         let written = match operation.f() {
@@ -240,7 +242,8 @@ fn check_values(case: &Case, options: &CheckOptions) -> Verdict {
     }
 
     // Check the keys with unique values by the version graph, and the other keys by the search.
-    let (mut unique, mut duplicated) = (history.clone().into_owned(), history.into_owned());
+    let mut unique = history.clone().into_owned();
+    let mut duplicated = history.into_owned();
     unique.operations.retain(|operation| !duplicate_keys.contains(&operation.key));
     duplicated.operations.retain(|operation| duplicate_keys.contains(&operation.key));
     let case = Case { history: unique, phases: case.phases.clone(), faults: case.faults.clone(), ..Case::default() };

@@ -38,7 +38,8 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Tries the zone algorithm on every key, and passes the unproven keys to the general check.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     // `held` is the set of keys that are proven 2-atomic.
-    let (mut held, mut counted) = (SortedSet::new(), PriorCounts::default());
+    let mut held = SortedSet::new();
+    let mut counted = PriorCounts::default();
     if let Ok(registers) = case.registers()
         && registers.clock != Clock::Nothing
     {

@@ -37,13 +37,15 @@ pub(super) fn refute(
     steps: &mut u64,
 ) -> Result<Option<BTreeSet<usize>>, Inconclusive> {
     let mut order: Vec<usize> = (0..deletes.len()).collect();
-    let (mut dead_ends, mut allowed) = (vec![0_u64; deletes.len()], FIRST_DEAD_ENDS);
+    let mut dead_ends = vec![0_u64; deletes.len()];
+    let mut allowed = FIRST_DEAD_ENDS;
     loop {
         order.order_by_key(|gap| (deletes[*gap].len() > 1, Reverse(dead_ends[*gap])));
         let mut levels = vec![Level::default(); order.len()];
         // The levels that have chosen each delete, in ascending order.
         let mut users = BTreeMap::<usize, Vec<usize>>::new();
-        let (mut depth, mut remaining) = (0, allowed);
+        let mut depth = 0;
+        let mut remaining = allowed;
 
         while remaining > 0 {
             let Some(&gap) = order.get(depth) else { return Ok(None) };
@@ -71,7 +73,8 @@ pub(super) fn refute(
             *steps += STEPS_PER_COMPARISON * (culprits.len() + failed.len()) as u64;
             levels[back].culprits.extend(culprits);
             levels[back].failed.extend(failed);
-            (depth, remaining) = (back, remaining - 1);
+            depth = back;
+            remaining = remaining - 1;
             dead_ends[gap] += 1;
 
             if *steps > budget.steps_max {

@@ -176,10 +176,13 @@ pub(crate) fn check(
         replay
     };
 
-    let (mut possibly_stale, mut found, mut ambiguous) = (0, Vec::new(), Vec::new());
+    let mut possibly_stale = 0;
+    let mut found = Vec::new();
+    let mut ambiguous = Vec::new();
     let mut inferred = Inferred { has_grown: true, ..Inferred::default() };
     while found.is_empty() && std::mem::take(&mut inferred.has_grown) {
-        (possibly_stale, ambiguous) = (0, Vec::new());
+        possibly_stale = 0;
+        ambiguous = Vec::new();
         for (&key, own) in &keys {
             let changes = own.iter().filter(|step| step.operation.f != Function::Read).count() as u64;
             if steps_of(key).len() as u64 * changes / 4 > options.budget.memory_bytes_max {
@@ -193,7 +196,8 @@ pub(crate) fn check(
         }
     }
 
-    let (mut undecided, mut search_steps) = (None, 0);
+    let mut undecided = None;
+    let mut search_steps = 0;
     ambiguous.retain(|_| found.is_empty());
     for (key, changes) in ambiguous {
         let mut replay = replay_key(key, inferred, Some(changes));
@@ -231,7 +235,8 @@ pub(crate) fn check(
 
 impl<'h> Replay<'h> {
     fn apply(&mut self, key: &str, step: &Step<'h>, scope: Scope, semantics: &Semantics) {
-        let (operation, id) = (step.operation, semantics.session(step.operation));
+        let operation = step.operation;
+        let id = semantics.session(step.operation);
         let mut session = self.sessions.remove(&id).unwrap_or_default();
         let is_unanswered = operation.f == Function::Read && operation.outcome == Outcome::Info && operation.key == key;
         if let Some(contexts) = self.client_contexts.as_mut().filter(|_| is_unanswered) {
@@ -310,7 +315,8 @@ impl<'h> Replay<'h> {
 
     fn read(&mut self, read: &'h Operation, values: &[u64], scope: Scope, session: &mut Session) {
         let claim = || format!("Key {}: {} read {values:?} ({})", read.key, read.process, read.index);
-        let (mut returned, mut replaced) = (FixedBitSet::new(), FixedBitSet::new());
+        let mut returned = FixedBitSet::new();
+        let mut replaced = FixedBitSet::new();
         for value in values {
             let Some(&position) = self.writes.get(value) else {
                 let sentence = format!("{}, but no write of {value} can have taken effect by then.", claim());
@@ -353,7 +359,8 @@ impl<'h> Replay<'h> {
                     ),
                     None => "existed, and nothing can have replaced it".to_owned(),
                 };
-                let (claim, value) = (claim(), value.unwrap_or_default());
+                let claim = claim();
+                let value = value.unwrap_or_default();
                 let sentence =
                     format!("{claim}. The operations that this read must reflect show that {value} ({index}) {fact}.");
                 self.found.push(("stale-read", [index, read.index].into_iter().chain(witness).collect(), sentence));
@@ -397,7 +404,8 @@ impl<'h> Replay<'h> {
                 |delete: &&usize| self.may_remove(**delete, write) && self.changes[**delete].1.is_disjoint(returned);
             let candidates = self.deletes.iter().rev().filter(is_candidate).copied();
             let deletes: Vec<usize> = candidates.take(if placeholder.is_some() { usize::MAX } else { 2 }).collect();
-            let (only, is_ambiguous) = (*deletes.first().ok_or(write)?, deletes.len() > 1);
+            let only = *deletes.first().ok_or(write)?;
+            let is_ambiguous = deletes.len() > 1;
             self.gaps.extend(placeholder.map(|placeholder| Gap {
                 read,
                 placeholder,
@@ -413,7 +421,8 @@ impl<'h> Replay<'h> {
             let applied_by =
                 self.inferred.applied_by.entry(delete.index).or_insert(delete.completed.unwrap_or(u64::MAX));
             if let Some(end) = read.completed.filter(|end| end < applied_by) {
-                (*applied_by, self.inferred.has_grown) = (end, true);
+                *applied_by = end;
+                self.inferred.has_grown = true;
             }
             absent.grow_and_insert(only);
             absent.union_with(past);
@@ -462,7 +471,8 @@ impl<'h> Replay<'h> {
         Ok(refuted.and_then(|refuted| {
             let Gap { read, write, .. } = gaps[*refuted.last()?];
             let operations: SortedSet<_> = refuted.iter().flat_map(|gap| [gaps[*gap].write.index, gaps[*gap].read.index]).collect();
-            let (Operation { key, process, index, .. }, value) = (read, write.value?);
+            let Operation { key, process, index, .. } = read;
+let value = write.value?;
             let sentence = format!(
                 "Key {key}: a read by {process} ({index}) lacks the sibling {value} ({}), which it must reflect. Several \
                  deletes could have removed it, but each choice makes another read stale.",

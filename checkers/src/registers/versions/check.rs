@@ -240,7 +240,8 @@ fn check_key(
         is_decided = !matches!(decision, Decision::Undecided);
         if let Decision::Violated(explanation) = decision {
             // Any plain cycle on another key is easier to follow.
-            (violations, best) = (1, Some((usize::MAX, CONTRADICTION, explanation)));
+            violations = 1;
+            best = Some((usize::MAX, CONTRADICTION, explanation));
             kinds.push((CONTRADICTION, 1));
         }
     }

@@ -57,7 +57,8 @@ pub(crate) fn explains_reads_by_reported_versions(graph: &VersionGraph<'_>, guar
     changes.order_by_key(|(_, node)| node.begun);
 
     // A change without a version starts next to the change that began before it.
-    let (mut priority, mut previous) = (vec![0; graph.nodes.len()], 0);
+    let mut priority = vec![0; graph.nodes.len()];
+    let mut previous = 0;
     for (at, node) in changes {
         if let Version::Written(change) | Version::Deleted(change) = node.version {
             previous = version(change).or(version(node.visible_by)).unwrap_or(previous);
@@ -168,7 +169,8 @@ impl<'g> OrderedGraph<'g> {
             position[node as usize] = at;
         }
 
-        let (mut deletes, mut begun) = (Vec::new(), Vec::new());
+        let mut deletes = Vec::new();
+        let mut begun = Vec::new();
         for ((at, node), position) in (0..).zip(&graph.nodes).zip(&mut position) {
             match node.version {
                 Version::Initial => *position = 0,

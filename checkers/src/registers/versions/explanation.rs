@@ -37,13 +37,13 @@ pub(crate) fn explain_finding(graph: &VersionGraph<'_>, finding: Finding) -> Exp
 
     if let Finding::Vanished { seen, .. } = finding {
         let seen = graph.history.operation(seen);
-        let (before, seen_index) = (describe(graph, seen), explanation.mention(seen));
-        let (seen_by, read_by) = (seen.process, read.process);
+        let before = describe(graph, seen);
+        let seen_index = explanation.mention(seen);
+        let seen_by = seen.process;
+        let read_by = read.process;
         let again = if seen_by == read_by { "later".to_owned() } else { format!("{read_by} later") };
-        let (first, second) = (
-            format_seconds(seen.completed.unwrap_or(seen.invoked)),
-            format_seconds(read.completed.unwrap_or_default()),
-        );
+        let first = format_seconds(seen.completed.unwrap_or(seen.invoked));
+        let second = format_seconds(read.completed.unwrap_or_default());
         let index = explanation.mention(read);
         explanation.sentences.push(format!(
             "Key {key}: {seen_by} {before} at {first} ({seen_index}), and {again} read null at {second} \
@@ -57,7 +57,8 @@ pub(crate) fn explain_finding(graph: &VersionGraph<'_>, finding: Finding) -> Exp
         return explanation;
     }
 
-    let (value, time) = (format_value(read.value), format_seconds(read.completed.unwrap_or(read.invoked)));
+    let value = format_value(read.value);
+    let time = format_seconds(read.completed.unwrap_or(read.invoked));
     let index = explanation.mention(read);
     explanation.sentences.push(format!("Key {key}: {} read {value} at {time} ({index}).", read.process));
 
@@ -123,7 +124,8 @@ fn explain_edge(graph: &VersionGraph<'_>, edge: &Edge) -> Explanation {
     let mut explanation = Explanation::default();
     let text = match graph.reasons[edge.family as usize] {
         EdgeReason::Initial => {
-            let (key, newer) = (graph.history.key, version_name(graph, edge.to));
+            let key = graph.history.key;
+            let newer = version_name(graph, edge.to);
             format!(
                 "that null is the initial value, which is older than {newer}: no delete of {key} had begun when \
                  the null was read"
@@ -205,13 +207,14 @@ fn explain_session_edge(
         } else if let (true, true, Some(first)) =
             (visit.node == edge.to, graph.guarantee.is_bound(operation.f == Function::Read), before)
         {
-            let (began, done) = (
-                format_seconds(first.completed.unwrap_or(first.invoked)),
-                format_seconds(operation.completed.unwrap_or(operation.invoked)),
-            );
-            let (first_index, index) = (explanation.mention(first), explanation.mention(operation));
-            let (first_did, did) = (describe(graph, first), describe(graph, operation));
-            let (process, later) = (first.process, later_in_session(first, operation));
+            let began = format_seconds(first.completed.unwrap_or(first.invoked));
+            let done = format_seconds(operation.completed.unwrap_or(operation.invoked));
+            let first_index = explanation.mention(first);
+            let index = explanation.mention(operation);
+            let first_did = describe(graph, first);
+            let did = describe(graph, operation);
+            let process = first.process;
+            let later = later_in_session(first, operation);
             return format!("{process} {first_did} at {began} ({first_index}), and {later} {did} at {done} ({index})");
         }
     }
@@ -233,10 +236,13 @@ fn explain_confirmed(
     edge: &Edge,
     confirmation: Confirmation,
 ) -> String {
-    let (history, older, newer) = (graph.history, version_name(graph, edge.from), version_name(graph, edge.to));
+    let history = graph.history;
+    let older = version_name(graph, edge.from);
+    let newer = version_name(graph, edge.to);
     let observation = match confirmation {
         Confirmation::Session { first, second } => {
-            let (first, second) = (history.operation(first), history.operation(second));
+            let first = history.operation(first);
+            let second = history.operation(second);
             let [first_did, did] =
                 [first, second].map(|operation| describe_and_mention(explanation, operation, history.key));
             return format!(
@@ -265,8 +271,10 @@ fn explain_real_time_visits(graph: &VersionGraph<'_>, explanation: &mut Explanat
     let earlier = operations(edge.from).filter(|operation| operation.completed < Some(after.invoked));
     let earlier =
         earlier.max_by_key(|operation| operation.completed).expect("a real-time edge has an earlier operation");
-    let (end, begin) = (format_seconds(earlier.completed.unwrap_or(earlier.invoked)), format_seconds(after.invoked));
-    let (earlier_index, after_index) = (explanation.mention(earlier), explanation.mention(after));
+    let end = format_seconds(earlier.completed.unwrap_or(earlier.invoked));
+    let begin = format_seconds(after.invoked);
+    let earlier_index = explanation.mention(earlier);
+    let after_index = explanation.mention(after);
     let actor =
         if earlier.process == after.process { "the same process".to_owned() } else { after.process.to_string() };
     let earlier_action = match earlier.f {
@@ -295,7 +303,8 @@ fn describe(graph: &VersionGraph<'_>, operation: &Operation) -> String {
 /// Explains that one version had taken effect before the write of another began.
 fn explain_real_time_writes(graph: &VersionGraph<'_>, explanation: &mut Explanation, edge: &Edge) -> String {
     let history = graph.history;
-    let (older, newer) = (graph.nodes[edge.from as usize], graph.nodes[edge.to as usize]);
+    let older = graph.nodes[edge.from as usize];
+    let newer = graph.nodes[edge.to as usize];
     let claim = format!("{} is older than {}", version_name(graph, edge.from), version_name(graph, edge.to));
     let (Version::Written(change) | Version::Deleted(change)) = newer.version else {
         let cause = history.operation(older.visible_by);
@@ -324,15 +333,13 @@ fn explain_real_time_writes(graph: &VersionGraph<'_>, explanation: &mut Explanat
     let witness = writer_ops.filter(saw_older).max_by_key(|operation| operation.index);
     let witness = witness.unwrap_or_else(|| history.operation(older.visible_by));
 
-    let (witness_did, change_did) = (
-        describe_and_mention(explanation, witness, history.key),
-        describe_and_mention(explanation, change, history.key),
-    );
+    let witness_did = describe_and_mention(explanation, witness, history.key);
+    let change_did = describe_and_mention(explanation, change, history.key);
     if witness.process == change.process {
         format!("{claim}: {} {witness_did} and then {change_did}", change.process)
     } else {
-        let (completed_at, begun) =
-            (format_seconds(witness.completed.unwrap_or(witness.invoked)), format_seconds(change.invoked));
+        let completed_at = format_seconds(witness.completed.unwrap_or(witness.invoked));
+        let begun = format_seconds(change.invoked);
         format!(
             "{claim}: {} {witness_did}, which completed at {completed_at}; then {} {change_did}, starting at {begun}",
             witness.process, change.process

@@ -291,7 +291,8 @@ impl<'k> VersionGraph<'k> {
         let done = self.history.operation(read).completed.expect("successful reads are complete");
         let observed = &mut self.nodes[node as usize];
         if done < observed.visible_at {
-            (observed.visible_at, observed.visible_by) = (done, read);
+            observed.visible_at = done;
+            observed.visible_by = read;
         }
         node
     }
@@ -344,12 +345,17 @@ impl<'k> VersionGraph<'k> {
                 let is_candidate = |delete: &&Delete| delete.begun <= done && !is_own_later(delete);
                 let mut begun = possible.iter().take(CANDIDATES_MAX + 1).filter(is_candidate);
                 // `are_all` is true if the limit did not hide any candidate.
-                let (first, second, are_all) = (begun.next(), begun.next(), possible.len() <= CANDIDATES_MAX);
+                let first = begun.next();
+                let second = begun.next();
+                let are_all = possible.len() <= CANDIDATES_MAX;
                 if first.is_none() && are_all {
                     return self.record_finding(Finding::Vanished { read, seen });
                 }
 
-                if let (Some(only), None, true) = (first, second, are_all) {
+                if are_all
+                    && let Some(only) = first
+                    && second.is_none()
+                {
                     let node = self.note_observed(self.first_delete_node() + only.number, read);
                     self.inferred.push((read, node, seen));
                     return Some(node);
@@ -469,7 +475,8 @@ impl<'k> VersionGraph<'k> {
         // nodes, and the newest version.
         let mut first_visit: Vec<(ProcessId, usize)> = vec![(ProcessId(0), usize::MAX); self.nodes.len()];
         let mut run_start = 0;
-        let (mut session_newest, mut session_begun) = (0, 0);
+        let mut session_newest = 0;
+        let mut session_begun = 0;
         let mut previous: Option<Visit> = None;
         let mut knows_value = false;
         let mut has_used_value = false;
@@ -489,7 +496,9 @@ impl<'k> VersionGraph<'k> {
             let before = previous.replace(visit);
             let same_session = before.is_some_and(|before| before.session == visit.session);
             if !same_session {
-                (session_newest, session_begun, session_seen) = (0, 0, false);
+                session_newest = 0;
+                session_begun = 0;
+                session_seen = false;
                 knows_value = false;
                 has_used_value = false;
             }

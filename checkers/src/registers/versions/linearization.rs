@@ -54,14 +54,16 @@ fn steps(key: &KeyHistory<'_>) -> Option<Vec<Step>> {
     let mut steps: Vec<Step> =
         writes.chain(key.deletes.iter().map(|delete| step(Kind::Delete, delete))).collect::<Option<_>>()?;
     for position in &key.reads {
-        let (operation, read) = (key.operation(*position), step(Kind::NullRead, position)?);
+        let operation = key.operation(*position);
+        let read = step(Kind::NullRead, position)?;
         let Some(value) = operation.value else {
             steps.push(read);
             continue;
         };
         let Origin::Written(write) = key.origin(value, operation.completed? - 1) else { return None };
         let write = &mut steps[write as usize];
-        (write.begin, write.deadline) = (write.begin.max(read.begin), write.deadline.min(read.deadline));
+        write.begin = write.begin.max(read.begin);
+        write.deadline = write.deadline.min(read.deadline);
     }
 
     let zones = steps.extract_if(.., |step| step.deadline < step.begin);
@@ -89,7 +91,8 @@ fn sweep(steps: &[Step]) -> bool {
     let mut unused_deletes = BinaryHeap::new();
     // While the register is empty, `since` is the time of the latest delete. Otherwise it is the time at which
     // the register stopped being empty.
-    let (mut is_empty, mut since) = (true, 0);
+    let mut is_empty = true;
+    let mut since = 0;
 
     for (at, step) in steps.iter().enumerate() {
         while let Some(delete) = future_deletes.pop_if(|delete| steps[*delete].begin <= step.deadline) {
@@ -98,13 +101,19 @@ fn sweep(steps: &[Step]) -> bool {
         match step.kind {
             // The write takes effect just before the latest delete.
             Kind::Write if is_empty && step.begin <= since => {}
-            Kind::Write | Kind::Zone if is_empty => (is_empty, since) = (false, step.deadline),
+            Kind::Write | Kind::Zone if is_empty => {
+                is_empty = false;
+                since = step.deadline;
+            }
             Kind::Write | Kind::Zone => {}
             Kind::NullRead if is_empty || step.begin <= since => {}
             // An earlier read has used this delete.
             Kind::Delete if unused_deletes.peek() != Some(&Reverse(at)) => {}
             Kind::NullRead | Kind::Delete => match unused_deletes.pop() {
-                Some(_) => (is_empty, since) = (true, step.deadline),
+                Some(_) => {
+                    is_empty = true;
+                    since = step.deadline;
+                }
                 None => return false,
             },
         }
@@ -126,7 +135,8 @@ mod tests {
     /// Builds a history from each operation's kind and the time before and after its effect. The reads of
     /// kind 0 always return `null`, and those of kind 1 ignore deletes.
     fn history(choices: &[(u8, u64, u64)]) -> History {
-        let (mut current, mut written) = (None, None);
+        let mut current = None;
+        let mut written = None;
         let mut operations = Vec::new();
         for (number, &(kind, before, after)) in (100..).zip(choices) {
             let (f, value) = match kind {
@@ -137,7 +147,8 @@ mod tests {
                 _ => (Function::Delete, None),
             };
             if f != Function::Read {
-                (current, written) = (value, value.or(written));
+                current = value;
+                written = value.or(written);
             }
             let completed = (kind != 8 && kind != 11).then_some(2 * (number + after) + 1);
             operations.push(Operation {

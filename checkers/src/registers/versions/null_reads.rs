@@ -41,10 +41,12 @@ impl Search {
             return Decision::Violated(explain_cycle(graph, &cycle));
         }
         let Some(position) = unexplained_read(graph, self.guarantee) else { return Decision::Holds };
-        let (history, read) = (graph.history, graph.history.operation(position));
+        let history = graph.history;
+        let read = graph.history.operation(position);
 
         // The text explains one assumption, but the counterexample needs the operations that refute each.
-        let (mut example, mut operations) = (None, vec![read.index]);
+        let mut example = None;
+        let mut operations = vec![read.index];
         // The latest delete is the most likely source, and the initial version the least likely.
         for (node, candidate) in graph.nodes.iter().enumerate().rev() {
             let source = match candidate.version {

@@ -82,7 +82,8 @@ fn session_pairs(key: &KeyHistory<'_>, checked: SessionGuarantee, semantics: &Se
 
     let mut positions = [&key.reads[..], &key.writes, &key.deletes].concat();
     positions.sort_unstable();
-    let (mut sessions, mut pairs) = (SortedMap::<ProcessId, Recent>::new(), Vec::new());
+    let mut sessions = SortedMap::<ProcessId, Recent>::new();
+    let mut pairs = Vec::new();
     for position in positions {
         let operation = key.operation(position);
         let recent = sessions.entry(semantics.session(operation)).or_default();

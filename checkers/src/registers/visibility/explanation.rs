@@ -36,7 +36,9 @@ impl Explainer<'_, '_> {
     fn describe(&mut self, op: &RegisterOp) -> String {
         let registers = self.graph.registers;
         self.explanation.operations.push(op.index);
-        let (key, value, index) = (registers.key_of(op), registers.text_of(op.value()), op.index);
+        let key = registers.key_of(op);
+        let value = registers.text_of(op.value());
+        let index = op.index;
         match op.f {
             Function::Read => format!("read {value} from {key} ({index})"),
             Function::Write => format!("wrote {value} to {key} ({index})"),
@@ -87,7 +89,8 @@ impl Explainer<'_, '_> {
         let (Impossible::ThinAir { read } | Impossible::FailedWrite { read, .. } | Impossible::LaterWrite { read, .. }) =
             impossible_read;
         let read = registers.ops[read as usize];
-        let (did, value) = (self.describe(&read), registers.text_of(read.value()));
+        let did = self.describe(&read);
+        let value = registers.text_of(read.value());
         self.explanation.sentences.push(format!("Key {}: {} {did}.", registers.key_of(&read), read.process));
         let reason = match impossible_read {
             Impossible::ThinAir { .. } => format!("No client wrote {value}."),
@@ -148,7 +151,8 @@ impl Explainer<'_, '_> {
             let read = self.graph.op(edge.read);
             self.explanation.operations.push(read.index);
             self.explanation.operations.push(self.graph.op(edge.newer).index);
-            let (older, newer) = (self.version_name(edge.older), self.version_name(edge.newer));
+            let older = self.version_name(edge.older);
+            let newer = self.version_name(edge.newer);
             let key = self.graph.registers.key_of(read);
             self.explanation.sentences.push(format!(
                 "{text} The last read returned {newer} when {older} was already visible to it, so {older} must \
@@ -181,10 +185,12 @@ impl Explainer<'_, '_> {
             at += run.max(1);
         }
 
-        let (last, first) = (overwrites.last(), overwrites.first());
+        let last = overwrites.last();
+        let first = overwrites.first();
         if let (Some(last), Some(first)) = (last, first) {
             let conclusion = if overwrites.len() == 1 {
-                let (older, newer) = (self.version_name(first.older), self.version_name(first.newer));
+                let older = self.version_name(first.older);
+                let newer = self.version_name(first.newer);
                 format!(
                     "But these operations put {newer} before {older}. No version order of {key} satisfies both \
                      constraints."

@@ -63,11 +63,13 @@ pub(super) fn refute_all_sources(graph: &mut Graph<'_>, is_violated: impl Fn(&Gr
     if graph.unknown_reads == 0 || graph.duplicate_writes.is_some() || !graph.impossible.is_empty() {
         return false;
     }
-    let (mut choices, mut combinations) = (Vec::new(), 1);
+    let mut choices = Vec::new();
+    let mut combinations = 1;
     let nodes = || (0..graph.nodes.len() as u32).rev();
     for read in nodes().filter(|node| graph.nodes[*node as usize].version == UNKNOWN) {
         let is_source = |node: &u32| {
-            let (op, read) = (graph.op(*node), graph.op(read));
+            let op = graph.op(*node);
+            let read = graph.op(read);
             op.f == Function::Delete && op.key == read.key && !begun_later(graph.registers, op, read)
         };
         let sources: Vec<u32> = nodes().filter(is_source).chain([INITIAL]).collect();
@@ -114,7 +116,8 @@ impl Sources<'_> {
     /// Returns the version that a read must have returned, or `None` if several are possible.
     fn only(&self, read: u32) -> Option<u32> {
         let Sources { graph, sessions, clocks, .. } = *self;
-        let (op, row) = (graph.op(read), clocks.row(read));
+        let op = graph.op(read);
+        let row = clocks.row(read);
         let last_value = |group| self.values.last(group, row[group.chain as usize]);
         let mut visible: Vec<u32> = self.values.groups(op.key).iter().filter_map(last_value).collect();
         visible.sort_unstable();
@@ -130,7 +133,8 @@ impl Sources<'_> {
             if has_chain(delete) { is_later(delete) } else { begun_after(graph.registers, graph.op(delete), op) }
         };
 
-        let (mut possible, mut impossible) = (visible.is_empty().then_some(INITIAL), INITIAL);
+        let mut possible = visible.is_empty().then_some(INITIAL);
+        let mut impossible = INITIAL;
         for chain in &self.deletes[op.key as usize] {
             // Nodes are in the order of invocation, and an overwritten delete has only overwritten predecessors.
             let begun = &chain[..chain.partition_point(|delete| !ends_prefix(*delete))];

@@ -80,7 +80,8 @@ impl SessionOrder {
             }
             let length = &mut session_order.lengths[tail.0 as usize];
             session_order.before[at] = tail.1;
-            (session_order.chain[at], session_order.position[at]) = (tail.0, *length);
+            session_order.chain[at] = tail.0;
+            session_order.position[at] = *length;
             *length += 1;
             tail.1 = at as u32;
         }
@@ -176,7 +177,8 @@ impl Clocks {
 
     /// Merges the clock of `before` into the clock of `node` by taking the maximum of each entry.
     fn merge_clock(&mut self, node: u32, before: u32) {
-        let (node, before) = (node as usize * self.width, before as usize * self.width);
+        let node = node as usize * self.width;
+        let before = before as usize * self.width;
         let (into, from) = if node > before {
             let (low, high) = self.rows.split_at_mut(node);
             (&mut high[..self.width], &low[before..before + self.width])
@@ -221,7 +223,8 @@ impl ByKey {
             (0..graph.nodes.len() as u32).filter(|node| session_order.chain[*node as usize] != NONE && include(*node));
         let mut sorted: Vec<(u64, u32)> = nodes
             .map(|node| {
-                let (key, chain) = (graph.nodes[node as usize].key, session_order.chain[node as usize]);
+                let key = graph.nodes[node as usize].key;
+                let chain = session_order.chain[node as usize];
                 (u64::from(key) << 32 | u64::from(chain), node)
             })
             .collect();
@@ -230,7 +233,8 @@ impl ByKey {
         let mut by_key = ByKey { keys: Vec::new(), groups: Vec::new(), members: Vec::with_capacity(sorted.len()) };
         let mut last = None;
         for (sort_key, node) in sorted {
-            let (key, chain) = ((sort_key >> 32) as usize, sort_key as u32);
+            let key = (sort_key >> 32) as usize;
+            let chain = sort_key as u32;
             let from = by_key.members.len() as u32;
             if last != Some(sort_key) {
                 while by_key.keys.len() <= key {
@@ -263,7 +267,8 @@ impl ByKey {
         // `low` and `high`, and finish with a binary search.
         let chain_end = u64::from(members[members.len() - 1].0) + 1;
         let guess = (members.len() as u64 * u64::from(visible) / chain_end).min(members.len() as u64 - 1) as usize;
-        let (mut low, mut high) = (0, members.len());
+        let mut low = 0;
+        let mut high = members.len();
         let mut step = 4;
         if members[guess].0 < visible {
             low = guess;

@@ -220,7 +220,8 @@ pub(crate) fn check_as_recorded<M: Model>(name: &str, model: &M, case: &Case, op
         let object = objects.entry(key).or_insert_with(|| Object { key: name, calls: Vec::new(), labels: Vec::new() });
         let process = operation.process().to_string();
         object.labels.push(OperationLabel { index: operation.index(), process, action: model.describe(&call) });
-        let (began, ended) = (u64::from(operation.began), operation.ended.map(u64::from));
+        let began = u64::from(operation.began);
+        let ended = operation.ended.map(u64::from);
         object.calls.push(Called { call, began, ended, optional: false });
     }
 
@@ -237,7 +238,9 @@ fn check_calls<M: Model>(
     budget: &Budget,
     orders: Option<&Orders>,
 ) -> ObjectResult {
-    let (adapter, initial, calls) = (ModelAdapter(model), [model.initial()], &object.calls);
+    let adapter = ModelAdapter(model);
+    let initial = [model.initial()];
+    let calls = &object.calls;
     let turns = heuristic::turns(&adapter, &initial[0], calls);
     let model_failure = || model.failure().map(|why| ObjectResult::Unknown(Inconclusive::new(Reason::GaveUp, why)));
 

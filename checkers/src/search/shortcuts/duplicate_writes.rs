@@ -114,7 +114,8 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
     let mut certain = versions.clone();
     let mut all_certain = true;
     for (at, read) in accesses.iter().enumerate().filter(|(_, access)| access.is_read) {
-        let (began, ended) = (begin(read), end(read));
+        let began = begin(read);
+        let ended = end(read);
         // Among the writes that completed before this read began, find the latest start. Every
         // write that completed before that time is certainly overwritten.
         let before = completed.partition_point(|(ended, _)| *ended < began);
@@ -131,10 +132,12 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
         // Extends the time bounds of a version to include this read.
         let see = |version: &mut Version| {
             if ended < version.first_end {
-                (version.first_end, version.first_end_access) = (ended, at);
+                version.first_end = ended;
+                version.first_end_access = at;
             }
             if began > version.last_begin {
-                (version.last_begin, version.last_begin_access) = (began, at);
+                version.last_begin = began;
+                version.last_begin_access = at;
             }
         };
         see(&mut versions[seen]);

@@ -185,7 +185,8 @@ impl Versions {
 /// none.
 fn order(zones: &[Zone]) -> Result<(), Vec<u32>> {
     let zone_at = |at: u32| &zones[at as usize];
-    let (mut forward, mut others) = (Vec::new(), Vec::new());
+    let mut forward = Vec::new();
+    let mut others = Vec::new();
     for (at, zone) in (0_u32..).zip(zones) {
         if zone.first_end < zone.written {
             return Err(vec![at]);
@@ -198,7 +199,8 @@ fn order(zones: &[Zone]) -> Result<(), Vec<u32>> {
 
     // Each iteration forms one chunk. It consists of `forward[from..to]`, which spans the times
     // `begin..end`, and of the other zones `within` that span.
-    let (mut from, mut next_other) = (0, 0);
+    let mut from = 0;
+    let mut next_other = 0;
     while from < forward.len() {
         let begin = zone_at(forward[from]).first_end;
         let mut end = zone_at(forward[from]).last_begin();
@@ -264,11 +266,13 @@ fn path(zones: &[Zone], forward: &[u32]) -> Result<Vec<u32>, Vec<u32>> {
         // Every zone has two neighbors, and an interval graph that is a cycle is a triangle.
         return Err(forward.to_vec());
     };
-    let (mut before, mut at) = (usize::MAX, end);
+    let mut before = usize::MAX;
+    let mut at = end;
     let mut path = vec![forward[end]];
     while let Some(next) = neighbors[at].iter().copied().find(|next| *next != before) {
         path.push(forward[next]);
-        (before, at) = (at, next);
+        before = at;
+        at = next;
     }
     assert_eq!(path.len(), forward.len(), "the union of a chunk has no gap");
     Ok(path)
@@ -278,13 +282,16 @@ fn path(zones: &[Zone], forward: &[u32]) -> Result<Vec<u32>, Vec<u32>> {
 fn is_viable<'z>(order: impl Iterator<Item = &'z Zone>) -> bool {
     // `now` is the earliest time for the current write. `reads` and `reads_before` are the starts
     // of the last reads of the versions one and two positions earlier.
-    let (mut now, mut reads_before, mut reads) = (0, 0, 0);
+    let mut now = 0;
+    let mut reads_before = 0;
+    let mut reads = 0;
     for zone in order {
         now = now.max(zone.written).max(reads_before);
         if now > zone.first_end {
             return false;
         }
-        (reads_before, reads) = (reads, zone.last_read);
+        reads_before = reads;
+        reads = zone.last_read;
     }
     true
 }

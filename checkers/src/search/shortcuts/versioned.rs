@@ -103,7 +103,8 @@ fn check_version_values(register: Register<'_>, sorted: &[Versioned]) -> Result<
     // Count the reads that agree and disagree with the value of their version. `twice` is the first
     // pair of writes that share a version, and `first` is the first pair that disagrees about a
     // value. `written` counts the versions that have a write.
-    let (mut right, mut wrong) = (0, 0);
+    let mut right = 0;
+    let mut wrong = 0;
     let mut twice: Option<[usize; 2]> = None;
     let mut first: Option<[usize; 2]> = None;
     let mut written = 0;
@@ -256,7 +257,9 @@ impl<'c> VersionOrder<'c> {
         let mut value_spans: SortedMap<u32, Vec<(usize, usize)>> = SortedMap::new();
         // The current value, the position since which the register has held it, and the last
         // versioned write.
-        let (mut value, mut since, mut written_by) = (initial, 0, None);
+        let mut value = initial;
+        let mut since = 0;
+        let mut written_by = None;
 
         for (at, Versioned { call, version }) in self.sorted.iter().enumerate() {
             // An inserted write needs an unused version between this call and the previous one.
@@ -299,7 +302,8 @@ impl<'c> VersionOrder<'c> {
                 order.push((at, Role::Needed, calls[source].began, source));
                 value_spans.entry(value).or_default().push((since, at));
                 // At one position, reads sort before the needed write.
-                (value, since) = (needed, at + 1);
+                value = needed;
+                since = at + 1;
             }
 
             order.push((at, Role::Itself, 0, *call));
@@ -307,7 +311,9 @@ impl<'c> VersionOrder<'c> {
                 if since <= at {
                     value_spans.entry(value).or_default().push((since, at));
                 }
-                (value, since, written_by) = (new, at + 1, Some(*call));
+                value = new;
+                since = at + 1;
+                written_by = Some(*call);
             }
         }
         value_spans.entry(value).or_default().push((since, self.sorted.len()));
@@ -355,7 +361,8 @@ impl<'c> VersionOrder<'c> {
 /// time, and contains every required call once.
 fn is_valid(register: Register<'_>, order: &[usize]) -> bool {
     let Register { calls, initial, .. } = register;
-    let (mut value, mut begun) = (initial, 0);
+    let mut value = initial;
+    let mut begun = 0;
     let mut is_included = vec![false; calls.len()];
     for at in order {
         let call = &calls[*at];

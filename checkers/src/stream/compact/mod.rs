@@ -111,7 +111,8 @@ pub fn check_compact<'r>(
         return None;
     }
     let sample = read_sample(&mut open().ok()?, settings, SAMPLE_RECORDS).ok()?;
-    let (request, bytes_max) = (Request { models, options }, settings.memory_bytes_max);
+    let request = Request { models, options };
+    let bytes_max = settings.memory_bytes_max;
     let operations = bytes / OPERATION_FILE_BYTES;
     // Unused capacity takes only address space, whereas a vector that grows leaves copies behind.
     let reserved = operations.min(bytes_max / LIMIT_BYTES_PER_RESERVATION).min(RESERVATIONS_MAX) as usize;

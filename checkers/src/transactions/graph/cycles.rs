@@ -187,7 +187,8 @@ impl<'a, 'b> Search<'a, 'b> {
             if self.visited[vertex as usize].1 != length {
                 continue;
             }
-            let (node, state) = (vertex / self.states, vertex % self.states);
+            let node = vertex / self.states;
+            let state = vertex % self.states;
             if !self.step_budget.spend(self.graph.outgoing(node).len() as u64 + 1) {
                 return None;
             }

@@ -85,7 +85,8 @@ pub(crate) fn direct(history: &TransactionHistory, observed: &Observed, in_order
         sources.load(id.0, reads);
         for (earlier, first) in &sources.first {
             let from = if in_order { *first as usize + 1 } else { 0 };
-            let (writes, rest) = (observed.writes.of(*earlier), &reads[from..]);
+            let writes = observed.writes.of(*earlier);
+            let rest = &reads[from..];
             let mut found = |read: &ExternalRead| {
                 if read.from != *earlier {
                     out.push(Inferred { key: read.key, earlier: *earlier, later: read.from, reader: id.0 });
@@ -195,7 +196,8 @@ pub(crate) fn closure(
                 for group in chains.groups(read.key, block) {
                     // Find the last writer of the key in this chain that is visible to the reader.
                     let column = group.chain as usize % COLUMNS;
-                    let (seen, implied) = (clock[column], later.map_or(0, |later| later[column]));
+                    let seen = clock[column];
+                    let implied = later.map_or(0, |later| later[column]);
                     if extent == Extent::New && seen <= implied {
                         continue;
                     }
@@ -367,7 +369,8 @@ fn partition_near(writers: &[ChainWriter], seen: u32) -> usize {
     }
 
     let guess = (writers.len() as u64 * u64::from(seen) / (u64::from(last.position) + 1)) as usize;
-    let (mut low, mut high) = (0, writers.len() - 1);
+    let mut low = 0;
+    let mut high = writers.len() - 1;
     let mut step = 2;
     if writers[guess].position < seen {
         low = guess + 1;

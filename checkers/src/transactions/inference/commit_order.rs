@@ -125,7 +125,8 @@ fn check_lists(history: &TransactionHistory, lists: &Lists, findings: &mut Findi
             };
             is_contradicted[key as usize] = true;
             findings.add(Anomaly::VersionOrder(Scope::Plain), &[TransactionId(before), TransactionId(commit.1)], || {
-                let (first, second) = (numbered(history, before), numbered(history, commit.1));
+                let first = numbered(history, before);
+let second = numbered(history, commit.1);
                 let key = key_text(history, Key(key));
                 let relation = if is_shown { "before the element" } else { "without the element" };
                 format!("a read of {key} contains the element from {first} {relation} from {second}, which contradicts the commit numbers.")
@@ -144,7 +145,8 @@ fn check_reads(
 ) {
     for (id, _) in history.iter().filter(|(_, transaction)| transaction.outcome == Outcome::Ok) {
         let Some(version) = history.version(id) else { continue };
-        let (reads, writes) = (observed.reads.of(id.0), observed.writes.of(id.0));
+        let reads = observed.reads.of(id.0);
+        let writes = observed.writes.of(id.0);
         let version_of = |from: u32| history.version(TransactionId(from)).filter(|_| from != INITIAL);
         // The number of a transaction that read several keys may refer to any of them.
         let reads_single_key = reads.iter().all(|read| read.key == reads[0].key);
@@ -157,7 +159,8 @@ fn check_reads(
                 is_contradicted[read.key as usize] = true;
                 let ids = [TransactionId(read.from), id];
                 findings.add(Anomaly::VersionOrder(Scope::Plain), &ids, || {
-                    let (reader, writer) = (numbered(history, id.0), numbered(history, read.from));
+                    let reader = numbered(history, id.0);
+                    let writer = numbered(history, read.from);
                     format!("{reader} read {} from {writer}, but {writer} has a later commit number.", key())
                 });
                 continue;
@@ -173,7 +176,8 @@ fn check_reads(
             if missed != read.from && version_of(read.from).is_none_or(|from| from < last) {
                 is_contradicted[read.key as usize] = true;
                 findings.add(Anomaly::VersionOrder(Scope::Plain), &[TransactionId(missed), id], || {
-                    let (reader, writer) = (numbered(history, id.0), numbered(history, missed));
+                    let reader = numbered(history, id.0);
+                    let writer = numbered(history, missed);
                     format!(
                         "{reader} read {} without the write of {writer}, but {writer} has an earlier commit number.",
                         key()
@@ -229,7 +233,9 @@ fn report_inversion(
     findings: &mut Findings,
 ) {
     findings.add(Anomaly::VersionOrder(scope), &[TransactionId(before), TransactionId(after)], || {
-        let (first, second, key) = (numbered(history, before), numbered(history, after), key_text(history, key));
+        let first = numbered(history, before);
+        let second = numbered(history, after);
+        let key = key_text(history, key);
         let ended =
             if scope == Scope::Session { "completed before the same process started" } else { "completed before" };
         let began = if scope == Scope::Session { "" } else { " started" };

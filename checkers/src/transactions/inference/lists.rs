@@ -115,7 +115,8 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
 /// Describes two reads of a list of which neither is a prefix of the other.
 fn incompatible(history: &TransactionHistory, longest: ListRead, read: ListRead) -> String {
     let key = key_text(history, Key(read.key));
-    let (long, short) = (history.list(longest.list), history.list(read.list));
+    let long = history.list(longest.list);
+    let short = history.list(read.list);
     let at = long
         .iter()
         .zip(short)
@@ -142,10 +143,12 @@ fn check_elements(
     pass: u32,
 ) -> bool {
     let mut has_duplicate = false;
-    let (reader, key) = (TransactionId(read.reader), Key(read.key));
+    let reader = TransactionId(read.reader);
+    let key = Key(read.key);
     let elements = history.list(read.list);
     let shown = || format!("{} = {}", key_text(history, key), list_text(history, elements));
-    let (mut aborted, mut is_reported) = (None, false);
+    let mut aborted = None;
+    let mut is_reported = false;
 
     for (at, element) in elements.iter().enumerate() {
         let number = observed.writers.number(key.0, *element);
@@ -168,7 +171,8 @@ fn check_elements(
             // list.
             if seen_in.get(previous as usize).is_some_and(|seen| *seen != pass) {
                 findings.add(Anomaly::IncompatibleOrder, &[TransactionId(transaction), reader], || {
-                    let (writer, element) = (transaction_name(history, TransactionId(transaction)), history.value_text(*element));
+                    let writer = transaction_name(history, TransactionId(transaction));
+let element = history.value_text(*element);
                     let previous = value_of(history, observed, previous as usize);
                     let previous = previous.map_or_else(|| "element".to_owned(), |value| history.value_text(value));
                     let reader = transaction_name(history, reader);
@@ -187,7 +191,8 @@ fn check_elements(
                     is_reported = true;
                     let writer = TransactionId(writer.transaction);
                     findings.add(Anomaly::DirtyUpdate, &[aborted, writer, reader], || {
-                        let (element, value) = (history.value_text(*element), history.value_text(value));
+                        let element = history.value_text(*element);
+                        let value = history.value_text(value);
                         format!(
                             "{} appended {element} after {value} from {}, which aborted: {} read {}.",
                             transaction_name(history, writer),

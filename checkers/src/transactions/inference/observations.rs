@@ -255,7 +255,8 @@ fn collect_writes(history: &TransactionHistory, observed: &mut Observed) {
             let number = match observed.writers.add(writer, value) {
                 Ok(number) => number,
                 Err(number) => {
-                    let (is_list, value) = (observed.is_list[key.0 as usize], history.value_text(value));
+                    let is_list = observed.is_list[key.0 as usize];
+                    let value = history.value_text(value);
                     let key = key_text(history, key);
                     let subject = if is_list {
                         format!("The value {value} is appended to {key}")
@@ -263,7 +264,8 @@ fn collect_writes(history: &TransactionHistory, observed: &mut Observed) {
                         format!("The value {value} is written to {key}")
                     };
                     let first = TransactionId(observed.writers.by_number[number as usize].transaction);
-                    let (first, second) = (transaction_name(history, first), transaction_name(history, id));
+                    let first = transaction_name(history, first);
+                    let second = transaction_name(history, id);
                     observed.ambiguous.get_or_insert_with(|| {
                         format!("{subject} twice, by {first} and by {second}, so a read does not identify its writer.")
                     });
@@ -425,7 +427,8 @@ pub(crate) fn source(
     let wrote = if is_list { "appended" } else { "wrote" };
     let Some(number) = observed.writers.number(key.0, value) else {
         findings.add(Anomaly::GarbageRead, &[reader], || {
-            let (value, key) = (history.value_text(value), key_text(history, key));
+            let value = history.value_text(value);
+            let key = key_text(history, key);
             format!(
                 "{} read {}, but no transaction {wrote} {value} to {key}.",
                 transaction_name(history, reader),
@@ -449,7 +452,8 @@ pub(crate) fn source(
 
     if history.transaction(from).outcome == Outcome::Fail {
         findings.add(Anomaly::G1a, &[from, reader], || {
-            let (value, from) = (history.value_text(value), transaction_name(history, from));
+            let value = history.value_text(value);
+            let from = transaction_name(history, from);
             format!(
                 "{} read {}, but {from}, which {wrote} {value}, aborted.",
                 transaction_name(history, reader),
@@ -462,11 +466,13 @@ pub(crate) fn source(
     if is_last && !writer.is_final {
         observed.anomalous_reads.push((Anomaly::G1b, reader.0, key.0));
         findings.add(Anomaly::G1b, &[from, reader], || {
-            let (value, from) = (history.value_text(value), transaction_name(history, from));
+            let value = history.value_text(value);
+            let from = transaction_name(history, from);
             let next = observed.writers.by_number.iter().position(|next| next.previous == number);
             let next = next.and_then(|next| value_of(history, observed, next));
             let next = next.map_or_else(|| "more".to_owned(), |next| history.value_text(next));
-            let (reader, key) = (transaction_name(history, reader), key_text(history, key));
+            let reader = transaction_name(history, reader);
+            let key = key_text(history, key);
             let later_write = if is_list {
                 format!("{from} appended {next} to {key} after {value}")
             } else {
@@ -518,7 +524,8 @@ fn read_list(
             }
             if !std::mem::replace(&mut is_missed, true) {
                 findings.add(Anomaly::Internal, &[id], || {
-                    let (key, value) = (key_text(history, key), history.value_text(value));
+                    let key = key_text(history, key);
+                    let value = history.value_text(value);
                     let read = list_text(history, elements);
                     format!("{} appended {value} to {key} and then read {key} = {read}.", transaction_name(history, id))
                 });
@@ -547,7 +554,8 @@ fn read_list(
         if *before != elements[..external] {
             observed.anomalous_reads.push((Anomaly::UnrepeatableRead, id.0, key.0));
             findings.add(Anomaly::UnrepeatableRead, &[id], || {
-                let (before, now) = (list_text(history, before), list_text(history, &elements[..external]));
+                let before = list_text(history, before);
+                let now = list_text(history, &elements[..external]);
                 format!("{} read {} = {before} and then {now}.", transaction_name(history, id), key_text(history, key))
             });
         }

@@ -156,7 +156,8 @@ pub(crate) fn derive(
 /// Returns true if session or real-time order alone puts `first` before `other`. `first` must have
 /// the smaller ID.
 fn is_before(history: &TransactionHistory, scope: Scope, first: u32, other: u32) -> bool {
-    let (first, other) = (history.transaction(TransactionId(first)), history.transaction(TransactionId(other)));
+    let first = history.transaction(TransactionId(first));
+    let other = history.transaction(TransactionId(other));
     let ended = first.completed.filter(|_| first.outcome == Outcome::Ok);
     match scope {
         Scope::Plain => false,
@@ -196,10 +197,12 @@ pub(crate) fn lost_updates(
     updates.dedup();
     for group in updates.chunk_by(|one, other| (one.0, one.1) == (other.0, other.1)).filter(|group| group.len() > 1) {
         lost.extend(group.iter().map(|(key, _, reader)| (*reader, *key)));
-        let (first, second) = (TransactionId(group[0].2), TransactionId(group[1].2));
+        let first = TransactionId(group[0].2);
+        let second = TransactionId(group[1].2);
         findings.add(Anomaly::LostUpdate, &[first, second], || {
             let key = key_text(history, Key(group[0].0));
-            let (first, second) = (transaction_name(history, first), transaction_name(history, second));
+            let first = transaction_name(history, first);
+            let second = transaction_name(history, second);
             format!("{first} and {second} read the same version of {key}, and both wrote {key}, so one update is lost.")
         });
     }

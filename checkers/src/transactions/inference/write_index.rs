@@ -142,7 +142,8 @@ mod tests {
             pairs.iter().for_each(|(key, value)| written.add(*key, *value));
             let mut places = WriteIndex::new(written);
 
-            let (mut existing, mut keys) = (BTreeMap::new(), Vec::new());
+            let mut existing = BTreeMap::new();
+            let mut keys = Vec::new();
             for (key, value) in &pairs {
                 let number = keys.len() as u32;
                 let added = places.add(*key, *value, number, |number| keys[number as usize]);

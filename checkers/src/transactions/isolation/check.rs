@@ -141,7 +141,8 @@ impl<'a> LevelChecker<'a> {
     /// them are indeterminate.
     pub(crate) fn counts(&self) -> (u64, u64) {
         let participates = self.history.iter().filter(|(id, _)| self.observed.participates[id.0 as usize]);
-        let (mut all, mut indeterminate) = (0, 0);
+        let mut all = 0;
+        let mut indeterminate = 0;
         for (_, transaction) in participates {
             all += 1;
             indeterminate += u64::from(transaction.outcome == Outcome::Info);
@@ -209,7 +210,8 @@ impl<'a> LevelChecker<'a> {
 
     /// Returns the explanation for a level that holds.
     fn holds(&self, level: Level) -> String {
-        let ((all, indeterminate), (reads, writes)) = (self.counts(), self.operations());
+        let (all, indeterminate) = self.counts();
+        let (reads, writes) = self.operations();
         let indeterminate =
             if indeterminate > 0 { format!(" ({indeterminate} indeterminate but observed)") } else { String::new() };
         let shown = if level.cycles() >= Cycles::OneRw && self.needs_search(level).is_some() {
@@ -273,7 +275,8 @@ impl<'a> LevelChecker<'a> {
                 let max = INFERRED_MAX.min(options.budget.memory_bytes_max as usize / size_of::<Inferred>());
                 let mask = WR | SESSION;
                 let extent = Extent::New;
-                let (history, observed) = (self.history, &self.observed);
+                let history = self.history;
+                let observed = &self.observed;
                 if !axioms::closure(history, observed, &deps, mask, extent, max, &mut inferred, &mut step_budget) {
                     return Found::Unknown(if step_budget.is_over() {
                         budget::time_limit_reached()

@@ -127,10 +127,12 @@ fn find_read_without_writer(history: &TransactionHistory, is_forbidden: impl Fn(
                 };
 
                 let reader = capitalized(&transaction_name(history, id));
-                let (value, key) = (history.value_text(*value), key_text(history, operation.key()));
+                let value = history.value_text(*value);
+                let key = key_text(history, operation.key());
                 let mut finding = Finding::new(anomaly);
                 finding.sentences = vec![format!("{reader} read {value} from {key}, but {writers} wrote that value.")];
-                (finding.transactions, finding.operations) = (vec![id], vec![transaction.index]);
+                finding.transactions = vec![id];
+                finding.operations = vec![transaction.index];
                 return Some(finding);
             }
         }
@@ -149,7 +151,8 @@ fn finding(history: &TransactionHistory, scope: Scope, blocked: TransactionId) -
     };
     let operations: Vec<String> =
         history.operations(blocked).iter().map(|item| operation_text(history, *item)).collect();
-    let (name, operations) = (transaction_name(history, blocked), operations.join(" "));
+    let name = transaction_name(history, blocked);
+    let operations = operations.join(" ");
     finding.sentences = vec![
         format!("The longest partial order cannot be extended with {name}: {operations}."),
         format!("No serial order{constraint} explains every read."),
@@ -184,7 +187,8 @@ fn search(history: &TransactionHistory, scope: Scope, steps: u64, budget: &Budge
     let keys = history.key_count();
     let mut state = State { values: vec![Vec::new(); keys], hashes: vec![0; keys], hash: 0 };
     let mut shared = StepBudget::new(budget, steps);
-    let (mut all, mut is_complete) = (Vec::new(), true);
+    let mut all = Vec::new();
+    let mut is_complete = true;
     for members in groups(history, scope) {
         let in_real_time = history.is_timed().then(|| {
             Search::new(history, Scope::RealTime, &members).run(&mut state, &mut StepBudget::new(budget, steps))
@@ -232,7 +236,8 @@ fn groups(history: &TransactionHistory, scope: Scope) -> Vec<Vec<u32>> {
         let first = first.key().0 as usize;
         let session = (scope == Scope::Session).then(|| history.key_count() + transaction.session as usize);
         for node in history.operations(id).iter().map(|operation| operation.key().0 as usize).chain(session) {
-            let (a, b) = (root(&mut parents, first), root(&mut parents, node));
+            let a = root(&mut parents, first);
+            let b = root(&mut parents, node);
             parents[b] = a;
         }
         members.push((first, id.0));
@@ -272,7 +277,8 @@ impl State {
         let mut undo = Vec::new();
         for operation in history.operations(TransactionId(id)) {
             let key = operation.key().0 as usize;
-            let (hash, values) = (self.hashes[key], &mut self.values[key]);
+            let hash = self.hashes[key];
+            let values = &mut self.values[key];
             let matches = match *operation {
                 MicroOp::Append(_, value) => {
                     values.push(value);

@@ -144,7 +144,8 @@ fn undecided(mut verdict: LevelVerdict, anomaly: Anomaly, is_exhausted: bool) ->
 
 /// Returns the (reader, key) pairs of all reads that miss a write acknowledged before they started.
 fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
-    let (history, observed) = (level_checker.history, &level_checker.observed);
+    let history = level_checker.history;
+    let observed = &level_checker.observed;
     let transaction = |id: u32| history.transaction(TransactionId(id));
     let ended = |id: u32| transaction(id).completed.filter(|_| transaction(id).outcome == Outcome::Ok);
     let mut writers: Vec<Vec<u32>> = vec![Vec::new(); history.key_count()];

@@ -64,7 +64,8 @@ impl Reasons<'_> {
         }
 
         for (at, step) in cycle.iter().enumerate().filter(|(at, _)| is_printed(*at)) {
-            let (from, to) = (self.name(step.from), self.name(step.to));
+            let from = self.name(step.from);
+            let to = self.name(step.to);
             let why = self.why(*step);
             if at > 0 && !is_printed(at - 1) {
                 let between = cycle.len() - 2 * STEPS_SHOWN;
@@ -83,7 +84,8 @@ impl Reasons<'_> {
         mentioned.extend(path.iter().map(|step| step.to));
         let mut sentences = self.contents(&mentioned);
         sentences.extend(path.iter().map(|step| self.follows(*step)));
-        let (reader, earlier) = (self.name(inference.reader), self.name(inference.earlier));
+        let reader = self.name(inference.reader);
+        let earlier = self.name(inference.earlier);
         let missed = self.writes(inference.earlier, inference.key).first().copied();
         let wrote = if self.is_list[inference.key as usize] { "appended to" } else { "written" };
         let last = format!(
@@ -107,7 +109,8 @@ impl Reasons<'_> {
 
     /// Returns the sentence for one edge of a visibility path.
     fn follows(&self, step: Step) -> String {
-        let (from, to) = (self.name(step.from), self.name(step.to));
+        let from = self.name(step.from);
+        let to = self.name(step.to);
         capitalized(&format!("{to} follows {from}, because {}.", self.why(step)))
     }
 
@@ -121,7 +124,8 @@ impl Reasons<'_> {
 
     /// Returns the reason for an edge, as a clause.
     pub(crate) fn why(&self, step: Step) -> String {
-        let (from, to) = (self.name(step.from), self.name(step.to));
+        let from = self.name(step.from);
+        let to = self.name(step.to);
         if step.kind & INFERRED != 0 {
             return self.why_inferred(step);
         }
@@ -160,9 +164,12 @@ impl Reasons<'_> {
                 let first = self.value(self.writes(step.from, step.origin).last().copied());
                 let second = self.value(self.writes(step.to, step.origin).first().copied());
                 let is_shown = is_list && !self.lists.unseen[step.origin as usize].contains(&step.from);
-                if let (Some(earlier), Some(later), false) = (self.version(step.from), self.version(step.to), is_shown)
+                if let Some(earlier) = self.version(step.from)
+                    && let Some(later) = self.version(step.to)
+                    && !is_shown
                 {
-                    let (first, second) = (self.wrote(step.from, step.origin), self.wrote(step.to, step.origin));
+                    let first = self.wrote(step.from, step.origin);
+                    let second = self.wrote(step.to, step.origin);
                     return format!("{from} {first} in commit {earlier}, and {to} {second} in commit {later}");
                 }
 
@@ -193,10 +200,11 @@ impl Reasons<'_> {
     /// Returns the reason for an edge that comes from an inferred order, as a clause.
     fn why_inferred(&self, step: Step) -> String {
         let inference = self.inferred[step.origin as usize];
-        let (earlier, later, reader) =
-            (self.name(inference.earlier), self.name(inference.later), self.name(inference.reader));
-        let (first, second) =
-            (self.wrote(inference.earlier, inference.key), self.wrote(inference.later, inference.key));
+        let earlier = self.name(inference.earlier);
+        let later = self.name(inference.later);
+        let reader = self.name(inference.reader);
+        let first = self.wrote(inference.earlier, inference.key);
+        let second = self.wrote(inference.later, inference.key);
         let later_value = self.writes(inference.later, inference.key).last().copied();
         let order = if inference.reader == inference.later {
             format!("{later} {second} and follows {earlier}, which {first}")

@@ -26,7 +26,8 @@ pub(crate) fn schedule(history: &TransactionHistory, observed: &Observed, extra_
     let before = Predecessors::new(count, extra_edges);
     let mut is_scheduled = vec![false; count];
     // Linked lists of blocked sessions: a head for each transaction, and a link for each session.
-    let (mut waiting, mut next_waiting) = (vec![NONE; count], vec![NONE; sessions.current.len()]);
+    let mut waiting = vec![NONE; count];
+    let mut next_waiting = vec![NONE; sessions.current.len()];
     // For each session, how many predecessors of its current transaction have been examined.
     let mut examined = vec![0_u32; sessions.current.len()];
     let mut order = Vec::with_capacity(sessions.transactions);

@@ -152,7 +152,8 @@ impl Search {
                 search.ranks[id.0 as usize] = if is_reader { 0 } else { end };
                 continue;
             }
-            let (start, commit) = (id.0 * 2, id.0 * 2 + 1);
+            let start = id.0 * 2;
+            let commit = id.0 * 2 + 1;
             search.add_edge(start, commit);
             // Start a writer as late as possible, because it blocks other writers of its keys.
             search.ranks[start as usize] = if is_reader { 0 } else { end.max(1) };
@@ -274,7 +275,8 @@ impl Search {
             loop {
                 dead_ends.insert(self.placed_hash);
                 let Some(placed) = path.pop() else { return Outcome::None };
-                let (is_forced, tried) = (placed.is_forced, (placed.rank, placed.event));
+                let is_forced = placed.is_forced;
+                let tried = (placed.rank, placed.event);
                 self.undo(placed);
                 if !is_forced {
                     last = Some(tried);

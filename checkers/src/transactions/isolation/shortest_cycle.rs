@@ -63,7 +63,8 @@ impl<'a> Proof<'a> {
         let mut reads = reads.iter().peekable();
         let mut first_nodes = Vec::with_capacity(history.key_count());
         for key in 0..history.key_count() as u32 {
-            let (order, unseen) = (&lists.writers[key as usize], &lists.unseen[key as usize]);
+            let order = &lists.writers[key as usize];
+            let unseen = &lists.unseen[key as usize];
             let first = chains.versions(key, order, unseen);
             first_nodes.push(first);
 
@@ -99,7 +100,8 @@ impl<'a> Proof<'a> {
         parts.extend(others);
         let graph = Graph::new(history.transactions().len() as u32, chains.nodes, &parts);
 
-        let (mut by_completion, mut completion_ranks) = (Vec::new(), Vec::new());
+        let mut by_completion = Vec::new();
+        let mut completion_ranks = Vec::new();
         if scope == Scope::RealTime {
             let ended = history.iter().filter(|(_, t)| t.outcome == Outcome::Ok && t.completed.is_some());
             by_completion = ended.map(|(id, _)| id.0).collect();
@@ -155,7 +157,9 @@ impl<'a> Proof<'a> {
     /// invoked. Each round extends the paths by one edge, and tracks only the earliest completion
     /// that each node reaches.
     fn shortest_real_time_cycle(&self, class: Cycles, step_budget: &mut StepBudget<'_>) -> Option<Vec<Step>> {
-        let (transactions, nodes, states) = (self.graph.transactions, self.graph.nodes(), states(class));
+        let transactions = self.graph.transactions;
+        let nodes = self.graph.nodes();
+        let states = states(class);
         let mask = mask(class) | SESSION | PASS;
         let state_index = |node: u32, state: u32| (node * states + state) as usize;
 
@@ -346,7 +350,8 @@ impl<'a> WalkSearch<'a> {
         self.walk += 1;
         let start = from * self.states + state;
         self.visited[start as usize] = (self.walk, 0);
-        let (mut current, mut later) = (vec![start], Vec::new());
+        let mut current = vec![start];
+        let mut later = Vec::new();
         // The best goal so far: its predecessor, the edge from there, and the distance.
         let mut end: Option<(u32, u32, u32)> = None;
 
@@ -355,7 +360,8 @@ impl<'a> WalkSearch<'a> {
                 if self.visited[state_index as usize] != (self.walk, length) {
                     continue;
                 }
-                let (node, state) = (state_index / self.states, state_index % self.states);
+                let node = state_index / self.states;
+                let state = state_index % self.states;
                 let arcs = self.graph.outgoing(node);
                 if !step_budget.spend(arcs.len() as u64 + 1) {
                     return None;

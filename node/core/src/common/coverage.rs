@@ -262,7 +262,8 @@ mod tests {
         let names: BTreeSet<&str> = CoverageProbe::ALL.iter().map(|probe| probe.name()).collect();
         assert_eq!(names.len(), CoverageProbe::ALL.len());
         for probe in CoverageProbe::ALL {
-            let (name, sentence) = (probe.name(), probe.sentence());
+            let name = probe.name();
+            let sentence = probe.sentence();
             assert!(name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_'), "{name}");
             assert!(sentence.starts_with(|c: char| c.is_ascii_uppercase()) && sentence.ends_with('.'), "{sentence}");
         }

@@ -10,7 +10,8 @@ pub(crate) fn first_page<T>(
     (limit, bytes_max): (usize, usize),
     bytes_of: impl Fn(&T) -> usize,
 ) -> (Vec<T>, bool) {
-    let (mut page, mut bytes) = (Vec::new(), 0);
+    let mut page = Vec::new();
+    let mut bytes = 0;
     for item in items {
         bytes += bytes_of(&item);
         if page.len() == limit || (bytes > bytes_max && !page.is_empty()) {
@@ -23,7 +24,8 @@ pub(crate) fn first_page<T>(
 
 /// Splits `items` into lists of at most `bytes_max` bytes.
 pub(crate) fn split<T>(items: Vec<T>, bytes_max: usize, bytes_of: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
-    let (mut lists, mut bytes) = (Vec::<Vec<T>>::new(), 0);
+    let mut lists = Vec::<Vec<T>>::new();
+    let mut bytes = 0;
     for item in items {
         let cost = bytes_of(&item);
         bytes += cost;

@@ -95,7 +95,8 @@ impl ClusterConfig {
     /// ranges with a node or be in its active view. A node therefore sends as many heartbeats in a
     /// large cluster as in a small one.
     pub fn heartbeats_ms(&self) -> (u64, u64) {
-        let (interval_ms, timeout_ms) = (self.heartbeat_interval_ms, self.heartbeat_timeout_ms);
+        let interval_ms = self.heartbeat_interval_ms;
+        let timeout_ms = self.heartbeat_timeout_ms;
         let Some(active) = self.partial_view() else { return (interval_ms, timeout_ms) };
         // An upper bound on the number of peers that share a range with one node.
         let sharing = 2 * u64::from(self.replication.saturating_sub(1)) * u64::from(self.vnodes);

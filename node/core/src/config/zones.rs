@@ -27,7 +27,8 @@ impl ZoneReplication {
     /// # Errors
     /// Returns an error if the name or a node is repeated, or if a key would have too few or too many replicas.
     pub fn add(&mut self, name: &str, factor: u8, nodes: &[NodeId]) -> Result<(), ConfigError> {
-        let (total, max) = (u16::from(self.total()) + u16::from(factor), ClusterConfig::REPLICATION_MAX);
+        let total = u16::from(self.total()) + u16::from(factor);
+        let max = ClusterConfig::REPLICATION_MAX;
         let problem = if self.names.iter().any(|other| other == name) {
             format!("the zone {name} is listed twice\nhelp: give each zone its own name")
         } else if let Some(node) = nodes.iter().find(|node| self.listed.contains_key(node)) {

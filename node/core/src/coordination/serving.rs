@@ -115,7 +115,8 @@ pub(super) fn serve_merge<P: Policy>(
     id: OperationId,
     entries: Vec<(Key, P::Update)>,
 ) {
-    let (mut rejected, mut should_ack) = (Vec::new(), true);
+    let mut rejected = Vec::new();
+    let mut should_ack = true;
     for (index, (key, update)) in entries.into_iter().enumerate() {
         let is_owned = cx.storage.lww().table.owns(&key);
         if !reject_if_not_owned(cx, &key, is_owned) {

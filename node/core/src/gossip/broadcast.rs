@@ -82,7 +82,8 @@ impl BroadcastService {
             Dissemination::unstarted(dissemination, planted, identity, incarnation, members, seed, now.time)
                 .start(linked, now.time);
         layer.set_transient_tag(METADATA);
-        let (inbox, announced) = (VecDeque::new(), Vec::new());
+        let inbox = VecDeque::new();
+        let announced = Vec::new();
         Some((Box::new(BroadcastService { layer, inbox, bytes: 0, count: 0, announced, malformed: 0 }), effects))
     }
 
@@ -132,7 +133,8 @@ impl BroadcastService {
     fn fetch(&self, after: u64, limit: usize) -> ClientResponse {
         let first = self.count + 1 - self.inbox.len() as u64;
         let begin = (after.saturating_add(1)).clamp(first, self.count + 1);
-        let (mut bytes, mut encoded) = (0, 0);
+        let mut bytes = 0;
+        let mut encoded = 0;
         let deliveries: Vec<Delivered> = self
             .inbox
             .iter()
@@ -221,7 +223,8 @@ impl Gossip {
     pub(crate) fn publish(&mut self, cx: &mut Context<'_>, payload: Value) -> ClientResponse {
         let Some(service) = &self.broadcast else { return cx.node.counters.refusal(SWITCHED_OFF) };
         if payload.0.len() > Payload::LENGTH_MAX {
-            let (length, limit) = (payload.0.len(), Payload::LENGTH_MAX);
+            let length = payload.0.len();
+            let limit = Payload::LENGTH_MAX;
             return cx.node.counters.refusal(format!("the payload has {length} bytes, the limit is {limit}: split it"));
         }
         let id = service.layer.next_id();

@@ -125,7 +125,8 @@ impl Membership {
         node: NodeId,
         is_reached: &dyn Fn(NodeId) -> bool,
     ) -> Option<String> {
-        let (zones, zone) = (self.topology.zones(), self.topology.zone_of(node));
+        let zones = self.topology.zones();
+        let zone = self.topology.zone_of(node);
         let stays = |(other, member): &(&NodeId, &RingMember)| {
             **other != node
                 && self.topology.zone_of(**other) == zone

@@ -96,7 +96,9 @@ impl Membership {
         disk_was_empty: bool,
         caught_up: bool,
     ) -> Membership {
-        let (identity, config, now) = (cx.identity, &cx.config, cx.now.time);
+        let identity = cx.identity;
+        let config = &cx.config;
+        let now = cx.now.time;
         let is_initial_view = topology.view() == View::INITIAL;
         // `held` is the ring that lists every node that stores a range, including future and former
         // owners. `natural`, below, is the ring of the owners that serve requests.
@@ -248,7 +250,9 @@ impl Membership {
         was_requested: bool,
         may_lack_deletes: bool,
     ) -> BTreeSet<NodeId> {
-        let (mut again, identity, topology) = (BTreeSet::new(), self.identity, &self.topology);
+        let mut again = BTreeSet::new();
+        let identity = self.identity;
+        let topology = &self.topology;
         if !was_requested && !self.second_rounds.is_empty() {
             return again;
         }

@@ -240,7 +240,8 @@ impl Membership {
 
     /// Updates the failure detector, persists the new members and reports the change.
     pub(crate) fn finish_view_change(&mut self, cx: &mut NodeContext, change: ViewChange) {
-        let (ViewChange { former, was_ready }, identity) = (change, self.identity);
+        let ViewChange { former, was_ready } = change;
+        let identity = self.identity;
         let neighbours = self.topology.held().neighbours(identity);
         let present: BTreeSet<NodeId> = self.topology.present().filter(|node| *node != identity).collect();
         if !self.catching_up_from.is_empty() {

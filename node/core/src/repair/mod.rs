@@ -83,7 +83,8 @@ macro_rules! drive_merkle {
 
 impl Repair {
     pub(crate) fn new(cx: &NodeContext, topology: &Topology, seed: &[u8; 32]) -> Repair {
-        let (config, rng) = (&cx.config, sub_stream(seed, "sync"));
+        let config = &cx.config;
+        let rng = sub_stream(seed, "sync");
         let merkle =
             AntiEntropy::new(topology.held(), cx.identity, config.merkle_interval_ms, cx.incarnation, rng, cx.now.time)
                 .with_limits(config.merkle_fan_out, config.merkle_bytes_per_s);

@@ -81,7 +81,8 @@ impl Repair {
         }
         let deadline = cx.node.now.time.plus_ms(REPAIR_TIMEOUT_MS);
         cx.node.timers.set(deadline, Timer::Repair);
-        let (peers, waiting) = (waiting.clone(), BTreeSet::from_iter(waiting));
+        let peers = waiting.clone();
+        let waiting = BTreeSet::from_iter(waiting);
         let mut unlearned = BTreeSet::new();
         if let Some(exchanges) = self.vector.as_mut().map(|vector| &mut vector.exchanges) {
             unlearned.extend(peers.iter().filter(|peer| !exchanges.has_learned_from(**peer)));

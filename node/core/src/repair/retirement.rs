@@ -122,7 +122,8 @@ impl Retirement {
     }
 
     fn needs_new_epoch(&self, cx: &Context<'_>) -> bool {
-        let (store, config) = (cx.storage.causal(), &cx.node.config);
+        let store = cx.storage.causal();
+        let config = &cx.node.config;
         // The comparisons would repair a cluster whose operator has disabled anti-entropy.
         (config.exchange_interval_ms > 0 || config.merkle_interval_ms > 0)
             && self.highest() <= store.clock().floor().max(1)

@@ -76,7 +76,8 @@ impl Repair {
 
         // Garbage collection: drop redundant causal metadata, and log entries that all replicas
         // have.
-        let (store, durable) = (cx.storage.causal_mut(), &mut cx.node.output.durable);
+        let store = cx.storage.causal_mut();
+        let durable = &mut cx.node.output.durable;
         store.strip_step(durable);
         store.prune_step(durable);
     }
@@ -89,7 +90,8 @@ impl Repair {
         if is_source {
             exchanges.add_source(from);
         }
-        let (store, durable) = (cx.storage.causal_mut(), &mut cx.node.output.durable);
+        let store = cx.storage.causal_mut();
+        let durable = &mut cx.node.output.durable;
         let Some(reaction) = exchanges.on_message(cx.node.now.time, from, message, store, durable) else {
             cx.node.counters.messages_invalid += 1;
             cx.node.counters.hit(CoverageProbe::ExchangeIgnored);

@@ -181,7 +181,8 @@ fn boot_topology(
     identity: NodeId,
     stored: Option<&MemberMap>,
 ) -> Result<Topology, ConfigError> {
-    let (config, founders) = (&cluster.config, &cluster.topology);
+    let config = &cluster.config;
+    let founders = &cluster.topology;
     if stored.is_none() && founders.is_member(identity) {
         return Ok(founders.clone());
     }
@@ -206,7 +207,8 @@ fn boot_topology(
                 let message = format!("{identity} cannot replace itself\nhelp: give the new node its own ID");
                 return Err(ConfigError(message));
             }
-            let (bytes, limit) = (address.len(), RingMember::ADDRESS_MAX);
+            let bytes = address.len();
+            let limit = RingMember::ADDRESS_MAX;
             if bytes > limit {
                 return Err(ConfigError(format!(
                     "the address has {bytes} bytes\nhelp: shorten it to at most {limit} bytes"

@@ -54,7 +54,8 @@ impl Cluster {
         if **self.topology.zones() == zones {
             return Ok(self);
         }
-        let (config, members) = (&self.config, self.topology.members().clone());
+        let config = &self.config;
+        let members = self.topology.members().clone();
         zones.check_against(config)?;
         let fingerprint = zones.extend_digest(ring_fingerprint(config));
         let topology = Topology::in_zones(members, &config.members, config.vnodes, config.replication, zones.into());

@@ -30,7 +30,8 @@ impl Replica {
     pub(super) fn on_evicted(&mut self) {
         self.with_coordinator(Coordinator::abandon_causal_writes);
 
-        let (identity, topology) = (self.node.identity, self.membership.topology());
+        let identity = self.node.identity;
+        let topology = self.membership.topology();
         let hint = |key: &Key, content: HintContent| (topology.heirs(key), key.clone(), content);
         let hints = match self.causal_store() {
             _ if planted!(self.node.planted, EvictedKeepsWrites) => Vec::new(),

@@ -29,10 +29,12 @@ pub(crate) fn option_value(name: &str, value: &str) -> String {
 
 /// Finds the placement of a store that recorded only the fingerprint of the ring in which the node had caught up.
 pub(super) fn infer_placement(fingerprint: [u8; 32], config: &ClusterConfig, view: View) -> Option<Placement> {
-    let (mut candidate, no_zones) = (config.clone(), ZoneReplication::default());
+    let mut candidate = config.clone();
+    let no_zones = ZoneReplication::default();
     for vnodes in [config.vnodes].into_iter().chain(1..=ClusterConfig::VNODES_MAX) {
         for replication in 1..=ClusterConfig::REPLICATION_MAX {
-            (candidate.vnodes, candidate.replication) = (vnodes, replication);
+            candidate.vnodes = vnodes;
+            candidate.replication = replication;
             if view_fingerprint(&ring_fingerprint(&candidate), view) == fingerprint {
                 return Some(Placement::of(&candidate, &no_zones));
             }

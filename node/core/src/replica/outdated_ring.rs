@@ -15,7 +15,8 @@ use crate::ring::topology::{Phase, Topology};
 impl Replica {
     /// The view must have changed from `former`, and the store must still have its records.
     pub(super) fn hand_over_moved_ranges(&mut self, former: &Topology) {
-        let (identity, topology) = (self.node.identity, self.membership.topology());
+        let identity = self.node.identity;
+        let topology = self.membership.topology();
         let mut members = topology.members().iter();
         if !members.any(|(node, member)| former.phase(*node) < Some(Phase::Entering) && member.phase >= Phase::Normal) {
             return;

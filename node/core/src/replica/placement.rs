@@ -87,8 +87,9 @@ impl Cluster {
         stored: &RecoveredState,
         previous: Option<u64>,
     ) -> Result<WriteBatch, ConfigError> {
-        let (config, current, mut changes) =
-            (&*self.config, Placement::of(&self.config, self.zones()), WriteBatch::default());
+        let config = &*self.config;
+        let current = Placement::of(&self.config, self.zones());
+        let mut changes = WriteBatch::default();
         if previous == Some(current.encode()) {
             return Ok(changes);
         }

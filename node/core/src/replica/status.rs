@@ -130,7 +130,8 @@ impl Replica {
             counters.insert("metadata_root".into(), plane.map().root());
         }
 
-        let (mut records, mut bytes) = (0, 0);
+        let mut records = 0;
+        let mut bytes = 0;
         for (owner, queued, queued_bytes) in self.handoff.queues().pending() {
             counters.insert(format!("hints_pending_{owner}"), queued);
             records += queued;
@@ -152,8 +153,10 @@ impl Replica {
 
     /// Returns the status with empty storage, counter and overlay fields.
     pub fn brief_status(&self) -> StatusReport {
-        let (node, incarnation, wall, ready) =
-            (self.node.identity, self.node.incarnation, self.node.now.wall, self.membership.is_ready());
+        let node = self.node.identity;
+        let incarnation = self.node.incarnation;
+        let wall = self.node.now.wall;
+        let ready = self.membership.is_ready();
         let mut catching_up_from = Vec::from_iter(self.membership.catching_up_from().iter().copied());
         if catching_up_from.is_empty() {
             catching_up_from.extend(self.repair.awaited_for_copies());

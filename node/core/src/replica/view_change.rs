@@ -20,7 +20,8 @@ use crate::ring::topology::MemberMap;
 impl Replica {
     /// Switches every layer to the view of `members`. `is_from_peer` means that another node made the change.
     fn switch_view(&mut self, members: MemberMap, is_from_peer: bool) {
-        let (change, identity) = (self.membership.begin_view_change(&mut self.node, members), self.node.identity);
+        let change = self.membership.begin_view_change(&mut self.node, members);
+        let identity = self.node.identity;
         if is_from_peer && change.former.is_member(identity) && !self.membership.topology().is_member(identity) {
             self.on_evicted();
         } else if is_from_peer {

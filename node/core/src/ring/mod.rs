@@ -153,7 +153,8 @@ impl Ring {
         let size = |zone| members.iter().filter(|node| zone_of(**node) == zone).count();
         let quotas: Vec<usize> =
             factors.iter().enumerate().map(|(zone, &factor)| size(zone).min(factor.into())).collect();
-        let (copies, mut missing) = (quotas.iter().sum(), quotas.clone());
+        let copies = quotas.iter().sum();
+        let mut missing = quotas.clone();
         assert!(copies > 0, "a ring needs at least one member and one replica");
 
         let mut ring = Ring {

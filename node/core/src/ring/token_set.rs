@@ -30,7 +30,8 @@ impl TokenSet {
 
     /// Returns the tokens that are in both sets.
     pub fn intersection(&self, other: &TokenSet) -> TokenSet {
-        let (mut mine, mut theirs) = (self.0.iter().peekable(), other.0.iter().peekable());
+        let mut mine = self.0.iter().peekable();
+        let mut theirs = other.0.iter().peekable();
         let mut intervals = Vec::new();
         while let (Some(&&(first, last)), Some(&&(other_first, other_last))) = (mine.peek(), theirs.peek()) {
             let interval = (first.max(other_first), last.min(other_last));
@@ -95,7 +96,8 @@ mod tests {
     proptest! {
         #[test]
         fn membership_and_intersection_match_the_source_ranges(a in ranges(), b in ranges()) {
-            let (in_a, in_b): (TokenSet, TokenSet) = (a.iter().copied().collect(), b.iter().copied().collect());
+            let in_a: TokenSet = a.iter().copied().collect();
+            let in_b: TokenSet = b.iter().copied().collect();
             let both = in_a.intersection(&in_b);
             for token in (0_u64..60).map(|token| Token(token.wrapping_sub(30))) {
                 let held = |ranges: &[TokenRange]| ranges.iter().any(|range| range.contains(token));

@@ -161,7 +161,9 @@ mod tests {
 
     #[test]
     fn merging_keeps_the_newest_and_makes_only_changes_durable() {
-        let (mut store, mut durable, mut counters) = (store(), WriteBatch::default(), Counters::default());
+        let mut store = store();
+        let mut durable = WriteBatch::default();
+        let mut counters = Counters::default();
         let table =
             [(value(5), true), (value(5), false), (value(4), false), (tombstone(5), false), (tombstone(6), true)];
         for (version, applied) in table {
@@ -173,7 +175,9 @@ mod tests {
 
     #[test]
     fn expired_tombstone_removes_an_older_value_but_is_discarded_for_an_absent_key() {
-        let (mut store, mut durable, mut counters) = (store(), WriteBatch::default(), Counters::default());
+        let mut store = store();
+        let mut durable = WriteBatch::default();
+        let mut counters = Counters::default();
         let wall = WallTime(100 * MS);
         assert!(!store.merge(wall, key("absent"), tombstone(50), &mut durable, &mut counters));
         assert_eq!((counters.tombstones_refused, durable.is_empty()), (1, true));
@@ -184,7 +188,8 @@ mod tests {
 
     #[test]
     fn the_sweep_removes_expired_tombstones_in_bounded_steps_and_nothing_else() {
-        let (mut store, mut counters) = (store(), Counters::default());
+        let mut store = store();
+        let mut counters = Counters::default();
         let total = SWEEP_KEYS + 10;
         let mut durable = WriteBatch::default();
         for i in 0..total {
@@ -207,7 +212,9 @@ mod tests {
 
     #[test]
     fn live_values_do_not_delay_the_sweep() {
-        let (mut store, mut durable, mut counters) = (store(), WriteBatch::default(), Counters::default());
+        let mut store = store();
+        let mut durable = WriteBatch::default();
+        let mut counters = Counters::default();
         for i in 0..SWEEP_KEYS {
             store.merge(WallTime(0), key(&format!("alive {i:05}")), value(1), &mut durable, &mut counters);
         }
@@ -218,7 +225,8 @@ mod tests {
 
     #[test]
     fn a_put_after_a_sweep_of_the_same_output_survives_it() {
-        let (mut store, mut counters) = (store(), Counters::default());
+        let mut store = store();
+        let mut counters = Counters::default();
         store.merge(WallTime(0), key("k"), tombstone(1), &mut WriteBatch::default(), &mut counters);
         let mut durable = WriteBatch::default();
         store.sweep(WallTime(20 * MS), &mut durable, &mut counters);
@@ -229,7 +237,9 @@ mod tests {
 
     #[test]
     fn a_scan_goes_on_where_it_stopped() {
-        let (mut store, mut durable, mut counters) = (store(), WriteBatch::default(), Counters::default());
+        let mut store = store();
+        let mut durable = WriteBatch::default();
+        let mut counters = Counters::default();
         for i in 0..40 {
             let version = Version { stamp: WallTime(i), value: Some(Value(vec![0; Value::LENGTH_MAX])) };
             store.merge(WallTime(0), key(&format!("{i:02}")), version, &mut durable, &mut counters);

@@ -150,7 +150,8 @@ mod tests {
             let mut stored = vec![identity_entry(NodeId(node)), caught_up_entry(ring)];
             stored.extend(data.iter().map(|(key, version)| (data_key(key), data_value(version))));
             let content = decode(RecoveredState { entries: stored }, Conflict::Lww).expect("valid entries");
-            let (identity, caught_up) = (Some(NodeId(node)), Some(ring));
+            let identity = Some(NodeId(node));
+            let caught_up = Some(ring);
             prop_assert_eq!(content, StoreContent { identity, caught_up, data, ..StoreContent::default() });
         }
 
@@ -185,7 +186,8 @@ mod tests {
         ) {
             let kind = if is_fallback { HintKind::Fallback } else { HintKind::Hint };
             let hint = StoredHint { content: HintContent::Version(version), born: WallTime(born), ttl_ms, kind };
-            let (owner, key) = (NodeId(owner), Key(key));
+            let owner = NodeId(owner);
+            let key = Key(key);
             let entries = vec![(hint_key(owner, &key), hint_value(&hint))];
             let content = decode(RecoveredState { entries }, Conflict::Lww).expect("valid entries");
             prop_assert_eq!(content.hints, vec![(owner, key, hint)]);

@@ -124,7 +124,8 @@ impl<'o, 'r> Sightings<'o, 'r> {
             }
         }
 
-        let (mut gaps, mut disagreements) = (Gaps::new(), Vec::new());
+        let mut gaps = Gaps::new();
+        let mut disagreements = Vec::new();
         for (place, views) in views {
             let longest = views.iter().max_by_key(|view| view.events.len()).expect("a gap has a view");
             let mut complete = views.iter().filter(|view| view.after.is_some() && view.before.is_some());
@@ -213,7 +214,8 @@ fn bounded_runs<'o, 'r>(changes: &Changes<'o, 'r>, gaps: &Gaps<'o, 'r>) -> Vec<V
     let mut runs = Vec::new();
     for (head, first) in (0..).zip(&changes.all).filter(|(_, change)| change.is_seen && change.previous.is_none()) {
         let mut events: Vec<_> = delete_events(Place::Before(head), 0).collect();
-        let (mut next, mut earliest) = (Some(head), 0);
+        let mut next = Some(head);
+        let mut earliest = 0;
         while let Some(at) = next {
             let change = &changes.all[at as usize];
             earliest = earliest.max(change.began);
@@ -327,7 +329,8 @@ fn explain_disagreement<'o, 'r>(
     views: [&View<'o, 'r>; 2],
 ) -> Violation<'o, 'r> {
     let saw = views.map(|view| {
-        let (who, events) = (capitalized(&operation_label(view.watch)), counted(view.events.len() as u64, "delete"));
+        let who = capitalized(&operation_label(view.watch));
+        let events = counted(view.events.len() as u64, "delete");
         format!("{who} saw {events} {} and before the next write.", describe(changes, place))
     });
     let conclusion = "One process missed a delete, or the other saw one too many.".to_owned();

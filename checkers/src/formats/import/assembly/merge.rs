@@ -25,7 +25,8 @@ pub(crate) fn separate_clients(records: &mut [Record], files: &[(&str, Range<usi
         let mut of_file: SortedMap<&Process, Activity> = SortedMap::new();
         for record in records[range.clone()].iter().filter(|record| is_client(&record.process)) {
             let (first, last) = of_file.entry(&record.process).or_insert((record.time, record.time));
-            (*first, *last) = (record.time.min(*first), record.time.max(*last));
+            *first = record.time.min(*first);
+            *last = record.time.max(*last);
         }
         has_one_process_each &= of_file.len() <= 1;
         of_file.into_iter().for_each(|(process, activity)| activities.entry(process).or_default().push(activity));

@@ -51,7 +51,8 @@ impl Numbered {
                 _ => ranges.push(range),
             }
         }
-        (self.ranges, self.records) = (ranges, shifted(self.records));
+        self.ranges = ranges;
+        self.records = shifted(self.records);
     }
 
     /// Whether no record has an explicit index.
@@ -144,7 +145,8 @@ fn indices(records: &[Record], clients: &Clients) -> Indices {
         match same {
             [_] => {}
             [(_, one), (_, other)] => {
-                let (one, other) = (&records[*one as usize], &records[*other as usize]);
+                let one = &records[*one as usize];
+                let other = &records[*other as usize];
                 let is_pair = one.process == other.process
                     && one.f == other.f
                     && (one.kind == EventType::Invoke) != (other.kind == EventType::Invoke);
@@ -412,7 +414,8 @@ fn invocations_first(event: &dyn Fn(u32) -> Event, same: &mut [(u64, u32)]) -> b
     let mut put = same.iter_mut();
     let mut place = |at: u32| *put.next().expect("every record has a position") = (time, at);
     let begins = |at: u32| event(at).begins;
-    let (mut ended, mut tied) = (false, false);
+    let mut ended = false;
+    let mut tied = false;
     while !queues.is_empty() {
         for queue in &mut queues {
             if let Some(at) = queue.pop_front_if(|at| begins(*at)) {
@@ -445,7 +448,8 @@ fn find_backward_step(records: &[Record], clients: &Clients) -> Option<(u32, u32
 /// process's times or, if they are equal, from completions that precede their invocations.
 fn is_newest_first(records: &[Record], clients: &Clients) -> bool {
     let mut last: ByProcess<'_, Option<u64>> = ByProcess::default();
-    let (mut back, mut forth) = (0_u64, 0_u64);
+    let mut back = 0_u64;
+    let mut forth = 0_u64;
     for record in records.iter().filter(|record| clients.has(&record.process)) {
         let before = last.of(&record.process).and_then(|last| std::mem::replace(last, record.time));
         back += u64::from(before > record.time);
@@ -512,7 +516,8 @@ fn find_index_time_conflict(records: &[Record], clients: &Clients) -> Option<Str
         } else {
             process.last = (time, record.line);
             if record.kind == EventType::Invoke {
-                (process.latest_completed, process.began) = (latest_completed, time);
+                process.latest_completed = latest_completed;
+                process.began = time;
             } else if process.began > latest_completed.0 {
                 latest_completed = (process.began, record.line);
             }

@@ -43,8 +43,10 @@ fn text(value: &Datum) -> String {
 
 impl LastLine {
     pub(crate) fn examine(&self, all: &[Record]) -> Finding {
-        let (before, after) = (&all[..self.records.start], &all[self.records.end..]);
-        let (first, last) = (&all[self.records.start], &all[self.records.end - 1]);
+        let before = &all[..self.records.start];
+        let after = &all[self.records.end..];
+        let first = &all[self.records.start];
+        let last = &all[self.records.end - 1];
         let others = || before.iter().chain(after);
         let has_result = last.kind == EventType::Ok && returns_value(&last.f);
 
@@ -79,7 +81,8 @@ impl LastLine {
                     |[start, end]: &[Record; 2]| end.time.unwrap_or(0).saturating_sub(start.time.unwrap_or(0));
                 let longest =
                     [before, after].iter().flat_map(|part| part.as_chunks().0).map(duration).max().unwrap_or(0);
-                let (start, end) = (first.time.unwrap_or(0), last.time.unwrap_or(0));
+                let start = first.time.unwrap_or(0);
+                let end = last.time.unwrap_or(0);
                 // One more digit would make the operation take far longer than any other. A decimal
                 // could grow by less.
                 let is_integer = others().filter_map(|other| other.time).chain([end]).all(|time| time < 1_000_000);
@@ -94,7 +97,8 @@ impl LastLine {
 /// Classifies `text` by comparing it with `others`. A text that is a proper prefix of another text
 /// may be cut off.
 fn by_prefix(text: &str, others: impl Iterator<Item = String>) -> Finding {
-    let (mut occurs, mut is_prefix) = (text.is_empty(), false);
+    let mut occurs = text.is_empty();
+    let mut is_prefix = false;
     for other in others {
         occurs |= other == text;
         is_prefix |= other.len() > text.len() && other.starts_with(text);

@@ -275,7 +275,8 @@ impl FromStr for FieldMap {
             let Some((name, field)) = entry.split_once('=') else {
                 return Err(FieldMapError(format!("expected ROLE=FIELD, such as process=client, but found `{entry}`")));
             };
-            let (name, field) = (name.trim(), field.trim().trim_start_matches(':'));
+            let name = name.trim();
+            let field = field.trim().trim_start_matches(':');
             let role = Role::parse(name)?;
 
             if map.has(role) && !role.is_shared() {

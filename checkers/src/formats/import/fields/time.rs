@@ -271,7 +271,8 @@ fn of_float(time: f64) -> Option<Stamp> {
 fn of_time_of_day(text: &str) -> Option<Stamp> {
     let digits = text.trim_end_matches(char::is_alphabetic);
     let mut parts = digits.trim_end().splitn(3, ':');
-    let (hours, minutes): (u64, u64) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+    let hours: u64 = parts.next()?.parse().ok()?;
+    let minutes: u64 = parts.next()?.parse().ok()?;
     let seconds = in_unit(of_number(&parts.next()?.replace(',', "."))?, TimeUnit::Seconds)?;
 
     let hours = match (text[digits.len()..].to_ascii_lowercase().as_str(), hours) {
@@ -346,8 +347,11 @@ fn of_other_date(text: &str) -> Option<Stamp> {
         Ok(date) => date,
         Err(doubt) => return Some(Stamp::Ambiguous(doubt)),
     };
-    let (minutes, seconds, decimals) = (time / BILLION / 60, time / BILLION % 60, time % BILLION);
-    let (hours, minutes) = (minutes / 60, minutes % 60);
+    let minutes = time / BILLION / 60;
+    let seconds = time / BILLION % 60;
+    let decimals = time % BILLION;
+    let hours = minutes / 60;
+    let minutes = minutes % 60;
     of_date(&format!("{year}-{month:02}-{day:02}T{hours:02}:{minutes:02}:{seconds:02}.{decimals:09}{zone}"))
 }
 

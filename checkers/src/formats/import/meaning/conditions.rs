@@ -153,7 +153,8 @@ fn tagged_values<'r>(operations: &[RecordedOperation<'r>]) -> SortedMap<OfKey<'r
         *writes.entry(written).or_default() += 1;
     }
     let tagged = |it: &RecordedOperation<'r>| {
-        let (tag, value) = (Mark::Tag.of(it)?, observed(it).or(stored(it))?);
+        let tag = Mark::Tag.of(it)?;
+        let value = observed(it).or(stored(it))?;
         Some(((it.key(), tag), (value, writes.get(&(it.key(), value)) <= Some(&1))))
     };
     operations.iter().filter(|operation| operation.is_ok()).filter_map(tagged).collect()

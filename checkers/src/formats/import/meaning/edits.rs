@@ -68,7 +68,10 @@ impl Edits<'_> {
     pub(super) fn replace(&mut self, operation: &RecordedOperation<'_>, f: &str, value: &Datum) {
         for record in operation.completion.into_iter().chain([operation.invocation]) {
             let record = self.record(record);
-            (record.f, record.value, record.error, record.version) = (f.into(), value.clone(), None, None);
+            record.f = f.into();
+            record.value = value.clone();
+            record.error = None;
+            record.version = None;
             Condition::detach(record);
         }
     }

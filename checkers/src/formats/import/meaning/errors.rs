@@ -138,13 +138,15 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
 
 /// Returns the plausible meanings of a reply, the weakest first.
 fn plausible(group: &Group<'_>, evidence: &Evidence<'_>) -> Vec<ErrorMeaning> {
-    let (first, reply) = (&group.operations[0], group.reply.summary.as_str());
+    let first = &group.operations[0];
+    let reply = group.reply.summary.as_str();
     let recorded = if first.outcome == Outcome::Fail { Failed } else { Indeterminate };
     if group.may_have_succeeded(&evidence.written) {
         return vec![recorded, ErrorMeaning::Ok];
     }
     let Some(f) = register_name(first) else { return vec![recorded] };
-    let (is_conditional, needs_key) = (group.is_conditional(), group.needs_key());
+    let is_conditional = group.is_conditional();
+    let needs_key = group.needs_key();
     let may_be_absent = !evidence.of_plain_writes.contains(reply);
     let may_be_mismatch = may_be_absent
         && !evidence.of_reads.contains(reply)
@@ -181,7 +183,9 @@ fn apply(meaning: ErrorMeaning, operation: &RecordedOperation<'_>, (reply, read)
         Absent if functions::returns_value(operation.f()) => {
             if operation.result() != Some(&Datum::Nil) {
                 let record = edits.record(completion);
-                (record.kind, record.value, record.error) = (EventType::Ok, Datum::Nil, None);
+                record.kind = EventType::Ok;
+                record.value = Datum::Nil;
+                record.error = None;
             }
             return;
         }

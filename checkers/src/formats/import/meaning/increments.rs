@@ -33,7 +33,9 @@ pub(super) fn classify(operations: &[RecordedOperation<'_>]) -> Values {
         return Values::Amounts;
     }
 
-    let (mut counts, mut rises, mut varies) = (true, true, false);
+    let mut counts = true;
+    let mut rises = true;
+    let mut varies = false;
     for operations in by_key(operations) {
         let result = |operation: &RecordedOperation<'_>| operation.result()?.as_int();
         let values: Vec<i64> = operations.iter().filter(is_step).filter_map(result).collect();

@@ -163,7 +163,8 @@ fn counter_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
 /// Finds the lowest initial value with which no read exceeds the changes of a counter.
 fn excess_of_reads(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
     // An increment may count from its start, and a decrement must count from its acknowledgment.
-    let (mut increments, mut decrements) = (Vec::new(), Vec::new());
+    let mut increments = Vec::new();
+    let mut decrements = Vec::new();
     for change in operations.iter().filter(|it| !functions::is_read(it.f()) && it.outcome != Outcome::Fail) {
         match i128::from(counter::change(change.f(), change.argument())?) {
             amount @ 0.. => increments.push((change.began, amount)),
@@ -178,7 +179,8 @@ fn excess_of_reads(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
         |sums: &[(u32, i128)], at: u32| sums[..sums.partition_point(|it| it.0 < at)].last().map_or(0, |it| it.1);
 
     let mut excesses = operations.iter().filter_map(|read| {
-        let (added, removed) = (before(&increments, read.ended?), before(&decrements, read.began));
+        let added = before(&increments, read.ended?);
+        let removed = before(&decrements, read.began);
         Some((i128::from(counter::total(observed(read)?)?) - added - removed, added - removed, read))
     });
     let value = excesses.clone().map(|(excess, ..)| excess).max().filter(|excess| *excess > 0)?;

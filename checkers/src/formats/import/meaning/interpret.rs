@@ -62,7 +62,8 @@ pub(crate) fn interpret(
 
     if let Some((shared, at)) = fork {
         let read = move |answers: Answers, prefers_last: bool| {
-            let (mut recording, resolved) = (shared.clone(), source.synonyms.stated.clone());
+            let mut recording = shared.clone();
+            let resolved = source.synonyms.stated.clone();
             let mut choices = Choices { answers, prefers_last, resolved, ..Choices::default() };
             for step in &steps[at..] {
                 plan(&recording, *step, &source, &mut choices).apply(&mut recording);
@@ -82,7 +83,8 @@ pub(crate) fn interpret(
             let (recording, choices) = read(answers.clone(), false);
             (recording, choices.open)
         });
-        let (questions, records) = (choices.open, recording.records.len());
+        let questions = choices.open;
+        let records = recording.records.len();
         recording.reading.alternatives = Some(Alternatives { questions, reread, records });
     }
 

@@ -24,7 +24,8 @@ struct Hold<'r> {
 
 pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
     edits.note("A lock counts as released when its lease ends.");
-    let (recording, records) = (edits.recording, &edits.recording.records);
+    let recording = edits.recording;
+    let records = &edits.recording.records;
     let is_ordered = recording.has_times() && records.is_sorted_by_key(|record| record.time);
     let Some(holds) = holds(operations).filter(|_| is_ordered && recording.has_sessions()) else {
         return doubt_after_expiry(operations, edits);
@@ -55,10 +56,12 @@ pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &
         }
 
         // A process runs one operation at a time, so the release precedes an operation in flight.
-        let (session, mut time) = (&sessions[acquire.process()], Some(deadlines[1]));
+        let session = &sessions[acquire.process()];
+        let mut time = Some(deadlines[1]);
         let previous = session[session.partition_point(|position| *position < at) - 1];
         if records[previous].kind == EventType::Invoke {
-            (at, time) = (previous, records[previous].time);
+            at = previous;
+            time = records[previous].time;
         }
         let record = |kind| Record { kind, time, f: "release".into(), ..acquire.invocation.clone() };
         edits.changes.inserted.entry(at).or_default().extend([record(EventType::Invoke), record(EventType::Ok)]);

@@ -25,7 +25,8 @@ use crate::history::registers::from_recording::register_function;
 use crate::selection::applicable::applicable;
 
 pub(super) fn translate<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    let (recording, source) = (edits.recording, edits.source);
+    let recording = edits.recording;
+    let source = edits.source;
     let table = table(recording, source);
     let names = per_key::function_names(recording);
     // An invocation that was logged separately cannot contain a result.

@@ -90,7 +90,9 @@ fn plausible(
         operations.iter().rev().filter_map(|read| Some(((read.key(), version(read)?), (observed(read)?, read.began))));
     let values: SortedMap<_, _> = reads.collect();
 
-    let (mut own, mut other, mut next) = (0, 0, 0);
+    let mut own = 0;
+    let mut other = 0;
+    let mut next = 0;
     for write in operations.iter().filter(|it| it.is_ok() && stored(it).is_some() && may_expect(it)) {
         let Some(number) = version(write) else { continue };
         let value_at = |number: u64| values.get(&(write.key(), number)).map(|(value, _)| *value);

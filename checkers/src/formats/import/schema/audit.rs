@@ -438,7 +438,9 @@ fn check_key(fields: &Fields, mapping: &Mapping, sample: &Sample, map: &FieldMap
     }
     let key_fields: Vec<usize> = mapping.fields(Role::Key).collect();
     let divides = |field: &usize| {
-        let (mut scopes, mut written, mut read) = (SortedMap::new(), SortedSet::new(), SortedSet::new());
+        let mut scopes = SortedMap::new();
+        let mut written = SortedSet::new();
+        let mut read = SortedSet::new();
         let mut differs = false;
         for row in &sample.rows {
             let Some(scope) = row.get(*field).filter(|scope| !scope.is_nil()) else { continue };

@@ -142,7 +142,8 @@ impl Clock {
 
     /// Converts the value of the field `word` to a lifetime. Returns `None` if it is not a time.
     fn measure(&self, value: &Datum, word: &str) -> Option<Lifetime> {
-        let (scale, (name, unit)) = (self.scale?, split_unit(word));
+        let scale = self.scale?;
+        let (name, unit) = split_unit(word);
         let is_guessed = matches!(scale, Scale::Numbers(_, Basis::Assumed | Basis::Convention));
         let stamp = Stamp::parse(value);
         let own_scale = stamp.and_then(|stamp| Scale::infer(&[stamp], false));

@@ -115,7 +115,9 @@ impl Decoder {
         }
 
         let mut optional = |role: Role| slots.has(role).then(|| slots.take(role).0);
-        let (node, error, version) = (optional(Role::Node), optional(Role::Error), optional(Role::Version));
+        let node = optional(Role::Node);
+        let error = optional(Role::Error);
+        let version = optional(Role::Version);
         let mut record = Record {
             index: 0,
             time: None,

@@ -78,7 +78,8 @@ impl Nesting {
         while let Some(cell) = row.cells.get_mut(position) {
             position += 1;
             let Datum::Map(entries) = &mut cell.value else { continue };
-            let (parent, at) = (cell.field, cell.at);
+            let parent = cell.field;
+            let at = cell.at;
             for field in &fields.all[self.candidates.len()..] {
                 self.candidates.push(self.is_candidate(field));
                 self.wrappers.push(self.is_mapped_into(field));

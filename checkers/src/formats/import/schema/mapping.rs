@@ -172,7 +172,8 @@ impl Mapping {
 
     fn set_role(&mut self, field: usize, role: Role) {
         if let Use::Bound(binding) = &mut self.uses[field] {
-            (binding.role, binding.rank) = (role, u8::MAX - 1);
+            binding.role = role;
+            binding.rank = u8::MAX - 1;
         }
     }
 
@@ -286,7 +287,8 @@ impl Mapping {
     /// `type`, `kind` and `event` hold the function in some logs and the outcome in others.
     fn resolve_type_fields(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
         for field in self.fields(Role::Outcome).collect::<Vec<_>>() {
-            let (profile, word) = (sample.profile(field), fields.all[field].word.as_str());
+            let profile = sample.profile(field);
+            let word = fields.all[field].word.as_str();
             let is_vague = matches!(word, "type" | "kind" | "event" | "event-type" | "phase");
             if !is_vague || profile.values == 0 || map.role_of(&fields.all[field].name).is_some() {
                 continue;
@@ -337,7 +339,8 @@ impl Mapping {
                 continue;
             }
 
-            let (mut reads, mut elsewhere) = (false, false);
+            let mut reads = false;
+            let mut elsewhere = false;
             for row in &sample.rows {
                 let f = self.function(row);
                 let is_success = |value: &Datum| {

@@ -35,7 +35,8 @@ impl Spelling {
         if self.is_settled {
             return;
         }
-        let (f, value) = (functions::base(&record.f), &record.value);
+        let f = functions::base(&record.f);
+        let value = &record.value;
         let is_read = match standard_name(IN_REGISTERS, f).or_else(|| standard_name(IN_QUEUES, f)).unwrap_or(f) {
             "get" | "dequeue" | "pop" | "drain" if record.kind == EventType::Ok => true,
             "put" | "cas" | "enqueue" | "add" | "append" => false,

@@ -61,7 +61,8 @@ fn names_data(name: &str) -> bool {
 impl Unrelated {
     pub(crate) fn new(map: &FieldMap, fields: &Fields, sample: &mut dyn Iterator<Item = &Row>) -> Unrelated {
         let mut unrelated = Unrelated { map: map.clone(), ..Unrelated::default() };
-        let (mut has_start, mut has_invocations) = (false, false);
+        let mut has_start = false;
+        let mut has_invocations = false;
         let is_operand =
             |cell: &Cell| matches!(fields.all[cell.field].role(map), Some(Role::Key | Role::Value | Role::Start));
 
@@ -92,15 +93,22 @@ impl Unrelated {
     }
 
     fn lacks_operation_fields(&self, row: &Row, fields: &Fields) -> bool {
-        let (mut has_process, mut has_outcome, mut has_other, mut parts) = (false, false, false, 0);
+        let mut has_process = false;
+        let mut has_outcome = false;
+        let mut has_other = false;
+        let mut parts = 0;
         for cell in row.cells.iter().filter(|cell| !cell.value.is_nil()) {
             let field = &fields.all[cell.field];
             match field.role(&self.map) {
                 // A start-up message may have arguments, a summary a result, and the field of the
                 // message may also be that of the function.
-                Some(Role::Input | Role::Result) if self.has_intervals => (parts, has_other) = (parts + 1, true),
+                Some(Role::Input | Role::Result) if self.has_intervals => {
+                    parts = parts + 1;
+                    has_other = true;
+                }
                 Some(Role::Function) if self.has_intervals && field.is_message() => {
-                    (parts, has_other) = (parts + 1, true)
+                    parts = parts + 1;
+                    has_other = true;
                 }
                 Some(role) if is_data(role) => return false,
                 Some(Role::Process) => has_process = true,
@@ -110,7 +118,10 @@ impl Unrelated {
                 Some(Role::Outcome) if !self.has_intervals && outcome::of_status(&cell.value).is_some() => {
                     return false;
                 }
-                Some(Role::Outcome | Role::Error) => (has_outcome, has_other) = (true, true),
+                Some(Role::Outcome | Role::Error) => {
+                    has_outcome = true;
+                    has_other = true;
+                }
                 _ => has_other |= !field.is_log_level(),
             }
             let is_function_field = matches!(field.suggested, Some((Role::Outcome | Role::Start, _)));

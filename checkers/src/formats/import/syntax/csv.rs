@@ -146,7 +146,8 @@ impl Table {
         let mut title = None;
         loop {
             while let Next::Form(false) = source.next(|window, ended| self.blank(window, ended))? {}
-            (row.line, row.column) = (source.line(), 0);
+            row.line = source.line();
+            row.column = 0;
             let is_comment = source.window().starts_with(b"#");
             match (source.next(|window, ended| self.line(window, ended, fields, row))?, title) {
                 (Next::Form(Line::Header), _) => title = None,
@@ -229,7 +230,9 @@ impl Table {
             return Ok((used, Line::Title));
         }
         if let Some(extra) = (self.columns.len()..texts.len()).find(|extra| !texts[*extra].is_empty()) {
-            let (cells, names, delimiter) = (texts.len(), self.columns.len(), char::from(self.delimiter));
+            let cells = texts.len();
+            let names = self.columns.len();
+            let delimiter = char::from(self.delimiter);
             return syntax_error(
                 self.cells[extra].0,
                 format!(
@@ -250,7 +253,8 @@ impl Table {
         let may_be_cut = !self.is_terminated && texts.len() == self.columns.len() && !window.ends_with(b"\"");
         row.unterminated = may_be_cut.then_some(Unterminated { is_short: width < self.last_width_max });
         self.last_width_max = self.last_width_max.max(width);
-        (row.is_text, row.has_decimal_comma) = (true, self.delimiter != b',');
+        row.is_text = true;
+        row.has_decimal_comma = self.delimiter != b',';
         row.newlines.clear();
         row.newlines.extend(memchr::memchr_iter(b'\n', &window[..used - 1]));
         Ok((used, Line::Row))
@@ -266,7 +270,8 @@ impl Table {
         self.cells.clear();
         self.is_terminated = true;
 
-        let (mut used, mut written) = (0, 0);
+        let mut used = 0;
+        let mut written = 0;
         while self.cells.len() < FIELDS_MAX {
             let at = used;
             let mut result = ReadFieldResult::InputEmpty;
@@ -274,7 +279,8 @@ impl Table {
             if used < window.len() {
                 let (read, text);
                 (result, read, text) = self.reader.read_field(&window[used..], &mut self.text[written..]);
-                (used, written) = (used + read, written + text);
+                used = used + read;
+                written = written + text;
             }
             if !matches!(result, ReadFieldResult::Field { .. }) {
                 if !ended {

@@ -202,7 +202,8 @@ impl<'a> Cursor<'a> {
     }
 
     pub(crate) fn unclosed(&self, start: usize, found: u8) -> String {
-        let (open, found) = (describe_byte(self.bytes, start), char::from(found));
+        let open = describe_byte(self.bytes, start);
+        let found = char::from(found);
         format!("found `{found}`, but the preceding {open} is still open")
     }
 
@@ -397,7 +398,8 @@ impl<'a> Cursor<'a> {
             }
             b'"' => {
                 // Backslashes in a regular expression are kept verbatim.
-                let (from, mut at) = (start + 2, start + 2);
+                let from = start + 2;
+                let mut at = start + 2;
                 loop {
                     match self.bytes.get(at).ok_or(Stop::More)? {
                         b'"' => break,
@@ -436,7 +438,8 @@ impl<'a> Cursor<'a> {
     /// write.
     fn object(&mut self) -> Parsed<Datum> {
         let start = self.at;
-        let (mut open, mut at) = (0_u32, start + 1);
+        let mut open = 0_u32;
+        let mut at = start + 1;
         loop {
             match self.bytes.get(at) {
                 None if !self.ended => return Err(Stop::More),
@@ -507,7 +510,8 @@ fn sort_elements(elements: &mut [Datum]) {
 /// Sorts distinct numbers from a narrow range in linear time. For other numbers, it changes nothing
 /// and returns `None`.
 fn sort_dense(numbers: &mut Vec<i64>) -> Option<()> {
-    let (lowest, highest) = (*numbers.iter().min()?, *numbers.iter().max()?);
+    let lowest = *numbers.iter().min()?;
+    let highest = *numbers.iter().max()?;
     let width = usize::try_from(highest.abs_diff(lowest)).ok().filter(|width| width / 4 < numbers.len())?;
 
     let mut is_present = vec![false; width + 1];
@@ -540,7 +544,8 @@ fn qualify_keys(space: &str, entries: Vec<(Datum, Datum)>, names: &mut Names) ->
 pub(crate) fn is_delimiter(byte: u8) -> bool {
     const IS_DELIMITER: [bool; 256] = {
         let delimiters = b" \n\r\t,\x0b\x0c[](){}\";";
-        let (mut table, mut at) = ([false; 256], 0);
+        let mut table = [false; 256];
+        let mut at = 0;
         while at < delimiters.len() {
             table[delimiters[at] as usize] = true;
             at += 1;
@@ -626,7 +631,8 @@ pub(crate) fn escape(bytes: &[u8], at: usize) -> Parsed<(char, usize)> {
 
 fn octal(bytes: &[u8], at: usize) -> Parsed<(char, usize)> {
     let digits = bytes[at + 1..].iter().take(3).take_while(|byte| (b'0'..=b'7').contains(byte));
-    let (mut number, mut used) = (0_u32, 1);
+    let mut number = 0_u32;
+    let mut used = 1;
     for digit in digits {
         number = number * 8 + u32::from(digit - b'0');
         used += 1;

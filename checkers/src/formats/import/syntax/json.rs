@@ -92,7 +92,8 @@ fn skip(window: &[u8], from: usize) -> usize {
 
 fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<()> {
     object(cursor, |cursor| {
-        let (position, name) = (row.cells.len(), cursor.at + 1);
+        let position = row.cells.len();
+        let name = cursor.at + 1;
         let predicted = fields.predicted(position, &cursor.bytes[name..]);
         let field = match predicted.filter(|(_, length)| cursor.bytes.get(name + length) == Some(&b'"')) {
             Some((field, length)) => {
@@ -279,7 +280,8 @@ fn number(cursor: &mut Cursor<'_>, start: usize) -> Parsed<Datum> {
 /// Parses a string. Returns it if it has no escapes, and otherwise decodes it into `escaped`.
 fn string<'a>(cursor: &mut Cursor<'a>, escaped: &mut String) -> Parsed<Option<&'a str>> {
     escaped.clear();
-    let (mut at, mut any) = (cursor.at + 1, false);
+    let mut at = cursor.at + 1;
+    let mut any = false;
     loop {
         let plain = at;
         let rest = cursor.bytes.get(at..).unwrap_or_default();

@@ -31,7 +31,9 @@ struct Pair<'l> {
 
 /// Splits a line into the text before its first pair, and its pairs.
 fn split(line: &str) -> Parsed<(&str, Vec<Pair<'_>>)> {
-    let (mut prefix, mut pairs, mut at) = ("", Vec::<Pair<'_>>::new(), 0);
+    let mut prefix = "";
+    let mut pairs = Vec::<Pair<'_>>::new();
+    let mut at = 0;
     loop {
         at = line.len() - line[at..].trim_start().len();
         let Some(word) = line[at..].split_whitespace().next() else { return Ok((prefix, pairs)) };
@@ -80,7 +82,8 @@ fn value(line: &str, at: usize) -> Parsed<(Cow<'_, str>, usize)> {
     }
 
     // Go prints a list as `[1 2]`, without quotes.
-    let (is_list, mut depth) = (rest.starts_with(['[', '{']), 0_usize);
+    let is_list = rest.starts_with(['[', '{']);
+    let mut depth = 0_usize;
     let length = rest.find(|letter: char| {
         match letter {
             '[' | '{' if is_list => depth += 1,
@@ -160,10 +163,13 @@ impl Lines {
         };
 
         add_prefix(prefix, &pairs, fields, row)?;
-        let (mut function, mut loose, mut last_field) = (None, None, 0);
+        let mut function = None;
+        let mut loose = None;
+        let mut last_field = 0;
         for pair in &pairs {
             let field = fields.number(pair.name, row.cells.len(), pair.at)?;
-            let (role, value) = (fields.all[field].role(&self.map), cell::value(&pair.value, &mut fields.names));
+            let role = fields.all[field].role(&self.map);
+            let value = cell::value(&pair.value, &mut fields.names);
             if role.is_some() && row.get(field).is_some_and(|earlier| *earlier != value) {
                 let problem = format!("this line has `{}` twice\nhelp: write one operation per line", pair.name);
                 return syntax_error(pair.at, problem);

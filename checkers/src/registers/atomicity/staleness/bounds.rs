@@ -117,7 +117,8 @@ impl Bounds {
 
     /// Explains why the run is too short to pass.
     fn missing_evidence(&self, measured: &Measurement<'_>) -> Option<String> {
-        let (reads, needed) = (measured.counts.total(), self.reads_min());
+        let reads = measured.counts.total();
+        let needed = self.reads_min();
         if reads < needed {
             return Some(format!(
                 "{} could have been stale, but the bound needs {needed}. Raise `rate`, or lengthen the phases.",
@@ -134,7 +135,8 @@ impl Bounds {
 
     /// Explains why the reads whose source is uncertain could exceed a bound.
     fn doubt(&self, measured: &Measurement<'_>) -> Option<String> {
-        let (counts, samples) = (measured.counts, &measured.reads.samples);
+        let counts = measured.counts;
+        let samples = &measured.reads.samples;
         let oldest = samples.iter().filter(|sample| sample.age_max > sample.age).max_by_key(|sample| sample.age_max)?;
         let may_exceed =
             self.is_too_old(oldest.age_max) || self.is_too_often(counts.stale + counts.unclassified, counts.total());
@@ -165,7 +167,8 @@ impl Bounds {
 }
 
 fn describe_read(measured: &Measurement<'_>, read: &RegisterOp) -> String {
-    let (key, value) = (measured.registers.key_of(read), measured.registers.text_of(read.value()));
+    let key = measured.registers.key_of(read);
+    let value = measured.registers.text_of(read.value());
     format!("Key {key}: {} read {value} ({})", read.process, read.index)
 }
 
@@ -185,7 +188,8 @@ fn report_impossible(measured: Measurement<'_>, mut reads: Vec<&RegisterOp>) -> 
 fn report_exceeded(measured: Measurement<'_>, exceeded: Vec<(&str, String)>) -> Verdict {
     let mut verdict = measured.verdict.clone();
     if let Some(oldest) = measured.oldest() {
-        let (read, age_ms) = (describe_read(&measured, oldest.read), oldest.age as f64 / 1e6);
+        let read = describe_read(&measured, oldest.read);
+        let age_ms = oldest.age as f64 / 1e6;
         verdict.involve(oldest.read.index);
         verdict.involve(oldest.latest.index);
         verdict.explanation.push(format!("{read} {age_ms:.3} ms after that value had been overwritten."));

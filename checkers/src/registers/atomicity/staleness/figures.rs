@@ -65,7 +65,8 @@ impl Staleness {
     /// Returns a percentile of the age of the stale reads in milliseconds, if there are any. It is at
     /// most 10% too high, and the 100th percentile is exact.
     pub fn age_ms(&self, percentile: u8) -> Option<f64> {
-        let (rank, mut seen) = ((self.reads().stale * u64::from(percentile)).div_ceil(100), 0);
+        let rank = (self.reads().stale * u64::from(percentile)).div_ceil(100);
+        let mut seen = 0;
         let (age_us, _) = self.ages_us.iter().find(|(_, count)| {
             seen += **count;
             seen >= rank
@@ -96,7 +97,8 @@ impl Staleness {
             let started = windows.partition_point(|(from, _)| *from <= read.completed);
             let has_fault = windows[..started].last().is_some_and(|(_, to)| *to >= latest.invoked);
             let curve = if has_fault { &mut figures.with_faults } else { &mut figures.without_faults };
-            let (fresh, stale) = (u64::from(*age_max == 0), u64::from(*age > 0));
+            let fresh = u64::from(*age_max == 0);
+            let stale = u64::from(*age > 0);
             let reads = ReadCounts { fresh, stale, unclassified: 1 - fresh - stale };
             curve.count((read.invoked - latest.completed) / 1_000, reads);
 
@@ -135,7 +137,8 @@ impl Staleness {
     /// Returns the counter that has this name in the evidence.
     fn counter(&mut self, name: &str) -> Option<&mut u64> {
         let mut parts = name.split(':');
-        let (table, microseconds) = (parts.next()?, parts.next()?.parse().ok()?);
+        let table = parts.next()?;
+        let microseconds = parts.next()?.parse().ok()?;
         let curve = match table {
             "ages_us" => return Some(self.ages_us.entry(microseconds).or_default()),
             "without_faults" => &mut self.without_faults,

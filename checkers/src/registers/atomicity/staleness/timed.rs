@@ -57,7 +57,9 @@ fn from_recording(case: &Case, recording: &Recording) -> Result<(Registers, Vec<
     }
 
     let initial = if begins_as_zero(recording) { Datum::Int(0) } else { Datum::Nil };
-    let (mut keys, mut values, mut sessions) = (Interner::default(), Interner::default(), Sessions::default());
+    let mut keys = Interner::default();
+    let mut values = Interner::default();
+    let mut sessions = Sessions::default();
     let mut ops = Vec::with_capacity(operations.all.len());
     let mut clients = ByProcess::default();
     for operation in &operations.all {
@@ -82,7 +84,8 @@ fn from_recording(case: &Case, recording: &Recording) -> Result<(Registers, Vec<
         });
     }
 
-    let (keys, values) = (keys.into_texts(), Some(values.into_texts()));
+    let keys = keys.into_texts();
+    let values = Some(values.into_texts());
     let mut registers = Registers { ops, keys, values, sessions: sessions.count, ..Registers::default() };
     if recording.reading.clock_error > 0 {
         widen_registers(&mut registers, recording.reading.bound, recording.reading.clock_error);
@@ -100,7 +103,8 @@ fn from_recording(case: &Case, recording: &Recording) -> Result<(Registers, Vec<
 
 /// Returns the function of an operation, and the value that it read or stored.
 fn function_and_value<'r>(operation: &RecordedOperation<'r>) -> Result<(Function, Option<&'r Datum>), Inconclusive> {
-    let (line, name) = (operation.invocation.line, operation.f());
+    let line = operation.invocation.line;
+    let name = operation.f();
     if operation.invocation.kind != EventType::Invoke && operation.outcome != Outcome::Fail {
         return Err(unmeasurable(Reason::Order, &format!("The operation on line {line} has no start time")));
     }

@@ -188,7 +188,8 @@ impl Policy for Siblings {
 
 /// Rebuilds an update with an empty causal context. Only a planted bug does this.
 fn without_context(update: &ContainerUpdate) -> ContainerUpdate {
-    let (mut container, seen) = (Container::default(), VersionVector::default());
+    let mut container = Container::default();
+    let seen = VersionVector::default();
     update.dots.iter().for_each(|dot| container.write(&seen, *dot, None));
     update.container.values().iter().for_each(|(dot, value)| container.write(&seen, *dot, Some(value.clone())));
     ContainerUpdate { container, dots: update.dots.clone() }

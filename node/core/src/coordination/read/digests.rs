@@ -428,7 +428,8 @@ mod tests {
         a.write(&VersionVector::default(), by(A), value(1));
         let mut c = a.clone();
         c.write(&VersionVector::default(), by(C), value(2));
-        let (mut b, mut seen) = (c.clone(), VersionVector::default());
+        let mut b = c.clone();
+        let mut seen = VersionVector::default();
         seen.raise(by(C).actor, 1);
         b.write(&seen, by(B), None);
         let mut found = difference([(A, &a), (B, &b), (C, &c)].into_iter(), Planted::NONE);

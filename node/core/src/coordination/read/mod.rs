@@ -171,7 +171,8 @@ impl Coordinator {
         digest_only: bool,
     ) {
         let Some((key, read)) = self.read_in_flight::<P>(id) else { return };
-        let (key, owner) = (key.clone(), read.owner(node));
+        let key = key.clone();
+        let owner = read.owner(node);
         if node == cx.node.identity {
             cx.node.counters.stand_in_reads += 1;
             let hinted = P::hinted(cx, &key);

@@ -104,7 +104,8 @@ impl Coordinator {
     /// counts as a holder.
     fn send_repair<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, node: NodeId, joined: &P) -> bool {
         let (key, read) = self.read_in_flight::<P>(id).expect("the read is in flight");
-        let (key, owner) = (key.clone(), read.owner(node));
+        let key = key.clone();
+        let owner = read.owner(node);
         let bytes = (key.0.len() + joined.size()) as u64;
         cx.node.counters.read_repairs_sent += 1;
         cx.node.counters.read_repair_bytes += bytes;

@@ -84,7 +84,8 @@ impl Coordinator {
             read.answers.insert(*node, Answer::FullAsked);
         }
         read.retried = true;
-        let (needed, hopeful) = (read.needed, read.possible_answers());
+        let needed = read.needed;
+        let hopeful = read.possible_answers();
 
         cx.node.counters.speculative_reads += asks.len() as u64;
         if !asks.is_empty() {

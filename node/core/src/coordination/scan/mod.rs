@@ -126,7 +126,8 @@ impl Coordinator {
         level: Level,
     ) -> StartResult {
         let needed = self.admit_scan(cx, &range, limit, level)?;
-        let (lists, candidates) = (preference_lists(cx), self.scan_candidates(cx));
+        let lists = preference_lists(cx);
+        let candidates = self.scan_candidates(cx);
         let mut pages = ScanPages::<P>::new(range, needed, ZoneQuorum::of(cx, level), lists, cx.node.planted);
         let Some(chosen) = pages.choose(&candidates) else {
             cx.node.counters.hit(CoverageProbe::ReadUnavailable);
@@ -259,7 +260,9 @@ impl Coordinator {
             return;
         }
 
-        let (limit, mut rows, mut bytes) = (scan.limit, scan.rows.len(), scan.bytes);
+        let limit = scan.limit;
+        let mut rows = scan.rows.len();
+        let mut bytes = scan.bytes;
         let decided = scan.pages.decide(
             |key| cx.membership.ring().replicas(key).to_vec(),
             |key, difference| {
@@ -279,7 +282,8 @@ impl Coordinator {
                 continue;
             }
 
-            let (joined, holders) = (difference.joined, difference.holders);
+            let joined = difference.joined;
+            let holders = difference.holders;
             if !joined.is_absent() {
                 scan.rows.insert(key.clone(), joined.clone().response(&key));
             } else if joined != P::default() {
@@ -323,7 +327,8 @@ impl Coordinator {
 
             scan.reading.insert(key.clone());
             scan.is_starting = true;
-            let (level, needed) = (scan.level, scan.pages.needed());
+            let level = scan.level;
+            let needed = scan.pages.needed();
             cx.node.counters.scan_reads += 1;
 
             let token = cx.membership.ring().token(&key);

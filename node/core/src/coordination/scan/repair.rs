@@ -60,7 +60,8 @@ impl Coordinator {
     /// Repairs the replicas of a complete page, according to the `read_repair` setting.
     pub(in crate::coordination) fn repair_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let scan = self.scan_in_flight::<P>(id).expect("the scan is in flight");
-        let (stale_keys, needed) = (core::mem::take(&mut scan.stale_keys), scan.pages.needed());
+        let stale_keys = core::mem::take(&mut scan.stale_keys);
+        let needed = scan.pages.needed();
         if stale_keys.is_empty() || cx.node.config.read_repair == ReadRepair::None {
             return self.answer_scan::<P>(cx, id);
         }

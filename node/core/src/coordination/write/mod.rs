@@ -219,13 +219,15 @@ impl Coordinator {
             cx.node.counters.hit(CoverageProbe::WriteFromOutside);
         }
 
-        let (asked, acknowledged) = (reach.asked(), BTreeSet::new());
+        let asked = reach.asked();
+        let acknowledged = BTreeSet::new();
         let mut pending = cx.membership.pending_owners(&key);
         if planted!(cx.node.planted, PendingNotWritten) {
             pending.clear();
         }
         cx.node.counters.ring_pending_writes += pending.len() as u64;
-        let (to, pending_owners) = (asked.clone(), pending.clone());
+        let to = asked.clone();
+        let pending_owners = pending.clone();
 
         let mut work =
             WriteState::<P> { needed, zones: needed.zones(cx), asked, acknowledged, pending, update: update.clone() };
@@ -312,7 +314,9 @@ impl Coordinator {
         let written = P::written(&write.update);
         let waiting = (cx.node.config.hints != Hints::None).then(|| write.waiting());
         if let Some(waiting) = waiting.filter(|waiting| !waiting.is_empty()) {
-            let (key, update, deadline) = (key.clone(), write.update.clone(), *deadline);
+            let key = key.clone();
+            let update = write.update.clone();
+            let deadline = *deadline;
             if requests.unacknowledged.len() < limit {
                 requests.unacknowledged.insert(id, Unacknowledged { key, update, waiting, deadline });
                 cx.node.timers.set(deadline, Timer::Unacknowledged(id));
@@ -358,7 +362,9 @@ impl Coordinator {
     pub(super) fn hint_timed_out<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) -> bool {
         let operation = P::requests(self).operations.get(&id);
         let Some(Operation { key, work: Work::Write(write), .. }) = operation else { return false };
-        let (key, update, needed) = (key.clone(), write.update.clone(), write.needed);
+        let key = key.clone();
+        let update = write.update.clone();
+        let needed = write.needed;
         let hinted = store_hints::<P>(cx, owners(&write.waiting()), &key, &update);
         let is_reached = needed.any && (hinted > 0 || planted!(cx.node.planted, AnyWithoutHint));
         if is_reached {
@@ -373,7 +379,9 @@ impl Coordinator {
     pub(super) fn write_again(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let operation = self.registers.operations.get(&id);
         let Some(Operation { key, work: Work::Write(write), .. }) = operation else { return };
-        let (key, Version { stamp, value }, asked) = (key.clone(), write.update.clone(), write.asked.clone());
+        let key = key.clone();
+        let Version { stamp, value } = write.update.clone();
+        let asked = write.asked.clone();
         if cx.storage.lww().table.get(&key).is_some_and(|stored| stored.stamp == stamp) {
             let version = Version { stamp: self.next_stamp(cx.node.now.wall), value };
             cx.merge_version(key.clone(), version.clone());
@@ -501,7 +509,8 @@ mod tests {
 
     fn work(all: usize, primaries: usize, asked: &[(u16, u16)]) -> WriteState<Register> {
         let asked = asked.iter().map(|&(node, owner)| (NodeId(node), NodeId(owner))).collect();
-        let (acknowledged, pending) = (BTreeSet::new(), Vec::new());
+        let acknowledged = BTreeSet::new();
+        let pending = Vec::new();
         let update = Version { stamp: WallTime(1), value: None };
         WriteState {
             needed: RequiredAcks { all, primaries, any: false, zone_level: None },

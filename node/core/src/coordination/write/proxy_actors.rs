@@ -61,7 +61,9 @@ impl ProxyActors {
     /// Returns the next dot for a preference list. The dot is used up only by
     /// [`ProxyActors::commit`].
     fn next(&mut self, cx: &Context<'_>, preference_list: &[NodeId]) -> Dot {
-        let (identity, incarnation, store) = (cx.node.identity, cx.node.incarnation, cx.storage.causal());
+        let identity = cx.node.identity;
+        let incarnation = cx.node.incarnation;
+        let store = cx.storage.causal();
         if let Some(last) =
             self.last_dots.get(preference_list).filter(|last| last.actor.epoch() >= store.newest_epoch())
         {
@@ -97,9 +99,11 @@ impl Coordinator {
         self.abandon_causal_writes(cx);
         self.proxy_actors.retire_all();
 
-        let (store, mut hints) = (cx.storage.causal(), Vec::new());
+        let store = cx.storage.causal();
+        let mut hints = Vec::new();
         for key in keys {
-            let (owners, stored) = (cx.membership.topology().heirs(&key), store.get(&key));
+            let owners = cx.membership.topology().heirs(&key);
+            let stored = store.get(&key);
             let own = stored.values().iter().filter(|(dot, _)| dot.actor == store.actor());
             let replaced = VersionVector::from_iter(own.clone().map(|(dot, _)| (dot.actor, dot.counter)));
             let mut update = ContainerUpdate { container: stored.clone(), dots: Vec::new() };

@@ -359,7 +359,8 @@ impl Dissemination {
     /// Adds the outgoing messages in `effects` to the traffic counters.
     fn account(&mut self, effects: &Effects) {
         for (_, message) in &effects.send {
-            let (payloads, bytes) = (message.payloads() as u64, message.bytes() as u64);
+            let payloads = message.payloads() as u64;
+            let bytes = message.bytes() as u64;
             self.counters.payloads_sent += payloads;
             if payloads > 0 {
                 self.counters.payload_bytes_sent += bytes;

@@ -242,7 +242,8 @@ mod tests {
     #[test]
     fn each_broadcast_is_new_once_in_any_order() {
         let mut rng = sub_stream(&[1; 32], "log");
-        let (mut log, mut seen) = (MessageLog::default(), BTreeSet::new());
+        let mut log = MessageLog::default();
+        let mut seen = BTreeSet::new();
         for _ in 0..4_000 {
             let message = message(1, rng.random_range(0..1_000), 1);
             assert_eq!(log.is_known(message.id), seen.contains(&message.id));

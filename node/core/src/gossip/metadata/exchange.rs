@@ -76,7 +76,9 @@ impl MetadataMap {
 
     /// Lists the contents of the wanted buckets, as one list of pages per message.
     fn list_buckets(&self, wanted: &[bool]) -> Vec<Vec<Page>> {
-        let (mut messages, mut pages, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut messages = Vec::new();
+        let mut pages = Vec::new();
+        let mut bytes = 0;
         for (bucket, names) in self.in_buckets(wanted) {
             let bucket = u8::try_from(bucket).expect("there are 256 buckets");
             let mut page = Page { bucket, after: None, until: None, names: Vec::new() };
@@ -119,7 +121,8 @@ impl MetadataMap {
         }
         let own_buckets = self.in_buckets(&asked);
 
-        let (mut records, mut wanted) = (Vec::new(), Vec::new());
+        let mut records = Vec::new();
+        let mut wanted = Vec::new();
         for page in pages {
             for (name, hash) in &page.names {
                 if self.hash_of(name) != Some(*hash) {

@@ -179,7 +179,8 @@ impl Plane {
 
         let before = self.own.clone();
         change(&mut self.own);
-        (self.own.node, self.own.incarnation) = (self.identity, before.incarnation);
+        self.own.node = self.identity;
+        self.own.incarnation = before.incarnation;
         if self.own == before {
             return effects;
         }

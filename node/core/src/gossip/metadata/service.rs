@@ -225,7 +225,8 @@ impl Gossip {
         }
         let members = cx.membership.topology().members();
         let own = &members[&cx.node.identity];
-        let (state, replaces) = (state_of(own.phase), own.replaces);
+        let state = state_of(own.phase);
+        let replaces = own.replaces;
         let left = |(node, member): (&NodeId, &RingMember)| (member.phase == Phase::Left).then_some(*node);
         let left: Vec<NodeId> = members.iter().filter_map(left).filter(|node| *node != cx.node.identity).collect();
         let is_small = cx.node.config.is_full_mesh(members.len());
@@ -245,7 +246,8 @@ impl Gossip {
     /// Publishes the failure detector's events from the current input.
     pub(crate) fn publish_failures(&mut self, cx: &mut Context<'_>) {
         let Some(service) = self.metadata.as_mut().filter(|_| !cx.node.output.events.is_empty()) else { return };
-        let (mut down, mut up) = (Vec::new(), Vec::new());
+        let mut down = Vec::new();
+        let mut up = Vec::new();
         for event in &cx.node.output.events {
             match event {
                 Event::PeerDown(node) => down.push(*node),
@@ -280,7 +282,8 @@ impl Gossip {
 
     /// If `peer` has been dead for the suspicion timeout, marks it and all other such peers in one broadcast.
     pub(crate) fn on_suspicion(&mut self, cx: &mut Context<'_>, peer: NodeId) {
-        let (now, timeout_ms) = (cx.node.now.time, cx.node.config.heartbeats_ms().1);
+        let now = cx.node.now.time;
+        let timeout_ms = cx.node.config.heartbeats_ms().1;
         let Some(MetadataService { suspects, plane, .. }) = self.metadata.as_deref_mut() else { return };
         suspects.retain(|peer, _| cx.membership.liveness(*peer, now) == Liveness::Dead);
 

@@ -188,7 +188,9 @@ impl FailureDetector {
         now: Time,
     ) -> FailureDetector {
         let peers = peers.map(|id| (id, Peer { is_neighbor: neighbors.contains(&id), ..Peer::default() })).collect();
-        let (phi_threshold, last_tick, planted) = (None, now, Planted::NONE);
+        let phi_threshold = None;
+        let last_tick = now;
+        let planted = Planted::NONE;
         FailureDetector {
             peers,
             forgets_idle_peers: false,
@@ -369,7 +371,9 @@ impl FailureDetector {
         counters: &mut Counters,
         events: &mut Vec<Event>,
     ) {
-        let (forgets_idle_peers, planted, phi) = (self.forgets_idle_peers, self.planted, self.phi_threshold.is_some());
+        let forgets_idle_peers = self.forgets_idle_peers;
+        let planted = self.planted;
+        let phi = self.phi_threshold.is_some();
         let is_reported = link == Link::Up || self.swim.is_none();
         if let Some(swim) = self.swim.as_mut().filter(|_| link == Link::Up) {
             swim.end_probe(peer);

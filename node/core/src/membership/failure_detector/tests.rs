@@ -36,7 +36,8 @@ fn watching_neighbors() -> FailureDetector {
 }
 
 fn run_on(detector: &mut FailureDetector, rows: &[(u64, Step, NodeId, Liveness)]) -> Vec<Event> {
-    let (mut counters, mut events) = (Counters::default(), Vec::new());
+    let mut counters = Counters::default();
+    let mut events = Vec::new();
     for (line, (ms, step, peer, expected)) in rows.iter().enumerate() {
         let now = Time::default().plus_ms(*ms);
         match step {
@@ -120,7 +121,8 @@ fn own_pause_does_not_count_as_peer_silence() {
 #[test]
 fn heartbeats_go_to_the_linked_each_time_and_to_unlinked_neighbours_once_a_second() {
     let mut detector = all();
-    let (mut counters, mut events) = (Counters::default(), Vec::new());
+    let mut counters = Counters::default();
+    let mut events = Vec::new();
     detector.on_link(NON_NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
     let mut sent = Vec::new();
     for ms in [0, 250, 500, 750, 1_000] {
@@ -133,9 +135,11 @@ fn heartbeats_go_to_the_linked_each_time_and_to_unlinked_neighbours_once_a_secon
 
 #[test]
 fn in_a_large_cluster_heartbeats_of_both_ends_fall_together() {
-    let (mut counters, mut events) = (Counters::default(), Vec::new());
+    let mut counters = Counters::default();
+    let mut events = Vec::new();
     let mut ends = [watching_neighbors(), watching_neighbors()];
-    let (mut sent, mut answered) = (0, 0);
+    let mut sent = 0;
+    let mut answered = 0;
     for end in &mut ends {
         end.on_link(NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
     }
@@ -212,7 +216,8 @@ fn a_large_cluster_gives_up_a_link_that_carries_only_heartbeats_but_never_a_neig
 fn idle_overlay_link_stays_open_and_watched() {
     let mut detector = watching_neighbors();
     run_on(&mut detector, &[(0, Up(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
-    let (mut counters, mut events) = (Counters::default(), Vec::new());
+    let mut counters = Counters::default();
+    let mut events = Vec::new();
     for second in 1..=60 {
         let now = Time::default().plus_ms(second * 1_000);
         detector.on_heard(NON_NEIGHBOR, Traffic::Heartbeat, now, &mut counters, &mut events);
@@ -266,9 +271,11 @@ fn unreachable_non_neighbor_is_marked_dead_and_later_forgotten() {
 #[test]
 fn number_of_watched_peers_stays_bounded() {
     let mut detector = watching_neighbors();
-    let (mut counters, mut events) = (Counters::default(), Vec::new());
+    let mut counters = Counters::default();
+    let mut events = Vec::new();
     for number in 0..10_000_u64 {
-        let (now, id) = (Time::default().plus_ms(10 * number), NodeId(3 + number as u16));
+        let now = Time::default().plus_ms(10 * number);
+        let id = NodeId(3 + number as u16);
         detector.on_link(id, Link::Up, now, &mut counters, &mut events);
         if number % 100 == 0 {
             detector.tick(now, is_never_needed, &mut counters, &mut events);
@@ -280,7 +287,8 @@ fn number_of_watched_peers_stays_bounded() {
 /// Counts how often the detector marks down a peer that, for ten minutes, alternates between
 /// `silent_ms` of silence and one second of heartbeats.
 fn flaps(detector: &mut FailureDetector, silent_ms: u64) -> usize {
-    let (mut counters, mut events) = (Counters::default(), Vec::new());
+    let mut counters = Counters::default();
+    let mut events = Vec::new();
     detector.on_link(NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
     let interval_ms = 250;
     for step in 0..(600_000 / interval_ms) {
@@ -333,7 +341,8 @@ fn own_pause_does_not_raise_phi() {
 fn rotate(silent: &[u16], needed: u16, is_used: bool) -> Vec<HeartbeatActions> {
     let peers: Vec<NodeId> = (1..=20).map(NodeId).collect();
     let mut detector = FailureDetector::watching_neighbors(&peers, 1_000, 3_000, Time(0)).with_rotation();
-    let (mut counters, mut events) = (Counters::default(), Vec::new());
+    let mut counters = Counters::default();
+    let mut events = Vec::new();
     peers.iter().for_each(|peer| detector.on_link(*peer, Link::Up, Time(0), &mut counters, &mut events));
     if is_used {
         detector.on_sent(NodeId(silent[0]), Traffic::Use, Time(1));

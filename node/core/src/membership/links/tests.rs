@@ -64,7 +64,8 @@ fn step(own: NodeId, state: State<u8>, on: On) -> (State<u8>, String) {
     let outcome = match on {
         On::Wanted => format!("{:?}", links.wanted(NOW, PEER)),
         On::Offered(incarnation, port, silent) => {
-            let (from, silent) = (address(port), silent.then_some(2));
+            let from = address(port);
+            let silent = silent.then_some(2);
             let known_at = address(HOME);
             let offer = Offer { dialler: PEER, acceptor: own, connection: 9, incarnation, from, known_at, silent };
             match links.offered(offer) {
@@ -95,10 +96,14 @@ fn step(own: NodeId, state: State<u8>, on: On) -> (State<u8>, String) {
 #[test]
 fn every_event_in_every_state() {
     use On::{Answered, Failed, Lost, Offered, Refused, Unneeded, Wanted};
-    let (fresh, backing_off, over) = (idle(Time(0)), idle(later(1)), idle(NOW));
+    let fresh = idle(Time(0));
+    let backing_off = idle(later(1));
+    let over = idle(NOW);
     let dialling = State::Dialling { connection: 1 };
-    let (expecting, expectation_expired) = (State::Expecting { until: later(1) }, State::Expecting { until: NOW });
-    let (dialled, accepted) = (up(Side::Dialler), up(Side::Acceptor));
+    let expecting = State::Expecting { until: later(1) };
+    let expectation_expired = State::Expecting { until: NOW };
+    let dialled = up(Side::Dialler);
+    let accepted = up(Side::Acceptor);
     let taken = |incarnation, port| State::Up { connection: 9, side: Side::Acceptor, incarnation, from: address(port) };
     let offered = Offered(70, HOME, false);
     let linked = "Link { former: None }";
@@ -315,13 +320,15 @@ impl Pair {
 
     fn arrive(&mut self, node: usize, at: usize) {
         let (packet, connection) = self.network[node].remove(at);
-        let (own, peer) = (Pair::id(node), Pair::id(1 - node));
+        let own = Pair::id(node);
+        let peer = Pair::id(1 - node);
         let open = self.connections[connection].open[node];
 
         match packet {
             Packet::Hello => {
                 let from = address(peer.0);
-                let (incarnation, known_at) = (1, from);
+                let incarnation = 1;
+                let known_at = from;
                 let offer =
                     Offer { dialler: peer, acceptor: own, connection, incarnation, from, known_at, silent: None };
                 match self.links[node].offered(offer) {

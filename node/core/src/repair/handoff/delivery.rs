@@ -203,7 +203,8 @@ impl HintedHandoff {
                 .iter()
                 .for_each(|(key, content)| drop(self.queues.remove(owner, key, content, &mut cx.output.durable)));
         }
-        let (sent_at, timeout_ms) = (cx.now.time, cx.config.request_timeout_ms);
+        let sent_at = cx.now.time;
+        let timeout_ms = cx.config.request_timeout_ms;
         self.schedule_attempt(cx, owner, timeout_ms);
         let state = self.owners.get_mut(&owner).expect("an attempt was just scheduled");
         state.in_flight = Some(Batch { operation, entries, sent_at });
@@ -263,7 +264,9 @@ mod tests {
                 ClusterConfig { request_timeout_ms: 1_000, hint_replay_per_s: 100, ..ClusterConfig::default() };
             let handoff = HintedHandoff::new(HintQueues::new(1 << 20, 60_000, 600_000, Planted::NONE));
             let (output, timers, counters) = Default::default();
-            let (config, identity, now) = (config.into(), NodeId(1), Now { time: Time(0), wall: WallTime(0) });
+            let config = config.into();
+            let identity = NodeId(1);
+            let now = Now { time: Time(0), wall: WallTime(0) };
             let node =
                 NodeContext { config, identity, planted: Planted::NONE, now, output, timers, incarnation: 1, counters };
             Fixture { handoff, node, ms: 0 }
@@ -289,7 +292,8 @@ mod tests {
             assert_eq!(self.node.timers.take_due(Time(self.ms * MS)), Some(Timer::HandOff(OWNER)));
             let attempt = self.with(|handoff, cx| handoff.attempt_delivery(cx, OWNER, is_dead));
             let DeliveryAction::Send(entries) = attempt else { return (self.ms, None) };
-            let (count, id) = (entries.len(), OperationId(self.ms));
+            let count = entries.len();
+            let id = OperationId(self.ms);
             self.with(|handoff, cx| handoff.on_sent(cx, OWNER, id, entries));
             (self.ms, Some(count))
         }

@@ -49,7 +49,8 @@ impl HintedHandoff {
 
         let heirs = recipients(membership.topology(), Some(owner), key, cx.planted);
         // A leaving node is waiting for its hints to be delivered, so it skips the initial delay.
-        let (identity, immediately) = (cx.identity, membership.is_leaving());
+        let identity = cx.identity;
+        let immediately = membership.is_leaving();
         let heirs = heirs.into_iter().filter(|recipient| *recipient != identity);
         let outcomes = heirs.map(|recipient| self.enqueue(cx, recipient, key, (content.clone(), kind), immediately));
         // The hint counts as stored only if it was stored for every recipient.
@@ -104,7 +105,8 @@ impl HintedHandoff {
 
         // Hints that are now meant for this node itself go directly into its store.
         for (key, content) in own {
-            let (durable, counters) = (&mut cx.output.durable, &mut cx.counters);
+            let durable = &mut cx.output.durable;
+            let counters = &mut cx.counters;
             match content {
                 HintContent::Version(version) => {
                     storage.lww_mut().merge(cx.now.wall, key, version, durable, counters);

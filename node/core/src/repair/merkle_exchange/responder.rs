@@ -162,9 +162,11 @@ fn compare_pages<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> Lea
             }
             let my_item = if take_mine { mine.next() } else { None };
             let their_entry = if take_theirs { theirs.next() } else { None };
-            let (mut push, mut want) = (my_item.is_some(), their_entry.is_some());
+            let mut push = my_item.is_some();
+            let mut want = their_entry.is_some();
             if let (Some(item), Some((_, entry))) = (&my_item, their_entry) {
-                let (differ, stamp) = (item.digest != entry.digest, item.version.stamp());
+                let differ = item.digest != entry.digest;
+                let stamp = item.version.stamp();
                 // With equal timestamps, the digests do not show which version wins, so both sides
                 // send theirs.
                 push = differ && stamp >= entry.stamp;
@@ -172,7 +174,8 @@ fn compare_pages<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> Lea
                 answer.tied |= push && want && !H::JOINS;
             }
             if H::JOINS {
-                (push, want) = (push || want, false);
+                push = push || want;
+                want = false;
             }
             let key = my_item.as_ref().map(|item| item.key).or(their_entry.map(|(_, entry)| &entry.key));
             if let Some(key) = key.filter(|_| push)

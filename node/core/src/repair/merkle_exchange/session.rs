@@ -324,8 +324,10 @@ impl Session {
 
     /// Returns the pages of as many leaves as fit in one question.
     fn take_leaf_pages(&mut self, table: &Table<impl Record>) -> (Vec<LeafSpan>, Vec<LeafPage>) {
-        let (mut spans, mut pages) = (Vec::new(), Vec::new());
-        let (mut entries_left, mut bytes) = (LEAF_ENTRIES_MAX, 0);
+        let mut spans = Vec::new();
+        let mut pages = Vec::new();
+        let mut entries_left = LEAF_ENTRIES_MAX;
+        let mut bytes = 0;
         while pages.len() < LEAF_PAGES_MAX && entries_left > 0 && bytes < PAYLOAD_MAX {
             let Some(rest) = self.leaves.pop_front() else { break };
 

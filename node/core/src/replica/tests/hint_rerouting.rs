@@ -33,7 +33,8 @@ fn members(count: u16) -> Vec<NodeId> {
 fn keys_of_one_list(config: &ClusterConfig, hint_holder: NodeId) -> (Vec<Key>, Vec<NodeId>) {
     let count = u16::try_from(config.members.len()).expect("few");
     let ring = |count| Ring::new(&members(count), config.vnodes, config.replication);
-    let (now, then) = (ring(count), ring(count + 1));
+    let now = ring(count);
+    let then = ring(count + 1);
     let gained = |key: &Key| then.is_replica(NodeId(count + 1), key) && !now.is_replica(hint_holder, key);
     let last = (0..).map(|number| key(&format!("z{number}"))).find(gained).expect("a matching key exists");
     let list = now.replicas(&last).to_vec();
@@ -43,7 +44,8 @@ fn keys_of_one_list(config: &ClusterConfig, hint_holder: NodeId) -> (Vec<Key>, V
 }
 
 fn write(cluster: &mut TestCluster, node: NodeId, key: &Key, level: Level) {
-    let (key, value) = (key.clone(), Value(alloc::vec![b'v'; VALUE_BYTES]));
+    let key = key.clone();
+    let value = Value(alloc::vec![b'v'; VALUE_BYTES]);
     let request = match cluster.config.conflict {
         Conflict::Lww => ClientRequest::Put { key, value, level },
         Conflict::Dcc => ClientRequest::Write { key, value: Some(value), options: level.into(), context: Vec::new() },
@@ -120,7 +122,8 @@ pub(super) fn deleted_values_do_not_reach_a_joining_node(planted: Planted) -> bo
     let mut cluster = TestCluster::ready_planted(config, 1, planted);
     let (keys, list) = keys_of_one_list(&cluster.config, NodeId(0));
     let last = &keys[0];
-    let (owner, away) = (list[0], list[2]);
+    let owner = list[0];
+    let away = list[2];
     let fallback = ring.walk(last).nth(3).expect("six nodes");
 
     cluster.crash(away);
@@ -171,7 +174,8 @@ fn cluster_with_hint_holder(conflict: Conflict) -> (TestCluster, NodeId, NodeId)
     let ring = Ring::new(&config.members, config.vnodes, config.replication);
     let mut cluster = TestCluster::ready(config, 1);
     let list = ring.replicas(&key("k")).to_vec();
-    let (dead, hint_holder) = (list[0], ring.walk(&key("k")).nth(3).expect("twelve nodes"));
+    let dead = list[0];
+    let hint_holder = ring.walk(&key("k")).nth(3).expect("twelve nodes");
     cluster.crash(dead);
     cluster.run_ms(8_000);
     write(&mut cluster, list[1], &key("k"), Level::Quorum);
@@ -269,7 +273,8 @@ fn a_change_of_the_ring_fills_no_queue_beyond_its_bound_and_loses_nothing() {
 
 #[test]
 fn a_member_that_has_handed_over_all_is_not_waited_for_after_a_restart() {
-    let (node, away) = (NodeId(1), NodeId(2));
+    let node = NodeId(1);
+    let away = NodeId(2);
     let mut cluster = TestCluster::ready(settings(5, Conflict::Dcc), 1);
     let is_settled = |cluster: &TestCluster| cluster.causal_store(node).is_some_and(|store| store.is_settled());
     join(&mut cluster, NodeId(6));
@@ -299,7 +304,9 @@ fn stores_settle_after_a_join_without_waiting_for_scheduled_exchanges() {
 
 #[test]
 fn an_evicted_node_hands_over_soon_after_the_members_can_merge_its_values() {
-    let (evicted, away, successor) = (NodeId(3), NodeId(4), NodeId(5));
+    let evicted = NodeId(3);
+    let away = NodeId(4);
+    let successor = NodeId(5);
     let mut cluster = TestCluster::ready(settings(4, Conflict::Dcc), 1);
     let mut keys = (0..100).map(|number| key(&format!("k{number}")));
     let key = keys.find(|key| !cluster.replicas(key).contains(&away)).expect("a matching key exists");
@@ -335,7 +342,8 @@ fn losing_and_regaining_a_range_while_down_resurrects_nothing() {
     let mut others = (0..).map(|number| key(&format!("k{number}")));
     let retained =
         others.find(|key| list(&newcomers, key) == list(&newcomers, &deleted)).expect("a matching key exists");
-    let ([owner, sleeper], [first, second]) = ([0, 1].map(|at| list(&[], &deleted)[at]), [newcomers[0], newcomers[1]]);
+    let [owner, sleeper] = [0, 1].map(|at| list(&[], &deleted)[at]);
+    let [first, second] = [newcomers[0], newcomers[1]];
 
     let mut cluster = TestCluster::ready(config, 1);
     write(&mut cluster, owner, &deleted, Level::All);

@@ -402,7 +402,8 @@ mod planted {
 
 #[test]
 fn all_hear_that_a_member_has_left_or_was_removed() {
-    let (leaves, dies) = (NodeId(4), NodeId(5));
+    let leaves = NodeId(4);
+    let dies = NodeId(5);
     let mut cluster = cluster(Planted::NONE);
     cluster.call(leaves, ClientRequest::Leave);
     cluster.run_until("it has left", 60_000, |cluster| cluster.has_left(leaves));
@@ -413,7 +414,8 @@ fn all_hear_that_a_member_has_left_or_was_removed() {
     cluster.run_ms(10_000);
     for node in [A, B, C] {
         let states: Vec<MemberState> = members(&mut cluster, node).iter().map(|known| known.member.state).collect();
-        let (stays, left) = (MemberState::Normal, MemberState::Left);
+        let stays = MemberState::Normal;
+        let left = MemberState::Left;
         assert_eq!(states, [stays, stays, stays, left, left], "{node}");
         assert_eq!(
             cluster.counter(node, "dissemination_neighbours"),

@@ -58,7 +58,8 @@ impl Network {
         let rng = sub_stream(&[1; 32], "network");
         let mut network = Network { replicas, ms: 0, inputs, links, between_zones_ms, jitter_ms, loss: 0.0, rng };
         for &node in &cluster.config().members {
-            let (seed, now) = (network.rng.random(), network.now());
+            let seed = network.rng.random();
+            let now = network.now();
             let (replica, output) =
                 Replica::start(&cluster, None, Planted::NONE, node, 1, RecoveredState::default(), seed, now)
                     .expect("the node is a member");

@@ -128,7 +128,8 @@ fn clocks_do_not_grow_with_restarts() {
         let mut cluster =
             TestCluster::ready(ClusterConfig { conflict: Conflict::Dcc, ..config(nodes, replication) }, 1);
         restart_often(&mut cluster, FIRST, 50);
-        let (entries, stored) = (cluster.counter(FIRST, "causal_clock_entries"), cluster.backup(FIRST).entries);
+        let entries = cluster.counter(FIRST, "causal_clock_entries");
+        let stored = cluster.backup(FIRST).entries;
         let stored = stored.iter().filter(|(key, _)| key[0] == b'c').count();
         assert!(entries < 25 && stored < 25, "{nodes} nodes: {entries} in memory, {stored} on the disk");
     }
@@ -205,7 +206,8 @@ fn a_backup_older_than_the_grace_period_restores_deleted_keys_only_under_lww() {
 
 #[test]
 fn a_node_that_has_caught_up_holds_no_value_that_a_source_has_deleted() {
-    let (stale, mut caught_up) = (NodeId(3), FIRST);
+    let stale = NodeId(3);
+    let mut caught_up = FIRST;
     for is_replaced in [false, true] {
         let config =
             ClusterConfig { conflict: Conflict::Dcc, merkle_interval_ms: 0, exchange_interval_ms: 0, ..config(3, 3) };
@@ -328,7 +330,8 @@ fn raising_replication_survives_ring_changes_and_crashes() {
         }
 
         // A backup from before the change goes through the change again.
-        let (mut backup, previous) = (backup, Cluster::new(base).unwrap().placement());
+        let mut backup = backup;
+        let previous = Cluster::new(base).unwrap().placement();
         backup.apply(&Cluster::new(raised).unwrap().adapt_store(FIRST, &backup, Some(previous)).unwrap());
         cluster.restore(FIRST, backup);
         cluster.run_ms(15_000);
@@ -351,7 +354,8 @@ fn a_cluster_without_data_accepts_another_placement() {
 
 #[test]
 fn a_node_that_replaces_a_stranger_stays_outside_until_it_is_corrected() {
-    let (mut cluster, new) = (TestCluster::ready(config(3, 3), 1), NodeId(4));
+    let mut cluster = TestCluster::ready(config(3, 3), 1);
+    let new = NodeId(4);
     cluster.add(new, Some(NodeId(7)));
     cluster.start(new);
     cluster.run_ms(10_000);
@@ -377,7 +381,8 @@ fn the_sweep_removes_a_backlog_of_tombstones_at_once() {
 
 #[test]
 fn a_repair_finishes_although_an_exchange_was_interrupted() {
-    let (node, peer) = (NodeId(1), NodeId(2));
+    let node = NodeId(1);
+    let peer = NodeId(2);
     for outputs in 0..24 {
         let config =
             ClusterConfig { conflict: Conflict::Dcc, merkle_interval_ms: 0, exchange_interval_ms: 0, ..config(2, 2) };

@@ -126,7 +126,8 @@ fn reads_stay_monotonic_after_a_crash_during_blocking_read_repair() {
 
 #[test]
 fn hints_for_a_replaced_node_reach_its_replacement() {
-    let (dead, new) = (C, NodeId(4));
+    let dead = C;
+    let new = NodeId(4);
     let mut cluster = TestCluster::ready(ClusterConfig { hints: Hints::Coordinator, ..quiet() }, 1);
     cluster.crash(dead);
     cluster.run_ms(4_000);

@@ -59,8 +59,10 @@ fn each_level_needs_exactly_its_replicas() {
     ];
     for conflict in [Conflict::Lww, Conflict::Dcc] {
         for (east_down, west_down, expected) in cases {
-            let (mut cluster, key) = (start(|config| config.conflict = conflict), key("k"));
-            let ((east, coordinator), (west, _)) = (roles(&cluster, &key, EAST), roles(&cluster, &key, WEST));
+            let mut cluster = start(|config| config.conflict = conflict);
+            let key = key("k");
+            let (east, coordinator) = roles(&cluster, &key, EAST);
+            let (west, _) = roles(&cluster, &key, WEST);
             east[..east_down].iter().chain(&west[..west_down]).for_each(|node| cluster.crash(*node));
             cluster.run_ms(3_000);
 
@@ -81,7 +83,8 @@ fn each_level_needs_exactly_its_replicas() {
 #[test]
 fn other_zones_never_complete_a_write_or_a_repair_of_the_own_zone() {
     for level in [Level::LOCAL_QUORUM, Level::EACH_QUORUM] {
-        let (mut cluster, key) = (start(|_| {}), key("k"));
+        let mut cluster = start(|_| {});
+        let key = key("k");
         let (east, _) = roles(&cluster, &key, EAST);
         cluster.lost_writes.extend(&east[1..]);
         assert_eq!(failure(cluster.put(east[0], &key, "v", level)), Some(ClientErrorKind::Timeout));
@@ -92,8 +95,10 @@ fn other_zones_never_complete_a_write_or_a_repair_of_the_own_zone() {
 
 #[test]
 fn fallbacks_stay_in_their_zone_and_hints_cross_zones() {
-    let (mut cluster, key) = (start(|config| (config.sloppy, config.hints) = (true, Hints::Coordinator)), key("k"));
-    let ((east, east_other), (west, west_other)) = (roles(&cluster, &key, EAST), roles(&cluster, &key, WEST));
+    let mut cluster = start(|config| (config.sloppy, config.hints) = (true, Hints::Coordinator));
+    let key = key("k");
+    let (east, east_other) = roles(&cluster, &key, EAST);
+    let (west, west_other) = roles(&cluster, &key, WEST);
     west.iter().for_each(|node| cluster.crash(*node));
     cluster.run_ms(3_000);
     assert_eq!(failure(cluster.put(east[0], &key, "v", Level::LOCAL_QUORUM)), None);
@@ -108,7 +113,8 @@ fn fallbacks_stay_in_their_zone_and_hints_cross_zones() {
 
 #[test]
 fn ring_changes_keep_the_replicas_of_each_zone() {
-    let (mut cluster, keys) = (start(|_| {}), Vec::from_iter((0..40).map(|number| key(&format!("k{number}")))));
+    let mut cluster = start(|_| {});
+    let keys = Vec::from_iter((0..40).map(|number| key(&format!("k{number}"))));
     keys.iter().for_each(|key| assert_eq!(failure(cluster.put(EAST[0], key, "v", Level::All)), None));
     assert_eq!(failure(cluster.call(EAST[3], ClientRequest::Leave)), None);
     cluster.run_until("n4 leaves", 60_000, |cluster| cluster.has_left(EAST[3]));

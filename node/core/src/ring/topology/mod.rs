@@ -341,8 +341,8 @@ impl Topology {
                 matches!(phase, Phase::Joining | Phase::Entering | Phase::Normal) && !replaced.contains(&node)
             });
             let former = ring(&|_, phase| matches!(phase, Phase::Normal | Phase::Leaving | Phase::Exiting));
-            let (target, former) =
-                (target.unwrap_or_else(|| (*natural).clone()), former.unwrap_or_else(|| (*natural).clone()));
+            let target = target.unwrap_or_else(|| (*natural).clone());
+            let former = former.unwrap_or_else(|| (*natural).clone());
 
             let is_stepping = |phase| matches!(phase, Phase::Entering | Phase::Exiting);
             let stepping = Vec::from_iter(members.iter().filter(|(_, member)| is_stepping(member.phase)));
@@ -580,7 +580,8 @@ impl Topology {
         let ends = sorted_distinct(self.held().ends.iter().chain(&former.held().ends).copied());
         let mut has_missed = false;
         let list = |end: u64| {
-            let (before, now) = (former.held().replicas_at(Token(end)), self.held().replicas_at(Token(end)));
+            let before = former.held().replicas_at(Token(end));
+            let now = self.held().replicas_at(Token(end));
             let was_lost = before.iter().filter(|holder| now.contains(holder)).eq([&node])
                 && !former.natural.replicas_at(Token(end)).contains(&node)
                 && now.iter().take_while(|holder| **holder != node).any(is_new);

@@ -92,12 +92,15 @@ fn each_step_of_a_join_is_a_view_of_its_own_and_so_is_a_ring_without_those_that_
 
 #[test]
 fn a_joining_node_is_pending_and_an_entering_one_is_natural_with_all_former_owners_as_sources() {
-    let (before, joining) = (topology(&[]), topology(&[(6, Phase::Joining, None)]));
-    let (entering, normal) = (topology(&[(6, Phase::Entering, None)]), topology(&[(6, Phase::Normal, None)]));
+    let before = topology(&[]);
+    let joining = topology(&[(6, Phase::Joining, None)]);
+    let entering = topology(&[(6, Phase::Entering, None)]);
+    let normal = topology(&[(6, Phase::Normal, None)]);
     let mut gained = 0;
     for key in keys() {
         let at = Token::of_key(&key);
-        let (old, new) = (before.natural().replicas(&key), normal.natural().replicas(&key));
+        let old = before.natural().replicas(&key);
+        let new = normal.natural().replicas(&key);
         assert_eq!(joining.natural().replicas(&key), old);
         assert_eq!(entering.natural().replicas(&key), new);
         let expected: Vec<NodeId> = new.iter().copied().filter(|node| !old.contains(node)).collect();
@@ -137,7 +140,8 @@ fn a_replacement_takes_the_tokens_of_the_dead_and_so_does_its_own_replacement() 
 fn a_leaving_node_waits_for_those_that_take_its_ranges() {
     let leaving = topology(&[(2, Phase::Leaving, None)]);
     let exiting = topology(&[(2, Phase::Exiting, None)]);
-    let (mut gainers, mut owners) = (BTreeSet::new(), BTreeSet::new());
+    let mut gainers = BTreeSet::new();
+    let mut owners = BTreeSet::new();
     for key in keys() {
         let at = Token::of_key(&key);
         assert!(!exiting.natural().replicas(&key).contains(&NodeId(2)));
@@ -217,7 +221,8 @@ proptest! {
     #[test]
     fn the_ranges_that_overlap_one_of_another_view_are_found(a in any_map(), b in any_map()) {
         prop_assume!(is_usable(&a) && is_usable(&b));
-        let (a, b) = (Topology::new(a, &founders(), VNODES, 3), Topology::new(b, &founders(), VNODES, 3));
+        let a = Topology::new(a, &founders(), VNODES, 3);
+        let b = Topology::new(b, &founders(), VNODES, 3);
         for range in a.held().ranges().take(12) {
             let found: SortedSet<u64> = b.overlapping(range).iter().map(|range| range.until).collect();
             // Two arcs overlap exactly if one holds the other's end.

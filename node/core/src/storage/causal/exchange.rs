@@ -457,7 +457,10 @@ impl CausalStore {
 
         let stripped = self.speaks_for_all();
         let mut page: BTreeMap<Key, (Container, Vec<Dot>)> = BTreeMap::new();
-        let (mut dots, mut bytes, mut resume, mut last) = (0, 0, None, after);
+        let mut dots = 0;
+        let mut bytes = 0;
+        let mut resume = None;
+        let mut last = after;
         for (examined, (dot, key)) in self.log.missing(theirs, after).enumerate() {
             if dots >= DOTS_MAX || bytes >= PAYLOAD_MAX || examined >= EXAMINED_MAX {
                 resume = last;
@@ -503,7 +506,9 @@ impl CausalStore {
         let mut keys = Vec::from_iter(keys.map(|(token, key, _)| (token, key)));
         heapsort(&mut keys);
 
-        let (mut updates, mut bytes, mut last) = (Vec::new(), 0, None);
+        let mut updates = Vec::new();
+        let mut bytes = 0;
+        let mut last = None;
         for (token, key) in keys.into_iter().take(DOTS_MAX) {
             let container = self.get(key);
             bytes += key.0.len() + container.payload_bytes() + VECTOR_ENTRY_BYTES * container.vector().len();

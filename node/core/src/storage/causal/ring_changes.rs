@@ -143,7 +143,8 @@ impl CausalStore {
 
         self.forget_comparisons(durable);
         self.watermarks.forget_clocks();
-        (self.strip_after, self.prune_after) = (None, None);
+        self.strip_after = None;
+        self.prune_after = None;
         self.ring = ring;
         let neighbours = self.ring.neighbours(self.actor.node).into_iter().collect();
         self.changed = Some(ChangedRing { members, neighbours, spoken_for, settled: false });

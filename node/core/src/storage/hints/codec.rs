@@ -40,7 +40,8 @@ pub(crate) fn decode_held(bytes: &[u8]) -> Option<StoredHint> {
     };
     let (born, rest) = rest.split_first_chunk::<8>()?;
     let (ttl_ms, rest) = rest.split_first_chunk::<8>()?;
-    let (born, ttl_ms) = (WallTime(u64::from_be_bytes(*born)), u64::from_be_bytes(*ttl_ms));
+    let born = WallTime(u64::from_be_bytes(*born));
+    let ttl_ms = u64::from_be_bytes(*ttl_ms);
     let content = match rest.split_first() {
         Some((&codec::FORMAT, update)) => HintContent::ContainerUpdate(decode_exact(update)?),
         _ => HintContent::Version(decode_version(rest)?),

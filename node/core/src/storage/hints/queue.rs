@@ -52,7 +52,8 @@ impl StoredHint {
     /// Merges another record of the same key and owner.
     fn join(&mut self, other: &StoredHint) {
         if !self.content.merge(&other.content) {
-            (self.born, self.ttl_ms) = (other.born, other.ttl_ms);
+            self.born = other.born;
+            self.ttl_ms = other.ttl_ms;
         }
         self.kind = self.kind.max(other.kind);
     }
@@ -136,7 +137,8 @@ impl HintQueues {
         new_owners: impl Fn(NodeId, &Key) -> Vec<NodeId>,
         durable: &mut WriteBatch,
     ) -> (Vec<(Key, HintContent)>, u64) {
-        let (mut own, mut moved) = (Vec::new(), Vec::new());
+        let mut own = Vec::new();
+        let mut moved = Vec::new();
         for (owner, queue) in &mut self.queues {
             queue.held.retain(|key, held| {
                 let mut new_owners = new_owners(*owner, key);
@@ -262,7 +264,8 @@ impl HintQueues {
             return HintOutcome::Expired;
         }
 
-        let (window_ms, bytes_max) = (self.window_ms, self.bytes_max);
+        let window_ms = self.window_ms;
+        let bytes_max = self.bytes_max;
         let queue = self.queues.entry(owner).or_default();
         let since = *queue.since.get_or_insert(wall);
         if kind == HintKind::Hint && wall.0.saturating_sub(since.0) / 1_000_000 > window_ms {
@@ -375,7 +378,8 @@ impl HintQueues {
     /// removed fallback copies, which had counted toward a write's level.
     pub(crate) fn sweep(&mut self, wall: WallTime, durable: &mut WriteBatch, counters: &mut Counters) -> u64 {
         let mut expired = Vec::new();
-        let (mut examined, mut last) = (0, None);
+        let mut examined = 0;
+        let mut last = None;
         let (first, after) = match &self.sweep_after {
             Some((owner, key)) => (*owner, Some(key.clone())),
             None => (NodeId(0), None),

@@ -36,7 +36,8 @@ fn wall(ms: u64) -> WallTime {
 
 /// Stores a hint. Returns the outcome and the write batch.
 fn put(queues: &mut HintQueues, n: u8, version: &Version, kind: HintKind, ms: u64) -> (HintOutcome, WriteBatch) {
-    let (mut durable, mut counters) = (WriteBatch::default(), Counters::default());
+    let mut durable = WriteBatch::default();
+    let mut counters = Counters::default();
     let put =
         queues.put(OWNER, &key(n), HintContent::Version(version.clone()), kind, wall(ms), &mut durable, &mut counters);
     (put, durable)
@@ -49,7 +50,8 @@ fn records(queues: &HintQueues) -> u64 {
 #[test]
 fn the_greatest_version_of_a_key_is_kept_and_only_it_can_be_removed() {
     let mut queues = queues(1_000);
-    let (old, new) = (version(1, 3), version(2, 3));
+    let old = version(1, 3);
+    let new = version(2, 3);
     assert_eq!(put(&mut queues, 1, &new, HintKind::Hint, 2).0, HintOutcome::Kept);
     let (again, durable) = put(&mut queues, 1, &old, HintKind::Hint, 2);
     assert_eq!((again, durable), (HintOutcome::Kept, WriteBatch::default()), "a newer version is already stored");
@@ -65,7 +67,8 @@ fn the_greatest_version_of_a_key_is_kept_and_only_it_can_be_removed() {
 #[test]
 fn hint_that_is_also_a_fallback_copy_is_stored_as_fallback() {
     let mut queues = queues(1_000);
-    let (version, newer) = (version(1, 3), version(2, 3));
+    let newer = version(2, 3);
+    let version = version(1, 3);
     put(&mut queues, 1, &version, HintKind::Fallback, 1);
     assert_eq!(put(&mut queues, 1, &version, HintKind::Hint, 1).1, WriteBatch::default());
     let (_, durable) = put(&mut queues, 2, &version, HintKind::Hint, 1);
@@ -87,7 +90,8 @@ fn the_time_to_live_counts_from_the_stamp_and_ends_at_the_grace() {
     // A timestamp in the future does not extend the time to live.
     put(&mut queues, 2, &version(9_000, 1), HintKind::Hint, 900);
     assert_eq!(queues.batch(OWNER, 9, 900, wall(1_901)).len(), 0);
-    let (mut durable, mut counters) = (WriteBatch::default(), Counters::default());
+    let mut durable = WriteBatch::default();
+    let mut counters = Counters::default();
     assert_eq!(queues.sweep(wall(1_500), &mut durable, &mut counters), 0);
     assert_eq!((counters.hints_expired, durable.deletes.len(), records(&queues)), (1, 1, 1));
     assert_eq!(put(&mut queues, 3, &version(1, 1), HintKind::Hint, 1_001).0, HintOutcome::Expired);
@@ -131,7 +135,8 @@ fn a_batch_is_bounded_in_records_and_bytes_but_never_empty() {
 #[test]
 fn a_sweep_over_many_owners_gets_to_everything_in_steps() {
     let mut queues = queues(10_000_000);
-    let (mut durable, mut counters) = (WriteBatch::default(), Counters::default());
+    let mut durable = WriteBatch::default();
+    let mut counters = Counters::default();
     for owner in 2..5 {
         for n in 0..1_000u16 {
             let key = Key(n.to_be_bytes().to_vec());
@@ -146,7 +151,8 @@ fn a_sweep_over_many_owners_gets_to_everything_in_steps() {
             );
         }
     }
-    let (mut steps, mut lost) = (0, 0);
+    let mut steps = 0;
+    let mut lost = 0;
     while records(&queues) > 0 {
         let mut durable = WriteBatch::default();
         lost += queues.sweep(wall(5_000), &mut durable, &mut counters);
@@ -191,7 +197,9 @@ proptest! {
 
 #[test]
 fn a_record_that_moves_frees_its_bytes_and_never_replaces_a_newer_one() {
-    let (mut queues, heir, mut durable) = (queues(1_000), NodeId(3), WriteBatch::default());
+    let mut queues = queues(1_000);
+    let heir = NodeId(3);
+    let mut durable = WriteBatch::default();
     let newer = HintContent::Version(version(500, 20));
     put(&mut queues, 1, &version(1, 10), HintKind::Fallback, 1);
     put(&mut queues, 2, &version(1, 10), HintKind::Hint, 1);
@@ -210,10 +218,12 @@ fn a_record_that_moves_frees_its_bytes_and_never_replaces_a_newer_one() {
 
 #[test]
 fn the_sweep_gets_past_many_that_stay_and_on_to_the_next_owner() {
-    let (mut queues, mut counters) = (queues(1 << 20), Counters::default());
+    let mut queues = queues(1 << 20);
+    let mut counters = Counters::default();
     let durable = &mut WriteBatch::default();
     let mut keep = |owner, key: u16, ms| {
-        let (key, content) = (Key(key.to_be_bytes().into()), HintContent::Version(version(ms, 1)));
+        let key = Key(key.to_be_bytes().into());
+        let content = HintContent::Version(version(ms, 1));
         queues.put(NodeId(owner), &key, content, HintKind::Fallback, wall(600), durable, &mut counters)
     };
     (1..=600).for_each(|key| assert_eq!(keep(2, key, 600), HintOutcome::Kept));
@@ -230,7 +240,8 @@ fn the_sweep_gets_past_many_that_stay_and_on_to_the_next_owner() {
 
 #[test]
 fn hint_stored_again_in_the_batch_that_removed_it_stays_on_disk() {
-    let (mut queues, content) = (queues(1_000), HintContent::Version(version(1, 3)));
+    let mut queues = queues(1_000);
+    let content = HintContent::Version(version(1, 3));
     let deletes = [1, 2, 3].map(|n| crate::storage::hints::codec::hint_key(OWNER, &key(n))).into();
     let mut durable = WriteBatch { puts: Vec::new(), deletes };
     queues.put(OWNER, &key(1), content.clone(), HintKind::Hint, wall(1), &mut durable, &mut Counters::default());

@@ -133,7 +133,8 @@ fn hash<T: Serialize>(value: &T) -> u64 {
 impl MetadataMap {
     /// Returns an empty map.
     pub(crate) fn empty(planted: Planted) -> MetadataMap {
-        let (configured, entries) = (Arc::default(), BTreeMap::new());
+        let configured = Arc::default();
+        let entries = BTreeMap::new();
         MetadataMap { configured, entries, len: 0, buckets: alloc::vec![0; BUCKETS], options: 0, planted }
     }
 
@@ -159,7 +160,8 @@ impl MetadataMap {
     /// Returns every entry in name order, by merging `configured` with the `entries` that override
     /// it.
     fn all(&self) -> impl Iterator<Item = (&Name, &Entry)> {
-        let (mut below, mut above) = (self.configured.iter().peekable(), self.entries.iter().peekable());
+        let mut below = self.configured.iter().peekable();
+        let mut above = self.entries.iter().peekable();
         core::iter::from_fn(move || match (below.peek(), above.peek()) {
             (Some((name, _)), Some((newer, _))) if name < newer => below.next(),
             (Some((name, _)), Some((newer, _))) => {

@@ -495,7 +495,8 @@ impl<V: Record> Table<V> {
         // The span may wrap around zero, so it is read in two pieces: up to the greatest token, and
         // from zero onward.
         let first = u128::from(range.after.wrapping_add(1));
-        let (low, high) = (first + begin, first + end); // Not wrapped yet, so up to 2^65.
+        let low = first + begin;
+        let high = first + end; // Not wrapped yet, so up to 2^65.
         const RING_SIZE: u128 = 1 << 64;
         let before_wrap = (low.min(RING_SIZE), high.min(RING_SIZE));
         let after_wrap = (low.max(RING_SIZE) - RING_SIZE, high.max(RING_SIZE) - RING_SIZE);

@@ -23,10 +23,18 @@ use crate::util::text::shell_quoted;
 impl Decoder {
     pub(super) fn sort_cells<'r>(&mut self, row: &'r mut Row, fields: &Fields) -> Parsed<Slots<'r>> {
         let mut slots: [Option<Slot>; Role::COUNT] = [None; Role::COUNT];
-        let (mut signal, mut event_type, mut details, mut has_leftovers) = (None, None, Vec::new(), false);
-        let (mut error, mut is_missing, mut declined) = (None, false, None);
-        let (mut reply, mut is_stated) = (Vec::new(), false);
-        let (mut existence, mut false_flag, mut has_unused_field) = (None, None, false);
+        let mut signal = None;
+        let mut event_type = None;
+        let mut details = Vec::new();
+        let mut has_leftovers = false;
+        let mut error = None;
+        let mut is_missing = false;
+        let mut declined = None;
+        let mut reply = Vec::new();
+        let mut is_stated = false;
+        let mut existence = None;
+        let mut false_flag = None;
+        let mut has_unused_field = false;
         for (position, cell) in (0..).zip(&mut row.cells) {
             let binding = match self.mapping.uses[cell.field] {
                 Use::Bound(binding) => binding,
@@ -280,7 +288,8 @@ impl Decoder {
         record.kind = match signal {
             Signal::Returned | Signal::Ok => EventType::Ok,
             Signal::NotFound if functions::is_read(f) => {
-                (record.value, record.error) = (Datum::Nil, None);
+                record.value = Datum::Nil;
+                record.error = None;
                 EventType::Ok
             }
             Signal::AmbiguousFailure | Signal::Failed => EventType::Fail,

@@ -123,8 +123,11 @@ impl Rumor {
         for id in ids {
             let blind = self.is_blind();
             let hot = self.hot.get_mut(&id).expect("each iteration removes only its own rumor");
-            let (pulled, useful) = (hot.pulled, hot.useful);
-            (hot.pulled, hot.useful, hot.fresh) = (false, false, false);
+            let pulled = hot.pulled;
+            let useful = hot.useful;
+            hot.pulled = false;
+            hot.useful = false;
+            hot.fresh = false;
             if useful && !blind {
                 hot.counter = 0;
             } else if pulled {
@@ -174,7 +177,8 @@ impl Rumor {
         from: NodeId,
         rumors: Vec<(u16, crate::api::peer::dissemination::Message)>,
     ) -> (Vec<MessageId>, Vec<MessageId>) {
-        let (mut needed, mut known) = (Vec::new(), Vec::new());
+        let mut needed = Vec::new();
+        let mut known = Vec::new();
         for (round, message) in rumors {
             let id = message.id;
             if context.receive(from, round, message) {

@@ -79,11 +79,15 @@ fn join(one: &Record, other: &Record) -> Record {
 /// Runs an exchange. Returns the number of messages, their total bytes and the longest length.
 fn exchange(one: &mut MetadataMap, other: &mut MetadataMap) -> (usize, usize, usize) {
     let mut sent = vec![(true, one.begin_exchange())];
-    let (mut count, mut bytes, mut longest) = (0, 0, 0);
+    let mut count = 0;
+    let mut bytes = 0;
+    let mut longest = 0;
     while !sent.is_empty() {
         let (to_other, message) = sent.remove(0);
         let length = postcard::to_vec(&message).expect("the value serializes").len();
-        (count, bytes, longest) = (count + 1, bytes + length, longest.max(length));
+        count = count + 1;
+        bytes = bytes + length;
+        longest = longest.max(length);
         assert!(count < 10_000, "the exchange does not terminate");
         let receiver = if to_other { &mut *other } else { &mut *one };
         let answer = receiver.on_message(message);
@@ -151,7 +155,8 @@ proptest! {
 
     #[test]
     fn digests_are_equal_exactly_if_maps_are(one in changes(), two in changes()) {
-        let (mut ab, mut ba) = (map_of(one.clone()), map_of(two.clone()));
+        let mut ab = map_of(one.clone());
+        let mut ba = map_of(two.clone());
         prop_assert_eq!(content(&ab) == content(&ba), ab.root() == ba.root());
         for (name, record) in two {
             ab.merge(name, record);
@@ -165,7 +170,8 @@ proptest! {
 
     #[test]
     fn one_exchange_makes_two_maps_equal_and_the_next_costs_one_message(one in changes(), two in changes()) {
-        let (mut left, mut right) = (map_of(one.clone()), map_of(two.clone()));
+        let mut left = map_of(one.clone());
+        let mut right = map_of(two.clone());
         exchange(&mut left, &mut right);
         let both = map_of(one.into_iter().chain(two));
         prop_assert_eq!(content(&left), content(&both));

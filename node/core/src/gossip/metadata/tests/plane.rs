@@ -15,7 +15,8 @@ use crate::storage::metadata::options::OptionRecord;
 
 fn start(recovered: Vec<(Name, Record)>) -> (Plane, PlaneEffects) {
     let members = (1..=5).map(|node| Member::configured(NodeId(node), 8));
-    let (own, rng) = (Member::configured(NodeId(1), 8), sub_stream(&[1; 32], "metadata"));
+    let own = Member::configured(NodeId(1), 8);
+    let rng = sub_stream(&[1; 32], "metadata");
     Plane::start_on(MetadataMap::configured(members), own, recovered, 2_000, rng, Planted::NONE, Time(0))
 }
 
@@ -131,7 +132,8 @@ fn failure_marks_are_made_once_and_of_members_only() {
 #[test]
 fn announcements_fit_a_payload_each() {
     let members = (1..=5_000).map(|node| Member::configured(NodeId(node), 8));
-    let (own, rng) = (Member::configured(NodeId(1), 8), sub_stream(&[1; 32], "metadata"));
+    let own = Member::configured(NodeId(1), 8);
+    let rng = sub_stream(&[1; 32], "metadata");
     let (mut plane, _) =
         Plane::start_on(MetadataMap::configured(members), own, vec![], 2_000, rng, Planted::NONE, Time(0));
     let all: Vec<NodeId> = (2..=5_000).map(NodeId).collect();
@@ -175,7 +177,8 @@ fn counters_track_changes_announcements_refusals_and_exchanges() {
 #[test]
 fn a_node_announces_its_own_state_and_recovers_the_replaced_member() {
     let own = Member { state: MemberState::Leaving, ..Member::configured(NodeId(1), 8) };
-    let (members, rng) = ([Member::configured(NodeId(1), 8)], sub_stream(&[1; 32], "metadata"));
+    let members = [Member::configured(NodeId(1), 8)];
+    let rng = sub_stream(&[1; 32], "metadata");
     let (_, effects) =
         Plane::start_on(MetadataMap::configured(members), own, vec![], 2_000, rng, Planted::NONE, Time(0));
     assert_eq!(announced(&effects), [record(1, 0, MemberState::Leaving, None)]);

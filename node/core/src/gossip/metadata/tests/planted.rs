@@ -32,7 +32,8 @@ fn map_of(planted: Planted, changes: Vec<(Name, Record)>) -> MetadataMap {
 }
 
 fn exchanged(planted: Planted, one: Vec<(Name, Record)>, other: Vec<(Name, Record)>) -> (MetadataMap, MetadataMap) {
-    let (mut one, mut other) = (map_of(planted, one), map_of(planted, other));
+    let mut one = map_of(planted, one);
+    let mut other = map_of(planted, other);
     let mut sent = vec![(true, one.begin_exchange())];
     while let Some((to_other, message)) = sent.pop() {
         let receiver = if to_other { &mut other } else { &mut one };
@@ -66,7 +67,8 @@ fn a_raised_incarnation_refutes(planted: Planted) -> bool {
 }
 
 fn option_ties_do_not_depend_on_arrival_order(planted: Planted) -> bool {
-    let (one, other) = (option("schema.t", 1, "a"), option("schema.t", 2, "b"));
+    let one = option("schema.t", 1, "a");
+    let other = option("schema.t", 2, "b");
     let value = |changes| map_of(planted, changes).option("schema.t").map(|option| option.value.clone());
     value(vec![one.clone(), other.clone()]) == value(vec![other, one])
 }

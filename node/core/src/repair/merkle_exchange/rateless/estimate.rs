@@ -28,7 +28,8 @@ pub(super) fn estimate_difference(capacity: usize, equal: usize) -> usize {
         empty.map(|empty| empty + (1.0 - empty) * FALSE_MATCH).sum()
     };
     // The expectation falls as the difference grows, so a binary search finds the match.
-    let (mut low, mut high) = (0, 2 * capacity);
+    let mut low = 0;
+    let mut high = 2 * capacity;
     while low < high {
         let middle = low.midpoint(high);
         if expected_equal(middle) > equal as f64 {

@@ -118,7 +118,8 @@ fn answer_buckets<H: SyncHost>(
     ranges: &[RangeId],
     host: &H,
 ) -> (u32, Vec<(Key, H::Stored)>) {
-    let (mut push, mut bytes) = (Vec::new(), 0);
+    let mut push = Vec::new();
+    let mut bytes = 0;
     for (answered, &(bucket, their_age)) in (0..).zip(buckets) {
         let items: Vec<_> = host.table_ref().bucket(ranges, bucket).take(VERSIONS_MAX + 1).collect();
         if matches!(&items[..], [only] if age_code(newest, only.version.stamp()) > their_age) {

@@ -217,7 +217,8 @@ impl RatelessSession {
         table: &Table<impl Record>,
         statistics: &mut Statistics<'_>,
     ) -> Result<Step, Malformed> {
-        let (ranges, capacity) = (own_ranges(&self.shared, self.group), table.symbol_capacity());
+        let ranges = own_ranges(&self.shared, self.group);
+        let capacity = table.symbol_capacity();
         if samples.len() != sample_indexes(capacity).count() {
             return Err("the sketch has the wrong number of samples");
         }
@@ -258,7 +259,8 @@ impl RatelessSession {
         table: &Table<impl Record>,
         statistics: &mut Statistics<'_>,
     ) -> Result<Step, Malformed> {
-        let (ranges, capacity) = (own_ranges(&self.shared, self.group), table.symbol_capacity());
+        let ranges = own_ranges(&self.shared, self.group);
+        let capacity = table.symbol_capacity();
         let difference = subtract(table, ranges, fetch.decoder.len()..fetch.end, symbols)?;
         let has_changed = core::mem::replace(&mut fetch.offset, offset) != offset;
         fetch.is_changing |= has_changed;

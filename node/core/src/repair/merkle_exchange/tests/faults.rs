@@ -196,7 +196,8 @@ fn forged_questions_are_ignored() {
         ("an answer to nothing", SyncMessage::NodesDiffer { question: 0, differ: vec![0] }),
         ("an answer to nothing", SyncMessage::LeavesReply { question: 0, push: vec![], want: vec![], resume: None }),
     ];
-    let (digest, mut ignored) = (cluster.table(N1).state_digest(), 0);
+    let digest = cluster.table(N1).state_digest();
+    let mut ignored = 0;
     for (case, message) in forged {
         cluster.deliver(N2, N1, message);
         ignored += 1;
@@ -221,7 +222,9 @@ fn forged_answers_leave_the_session_as_it_was() {
     let mut cluster = cluster_with_differences();
     cluster.request(N1, N2);
 
-    let (mut forged_nodes, mut forged_leaves, mut forged_values) = (0, 0, 0);
+    let mut forged_nodes = 0;
+    let mut forged_leaves = 0;
+    let mut forged_values = 0;
     while let Some((from, to, message)) = cluster.in_flight.pop_front() {
         let forged = match &message {
             SyncMessage::NodesDiffer { question, .. } => {

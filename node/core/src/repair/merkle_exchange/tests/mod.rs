@@ -116,7 +116,9 @@ impl TestCluster {
             self.frame_longest = self.frame_longest.max(frame.len());
             // Every test checks the size bound of each message: the payload, one extra entry, and
             // the envelope.
-            let (payload, value, envelope) = (256 * 1024, Key::LENGTH_MAX + Value::LENGTH_MAX, 8 * 1024);
+            let payload = 256 * 1024;
+            let value = Key::LENGTH_MAX + Value::LENGTH_MAX;
+            let envelope = 8 * 1024;
             let bound = match &message {
                 SyncMessage::Nodes { .. } | SyncMessage::NodesDiffer { .. } => 64 * 1024,
                 SyncMessage::Leaves { .. } => payload + Key::LENGTH_MAX + envelope,

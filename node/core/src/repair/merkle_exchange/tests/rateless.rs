@@ -61,7 +61,8 @@ fn find_collision(hash: impl Fn(usize) -> u32) -> [usize; 2] {
 
 /// Gives n1 and n2 different versions of a key that have the same weight.
 fn plant_collision(cluster: &mut TestCluster) {
-    let (key, version_at) = (Key(b"collision".to_vec()), |stamp: usize| version(stamp as u64, Some(b"x")));
+    let key = Key(b"collision".to_vec());
+    let version_at = |stamp: usize| version(stamp as u64, Some(b"x"));
     let stamps = find_collision(|stamp| weight_of(&version_digest(&key, Some(&version_at(stamp)))));
     cluster.put(N1, &key, version_at(stamps[0]));
     cluster.put(N2, &key, version_at(stamps[1]));
@@ -364,7 +365,8 @@ fn symbols_that_never_decode_and_answers_that_never_advance_reach_a_limit() {
         },
         |reply| {
             if let RatelessReply::Repaired { answered, push, .. } = reply {
-                (*answered, *push) = (0, Vec::new());
+                *answered = 0;
+                *push = Vec::new();
             }
         },
     ];

@@ -36,7 +36,8 @@ proptest! {
         let mut sent = [0, 0];
         for key in (0..120).map(number_key) {
             let replicas = cluster.ring.replicas(&key).to_vec();
-            let (old_1, old_2) = (before_1.get(&key), before_2.get(&key));
+            let old_1 = before_1.get(&key);
+            let old_2 = before_2.get(&key);
             if replicas.contains(&N1) && replicas.contains(&N2) {
                 let greatest = old_1.max(old_2);
                 prop_assert_eq!(cluster.table(N1).get(&key), greatest);

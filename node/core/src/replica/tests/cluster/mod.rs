@@ -165,7 +165,8 @@ impl TestCluster {
         };
 
         for node in cluster.members() {
-            let (disk, pending) = (Disk::default(), VecDeque::new());
+            let disk = Disk::default();
+            let pending = VecDeque::new();
             let node_state = SimNode {
                 replica: None,
                 start: 0,

@@ -87,7 +87,8 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
 }
 
 fn run_with(config: ClusterConfig, seed: u64, extra: Extra) -> Result<Run, String> {
-    let (sloppy, hinting) = (config.sloppy, config.hints != Hints::None || config.sloppy);
+    let sloppy = config.sloppy;
+    let hinting = config.hints != Hints::None || config.sloppy;
     let mut seed_bytes = [2; 32];
     seed_bytes[..8].copy_from_slice(&seed.to_be_bytes());
     let mut rng = sub_stream(&seed_bytes, "nemesis");
@@ -99,7 +100,8 @@ fn run_with(config: ClusterConfig, seed: u64, extra: Extra) -> Result<Run, Strin
     let keys: Vec<Key> = (0..KEYS).map(|i| key(&format!("k{i}"))).collect();
     let mut in_flight: SortedMap<RequestId, InFlight> = SortedMap::new();
     let mut run = Run::default();
-    let (restores, mut backups) = (extra == Extra::Restores, Vec::new());
+    let restores = extra == Extra::Restores;
+    let mut backups = Vec::new();
 
     for _ in 0..STEPS {
         let node = *members.choose(&mut rng).expect("members");
@@ -134,7 +136,8 @@ fn run_with(config: ClusterConfig, seed: u64, extra: Extra) -> Result<Run, Strin
             40..80 if !cluster.is_up(node) => cluster.start(node),
             _ if cluster.is_up(node) => {
                 let key_index = rng.random_range(0..KEYS);
-                let (key, level) = (keys[key_index].clone(), Level::Quorum);
+                let key = keys[key_index].clone();
+                let level = Level::Quorum;
                 if rng.random_bool(0.5) {
                     let id = cluster.request(node, ClientRequest::Get { key, level });
                     in_flight.insert(id, InFlight::Read(key_index, run.required_writes(key_index, false)));
@@ -240,7 +243,10 @@ fn dcc(members: u16) -> ClusterConfig {
 
 #[test]
 fn nothing_acknowledged_is_lost_and_nothing_overwritten_returns() {
-    let (mut reads, mut wipes, mut siblings, mut acknowledged) = (0, 0, 0, 0);
+    let mut reads = 0;
+    let mut wipes = 0;
+    let mut siblings = 0;
+    let mut acknowledged = 0;
     for members in [3, 5] {
         for seed in 0..4 {
             let run = run(dcc(members), seed).unwrap_or_else(|error| panic!("{members} members, seed {seed}: {error}"));
@@ -275,7 +281,8 @@ fn nothing_is_lost_with_hints_and_writes_at_any() {
 
 #[test]
 fn with_sloppy_quorums_nothing_is_lost_in_the_end() {
-    let (mut fallback_writes, mut read) = (0, 0);
+    let mut fallback_writes = 0;
+    let mut read = 0;
     for seed in 0..8 {
         let config = ClusterConfig { hints: Hints::Coordinator, sloppy: true, ..dcc(6) };
         let run = run(config, seed).unwrap_or_else(|error| panic!("seed {seed}: {error}"));

@@ -260,7 +260,8 @@ impl Run {
         }
         up.iter().find_map(|node| {
             let store = self.cluster.causal_store(*node).expect("the node is running");
-            let (dots, bare) = (store.log().len(), store.bare_len());
+            let dots = store.log().len();
+            let bare = store.bare_len();
             let done = store.is_settled() && dots == 0 && bare == 0;
             let settled = store.is_settled();
             (!done).then(|| format!("{node}: {dots} dots logged, {bare} containers without values, settled {settled}"))
@@ -378,7 +379,8 @@ fn run_with_faults(changes: &[Change], hint_mode: HintMode, seed: u64, planted: 
 }
 
 fn assert_good(label: &str, runs: impl Iterator<Item = Run>) {
-    let (mut reads, mut writes) = (0, 0);
+    let mut reads = 0;
+    let mut writes = 0;
     for (seed, run) in runs.enumerate() {
         let violations: Vec<&String> = run.violations.iter().take(8).collect();
         assert!(violations.is_empty(), "{label}, seed {seed}: {violations:#?}");
@@ -423,7 +425,8 @@ fn changes_under_faults_lose_and_resurrect_nothing() {
 #[test]
 fn hints_survive_changes_under_faults() {
     let nobody_dies = |changes: &[Change]| changes.iter().all(|change| matches!(change, Join(_) | Leave(_)));
-    let (mut by_proxies, mut by_fallbacks) = (0, 0);
+    let mut by_proxies = 0;
+    let mut by_fallbacks = 0;
     for changes in CHANGES.into_iter().filter(|changes| !matches!(changes[0], Remove(_))) {
         let hint_mode = if nobody_dies(changes) { HintMode::Any } else { HintMode::Quorums };
         let runs: Vec<Run> =

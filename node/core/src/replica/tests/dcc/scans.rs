@@ -23,7 +23,8 @@ fn text(bytes: &[u8]) -> String {
 
 /// Reads all pages. Returns the rows as `key=value,value` with their contexts.
 fn scan(cluster: &mut TestCluster, node: NodeId, range: KeyRange, limit: u32) -> Vec<(String, Vec<u8>)> {
-    let (mut rows, mut range) = (Vec::new(), range);
+    let mut rows = Vec::new();
+    let mut range = range;
     loop {
         match cluster.call(node, ClientRequest::Scan { range: range.clone(), limit, level: Level::Quorum }) {
             Some(ClientResponse::SiblingRows { rows: page, next }) => {
@@ -63,7 +64,9 @@ fn a_scan_gives_the_siblings_of_every_key_in_order_and_contexts_to_write_with() 
         assert_eq!(names(&rows), expected.collect::<Vec<_>>(), "limit {limit}");
     }
     let rows = scan(&mut cluster, A, KeyRange::prefix(b"key0007"), 9);
-    let (key, level, context) = (name(7), Level::Quorum, rows[0].1.clone());
+    let key = name(7);
+    let level = Level::Quorum;
+    let context = rows[0].1.clone();
     let value = Some(Value(b"both".to_vec()));
     cluster.call(A, ClientRequest::Write { key, value, options: level.into(), context });
     assert_eq!(names(&scan(&mut cluster, B, KeyRange::prefix(b"key0007"), 9)), ["key0007=both"]);

@@ -58,7 +58,9 @@ fn copies(cluster: &TestCluster, keys: &[Key]) -> usize {
 fn deletes_are_forgotten_and_nothing_is_lost(change: fn(&mut TestCluster)) {
     for seed in 0..2 {
         let mut cluster = cluster(seed);
-        let (old, new, mut only) = (keys("old"), keys("new"), keys("only"));
+        let old = keys("old");
+        let new = keys("new");
+        let mut only = keys("only");
         put_all(&mut cluster, &old);
         cluster.run_ms(2_000);
         put_all(&mut cluster, &keys("last"));

@@ -148,7 +148,8 @@ fn a_full_queue_drops_hints_and_fails_no_write() {
     for i in 0..100 {
         assert!(is_written(cluster.put(A, &key(&format!("{i}")), "xxxxxxxxxxxxxxxxxxxx", Level::Quorum)));
     }
-    let (stored, dropped) = (cluster.counter(A, "hints_stored"), cluster.counter(A, "hints_dropped"));
+    let stored = cluster.counter(A, "hints_stored");
+    let dropped = cluster.counter(A, "hints_dropped");
     assert!(stored > 5 && stored + dropped == 100, "{stored} {dropped}");
     assert!(cluster.counter(A, "hints_pending_bytes") <= 1_000);
     cluster.start(C);

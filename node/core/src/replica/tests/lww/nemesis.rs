@@ -61,7 +61,8 @@ fn run(config: ClusterConfig, seed: u64) -> Findings {
                 cluster.partition(&side);
             }
             8..11 => {
-                let (a, b) = (members.choose(&mut rng).expect("members"), members.choose(&mut rng).expect("members"));
+                let a = members.choose(&mut rng).expect("members");
+                let b = members.choose(&mut rng).expect("members");
                 if a != b {
                     cluster.cut(*a, *b);
                 }
@@ -87,7 +88,8 @@ fn run(config: ClusterConfig, seed: u64) -> Findings {
             _ => {
                 let node = *members.choose(&mut rng).expect("members");
                 let key_index = rng.random_range(0..KEYS);
-                let (key, level) = (keys[key_index].clone(), Level::Quorum);
+                let key = keys[key_index].clone();
+                let level = Level::Quorum;
                 let request = match rng.random_range(0..10) {
                     0..4 => {
                         let value = Value(format!("{seed} {step}").into_bytes());

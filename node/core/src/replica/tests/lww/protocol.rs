@@ -80,7 +80,9 @@ fn a_crashed_node_with_its_disk_is_ready_at_boot_and_lost_nothing_it_acknowledge
 #[test]
 fn a_wiped_node_answers_no_replica_read_until_it_compared_itself_with_all_others() {
     let mut cluster = TestCluster::ready(config(3, 3), 1);
-    let (a, b, wiped) = (NodeId(1), NodeId(2), NodeId(3));
+    let a = NodeId(1);
+    let b = NodeId(2);
+    let wiped = NodeId(3);
     cluster.put(a, &key("k"), "x", Level::All);
     cluster.crash(wiped);
     cluster.wipe(wiped);

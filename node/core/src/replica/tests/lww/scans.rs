@@ -13,7 +13,9 @@ fn quiet() -> ClusterConfig {
 
 /// Reads all pages. Returns the rows as `key=value` and the number of pages.
 fn scan(cluster: &mut TestCluster, node: NodeId, range: KeyRange, limit: u32) -> (Vec<String>, u32) {
-    let (mut rows, mut pages, mut range) = (Vec::new(), 0, range);
+    let mut rows = Vec::new();
+    let mut pages = 0;
+    let mut range = range;
     loop {
         pages += 1;
         match cluster.call(node, ClientRequest::Scan { range: range.clone(), limit, level: Level::Quorum }) {

@@ -75,7 +75,8 @@ fn a_dead_node_is_not_chosen_as_a_fallback() {
 fn a_missed_write_is_hinted_once_by_a_fallback_or_the_coordinator() {
     let mut cluster = TestCluster::ready(ClusterConfig { hints: Hints::Coordinator, ..sloppy() }, 1);
     let (replicas, others) = replicas_and_others(&cluster);
-    let (dead, coordinator) = (&replicas[..2], replicas[2]);
+    let dead = &replicas[..2];
+    let coordinator = replicas[2];
     dead.iter().chain(&others[..2]).for_each(|node| cluster.crash(*node));
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(coordinator, &key("k"), "x", Level::One)));

@@ -11,8 +11,10 @@ use crate::storage::disk_format;
 type Entries = Vec<(Vec<u8>, Vec<u8>)>;
 
 fn boot(config: ClusterConfig, joining: Option<Joining>, entries: Entries) -> Result<(Single, Output), ConfigError> {
-    let (now, node) = (Now { time: Time(0), wall: WallTime(WALL) }, if joining.is_some() { NEW } else { NodeId(1) });
-    let (cluster, recovered) = (Cluster::new(config)?, RecoveredState { entries });
+    let now = Now { time: Time(0), wall: WallTime(WALL) };
+    let node = if joining.is_some() { NEW } else { NodeId(1) };
+    let cluster = Cluster::new(config)?;
+    let recovered = RecoveredState { entries };
     let (replica, output) = Replica::start(&cluster, joining, Planted::NONE, node, 77, recovered, [3; 32], now)?;
     Ok((Single::of(replica), output))
 }

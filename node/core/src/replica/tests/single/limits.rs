@@ -41,7 +41,8 @@ fn a_request_is_taken_at_its_limit_and_refused_beyond() {
     let level = Level::One;
     for beyond in [0, 1] {
         let long = KeyBound(bytes(KeyBound::LENGTH_MAX + beyond).0);
-        let (limit, all) = (1 - beyond as u32, KeyRange::prefix(b""));
+        let limit = 1 - beyond as u32;
+        let all = KeyRange::prefix(b"");
         let requests = [
             ClientRequest::Get { key: Key(bytes(Key::LENGTH_MAX + beyond).0), level },
             ClientRequest::Get { key: key("k"), level: Level::Count(3 + beyond as u8) },
@@ -90,7 +91,8 @@ fn a_fallback_rejects_invalid_containers() {
         (A, 1, 2, true),
     ] {
         let mut node = Single::new(ClusterConfig { conflict: Conflict::Dcc, ..config() }, &[]);
-        let (actor, mut container) = (ActorId::of_store(author, 5), Container::default());
+        let actor = ActorId::of_store(author, 5);
+        let mut container = Container::default();
         container.write(&VersionVector::default(), Dot { actor, counter: 1 }, Some(bytes(length)));
         let update = Update { key: key("k"), container, dots: vec![Dot { actor, counter }] };
         let message = PeerMessage::Causal(CausalMessage::StandInWrite { operation: ID, owner: B, update });

@@ -391,7 +391,8 @@ fn both_other_replicas_are_chosen_in_turn() {
 /// mismatch. Returns that replica, the operation ID and the output of the merge.
 fn mismatch(node: &mut Single, other: u64) -> (NodeId, OperationId, Output) {
     let output = node.get(Level::Quorum);
-    let (peer, id) = (output.send[0].to, operation(&output));
+    let peer = output.send[0].to;
+    let id = operation(&output);
     let output = node.reply(peer, id, digest(&version(other)));
     assert_eq!(sends(&output), [format!("{peer} read")]);
     assert_eq!(answer(&output), None);
@@ -462,7 +463,8 @@ fn async_repair_answers_at_once_and_none_sends_nothing() {
 fn another_replica_is_asked_after_the_retry_delay() {
     let mut node = Single::new(config(), &[(key("k"), version(5))]);
     let output = node.get(Level::Quorum);
-    let (silent, id) = (output.send[0].to, operation(&output));
+    let silent = output.send[0].to;
+    let id = operation(&output);
     let other = if silent == A { B } else { A };
     assert_eq!(sends(&node.pass_ms(199)), Vec::<String>::new());
     assert_eq!(sends(&node.pass_ms(1)), [format!("{other} read")]);
@@ -473,7 +475,8 @@ fn another_replica_is_asked_after_the_retry_delay() {
 fn a_replica_that_has_not_caught_up_is_replaced_at_once_and_never_counted() {
     let mut node = Single::new(config(), &[(key("k"), version(5))]);
     let output = node.get(Level::Quorum);
-    let (first, id) = (output.send[0].to, operation(&output));
+    let first = output.send[0].to;
+    let id = operation(&output);
     let other = if first == A { B } else { A };
     let output = node.reply(first, id, ReadAnswer::CatchingUp);
     assert_eq!((sends(&output), answer(&output)), (vec![format!("{other} read")], None));
@@ -490,7 +493,8 @@ fn an_expired_tombstone_is_no_reason_to_repair_absence_but_still_repairs_older_v
     for (other, writes) in [(None, 0), (Some(alive), 1)] {
         let mut node = Single::new(grace.clone(), &[(key("k"), tombstone.clone())]);
         let output = node.get(Level::Quorum);
-        let (peer, id) = (output.send[0].to, operation(&output));
+        let peer = output.send[0].to;
+        let id = operation(&output);
         let digest = ReadAnswer::Digest(version_digest(&key("k"), other.as_ref()));
         node.reply(peer, id, digest);
         let output = node.reply(peer, id, ReadAnswer::Full(other));
@@ -647,7 +651,8 @@ fn one_replica_is_asked_for_the_value_unless_this_node_has_it_and_all_are_withou
 /// Campaigns set limits on these counters.
 #[test]
 fn each_request_and_message_is_counted_as_what_it_is() {
-    let (operation, key) = (OperationId(9), key("k"));
+    let operation = OperationId(9);
+    let key = key("k");
     let peer = |message| Input::Peer { from: A, message };
     let client = |request| Input::Client { request_id: RequestId(1), request };
     let write = |stamp| peer(PeerMessage::Write { operation, key: key.clone(), version: version(stamp) });

@@ -53,7 +53,8 @@ fn a_write_to_a_range_that_was_just_gained_is_stored_and_not_acknowledged() {
         .find(|key| !node.replica.membership.ring().is_replica(NodeId(1), key))
         .expect("a third of the keys belong to other nodes");
     receive_member_update(&mut node, B, Phase::Left, b"");
-    let (operation, view) = (OperationId(9), node.replica.membership.topology().view());
+    let operation = OperationId(9);
+    let view = node.replica.membership.topology().view();
     for message in [
         PeerMessage::Write { operation, key: gained.clone(), version: version(1) },
         PeerMessage::Merge { operation, entries: vec![(gained.clone(), version(2))] },
@@ -132,7 +133,8 @@ fn pending_ranges_are_neither_read_nor_scanned() {
     let pending =
         (0..).map(|number| key(&format!("k{number}"))).find(is_pending).expect("n1 takes over some keys of n3");
     let own = node.key_of(&[NodeId(1)]);
-    let (operation, view) = (OperationId(9), node.replica.membership.topology().view());
+    let operation = OperationId(9);
+    let view = node.replica.membership.topology().view();
     let mut ask = |message: PeerMessage| node.peer(A, PeerMessage::InView { view, message: message.into() }).send;
     for (key, answers) in [(&pending, 0), (&own, 1)] {
         ask(PeerMessage::Write { operation, key: key.clone(), version: version(1) });
@@ -146,7 +148,8 @@ fn pending_ranges_are_neither_read_nor_scanned() {
 #[test]
 fn existing_ranges_stay_synced_when_a_node_gains_ranges() {
     let mut node = Single::new(of_members(3, 2), &[]);
-    let (had, gained) = (node.key_of(&[NodeId(1), A]), node.key_of(&[A, B]));
+    let had = node.key_of(&[NodeId(1), A]);
+    let gained = node.key_of(&[A, B]);
     receive_member_update(&mut node, NEW, Phase::Left, b"");
     assert!(node.replica.membership.has_synced(&had));
     receive_member_update(&mut node, B, Phase::Left, b"");

@@ -19,7 +19,8 @@ fn page_of(node: &mut Single) -> ScanAnswer {
 fn pages_of_large_values_end_by_their_bytes() {
     let large = Version { value: Some(Value(vec![7; 50_000])), ..version(1) };
     let stored: Vec<_> = (10..50).map(|number| (key(&format!("k{number}")), large.clone())).collect();
-    let (mut node, fit) = (Single::new(config(), &stored), LWW_PAGE_BYTES / 50_000);
+    let mut node = Single::new(config(), &stored);
+    let fit = LWW_PAGE_BYTES / 50_000;
     assert!(page_of(&mut node) == ScanAnswer::Page { entries: stored[..fit].to_vec(), more: true });
     let ClientResponse::Rows { rows, next } = node.ask(scan(Level::One)) else { panic!("no rows") };
     assert_eq!(

@@ -160,7 +160,8 @@ fn a_comparison_started_before_all_hints_arrived_does_not_count() {
         CausalMessage::Exchange(ExchangeMessage::Request { question, .. }) => Some(*question),
         _ => None,
     });
-    let (view, actor) = (node.replica.membership.topology().view(), ActorId::of_store(B, 5));
+    let view = node.replica.membership.topology().view();
+    let actor = ActorId::of_store(B, 5);
     let answer = ExchangeMessage::CompareFirst {
         question: question.expect("the node sends a request immediately"),
         actor,

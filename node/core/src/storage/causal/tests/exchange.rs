@@ -50,7 +50,8 @@ fn turn(a: &mut Node, b: &mut Node, request: ExchangeMessage) -> (ExchangeMessag
 
 /// Returns two empty nodes that have done a full comparison.
 fn compared(planted: Planted) -> (Node, Node) {
-    let (mut a, mut b) = (node(A, planted), node(B, planted));
+    let mut a = node(A, planted);
+    let mut b = node(B, planted);
     let request = a.exchanges.start(Time(0), B, &a.store).expect("no exchange is running");
     let (answer, reaction) = turn(&mut a, &mut b, request);
     assert!(matches!(answer, ExchangeMessage::CompareFirst { .. }), "non-members: {answer:?}");
@@ -62,7 +63,8 @@ fn compared(planted: Planted) -> (Node, Node) {
 
 /// Runs an exchange to its end. Returns the number of pages and of encoded bytes.
 fn exchange(a: &mut Node, b: &mut Node) -> (usize, usize) {
-    let (mut pages, mut bytes) = (0, 0);
+    let mut pages = 0;
+    let mut bytes = 0;
     let mut request = a.exchanges.start(Time(0), B, &a.store);
     while let Some(question) = request {
         bytes += codec::encode(&question).len();
@@ -163,7 +165,8 @@ fn update_with_impossible_dots_changes_nothing() {
         Update { key: Key(b"k".to_vec()), container, dots }
     };
     let none = VersionVector::default;
-    let (mine, theirs) = (a.store.actor(), b.store.actor());
+    let mine = a.store.actor();
+    let theirs = b.store.actor();
     let non_member = ActorId { node: NodeId(9), life: 1 };
     let dot = |actor, counter| Dot { actor, counter };
 
@@ -198,7 +201,8 @@ fn update_with_impossible_dots_changes_nothing() {
 #[test]
 fn writes_are_refused_at_the_sibling_limit() {
     let mut a = node(A, Planted::NONE);
-    let (key, none) = (Key(b"k".to_vec()), VersionVector::default());
+    let key = Key(b"k".to_vec());
+    let none = VersionVector::default();
     for number in 0..SIBLINGS_MAX {
         let value = Some(Value(vec![number as u8]));
         assert_eq!(a.store.check_write(&key, &none, value.as_ref()), Ok(()));
@@ -281,7 +285,8 @@ fn a_page_ends_by_its_dots_or_by_its_bytes() {
     for (length, written, in_page) in [(1, 2_100, 2_048), (32_758, 10, 8)] {
         let (mut a, mut b) = compared(Planted::NONE);
         for number in 0..written {
-            let (key, value) = (Key(format!("{number:010}").into_bytes()), Some(Value(vec![7; length])));
+            let key = Key(format!("{number:010}").into_bytes());
+            let value = Some(Value(vec![7; length]));
             b.store.write(&key, value, &VersionVector::default(), &mut WriteBatch::default());
         }
         let page = pending_answer(&mut a, &mut b);

@@ -231,7 +231,8 @@ impl Model {
             (Some(dot), send)
         });
         if let Some(dot) = dot.flatten() {
-            let (key, holders) = (key.clone(), BTreeSet::new());
+            let key = key.clone();
+            let holders = BTreeSet::new();
             self.writes.push(Write { key, dot, deletes, seen, holders, acknowledged: false, void: false });
         }
     }
@@ -293,7 +294,8 @@ impl Model {
 
     /// Executes one random step.
     fn step(&mut self, faults: bool) -> Result<(), String> {
-        let (node, other) = (self.random_node(), self.random_node());
+        let node = self.random_node();
+        let other = self.random_node();
         let key = key(self.rng.random_range(0..KEYS));
 
         match self.rng.random_range(0..100) {
@@ -444,7 +446,10 @@ impl Model {
 
 #[test]
 fn nothing_acknowledged_is_lost_nothing_overwritten_returns_and_nothing_is_left_over() {
-    let (mut comparisons, mut siblings, mut removed, mut acknowledged) = (0, 0, 0, 0);
+    let mut comparisons = 0;
+    let mut siblings = 0;
+    let mut removed = 0;
+    let mut acknowledged = 0;
     for seed in 0..12 {
         let mut model = Model::new(seed, 10_000, Planted::NONE);
         model.run(6).unwrap_or_else(|error| panic!("seed {seed}: {error}"));

@@ -78,7 +78,8 @@ proptest! {
 
     #[test]
     fn a_shortened_clock_claims_no_more(dots in some_dots(2_000), words_max in 0_usize..20) {
-        let (clock, all) = (clock_of(&dots).with_words_max(words_max), clock_of(&dots));
+        let clock = clock_of(&dots).with_words_max(words_max);
+        let all = clock_of(&dots);
         prop_assert!(clock.words() <= words_max);
         prop_assert_eq!(clock.bases(), all.bases());
         prop_assert!(dots.iter().filter(|dot| !clock.contains(**dot)).count() == 0 || all.words() > words_max);
@@ -131,7 +132,8 @@ fn an_unordered_vector_or_container_from_outside_is_refused() {
 
 #[test]
 fn late_message_from_an_earlier_actor_changes_no_watermark() {
-    let (old, new) = (ActorId { node: NodeId(1), life: 1 }, ActorId { node: NodeId(1), life: 2 });
+    let old = ActorId { node: NodeId(1), life: 1 };
+    let new = ActorId { node: NodeId(1), life: 2 };
     let known = clock_of(&BTreeSet::from([dot(2, 1)]));
     let mut watermarks = Watermarks::default();
     assert!(watermarks.hear(old, &known));

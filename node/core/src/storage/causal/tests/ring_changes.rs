@@ -54,7 +54,8 @@ fn without_c(mut store: CausalStore, disk: &mut Disk) -> [CausalStore; 2] {
     let members = Members { ever: [A, B, C].into(), keepers: BTreeSet::new(), view: View(1) };
     store.move_to(ring(&[A, B]), members.clone(), false, &mut durable);
     save(disk, durable);
-    let (node, content) = (store.actor().node, content(disk));
+    let node = store.actor().node;
+    let content = content(disk);
     let spoken_for = content.spoken_for.clone();
     let again = CausalStore::load(node, 99, ring(&[A, B]), CONFIG, content, &mut WriteBatch::default());
     [store, again.in_changed_ring(members, spoken_for)]
@@ -62,8 +63,10 @@ fn without_c(mut store: CausalStore, disk: &mut Disk) -> [CausalStore; 2] {
 
 #[test]
 fn a_node_that_gains_a_key_claims_to_have_seen_nothing_of_it() {
-    let (of_others, mut disk) = (key_of([B, C]), Disk::new());
-    let (mut a, mut b) = (open(A, &mut disk), open(B, &mut Disk::new()));
+    let of_others = key_of([B, C]);
+    let mut disk = Disk::new();
+    let mut a = open(A, &mut disk);
+    let mut b = open(B, &mut Disk::new());
     let written =
         b.write(&of_others, Some(Value(b"v".to_vec())), &VersionVector::default(), &mut WriteBatch::default());
     let mut durable = WriteBatch::default();
@@ -82,7 +85,8 @@ fn a_node_that_gains_a_key_claims_to_have_seen_nothing_of_it() {
 
 #[test]
 fn deletes_survive_a_ring_change() {
-    let (own, mut disk) = (key_of([A, B]), Disk::new());
+    let own = key_of([A, B]);
+    let mut disk = Disk::new();
     let mut a = open(A, &mut disk);
     let mut durable = WriteBatch::default();
     let written = a.write(&own, Some(Value(b"v".to_vec())), &VersionVector::default(), &mut durable);
@@ -98,8 +102,11 @@ fn deletes_survive_a_ring_change() {
 
 #[test]
 fn claims_wait_for_all_comparisons_and_then_cover_departed_nodes() {
-    let (own, of_others, mut disk) = (key_of([A, C]), key_of([B, C]), Disk::new());
-    let (a, mut c) = (open(A, &mut disk), open(C, &mut Disk::new()));
+    let own = key_of([A, C]);
+    let of_others = key_of([B, C]);
+    let mut disk = Disk::new();
+    let a = open(A, &mut disk);
+    let mut c = open(C, &mut Disk::new());
     c.write(&of_others, None, &VersionVector::default(), &mut WriteBatch::default());
     let written = c.write(&own, None, &VersionVector::default(), &mut WriteBatch::default());
     let b = ActorId { node: B, life: 2 };
@@ -128,7 +135,9 @@ fn a_proxy_actor_is_retired_outside_its_own_view() {
 
 #[test]
 fn a_node_vouches_for_what_it_shares_and_its_clock_speaks_for() {
-    let (own, gained, mut disk) = (key_of([A, B]), key_of([B, C]), Disk::new());
+    let own = key_of([A, B]);
+    let gained = key_of([B, C]);
+    let mut disk = Disk::new();
     let mut a = open(A, &mut disk);
     let mut durable = WriteBatch::default();
     a.write(&own, None, &VersionVector::default(), &mut durable);
@@ -144,8 +153,10 @@ fn a_node_vouches_for_what_it_shares_and_its_clock_speaks_for() {
 
 #[test]
 fn vouched_clocks_propagate_and_are_dropped_with_their_range() {
-    let (own, durable) = (key_of([A, B]), &mut WriteBatch::default());
-    let (mut a, mut b) = (open(A, &mut Disk::new()), open(B, &mut Disk::new()));
+    let own = key_of([A, B]);
+    let durable = &mut WriteBatch::default();
+    let mut a = open(A, &mut Disk::new());
+    let mut b = open(B, &mut Disk::new());
     b.write(&own, None, &VersionVector::default(), durable);
     a.adopt(&b.vouch(A), durable);
     assert_eq!(a.vouch(B), b.vouch(A));
@@ -168,7 +179,9 @@ fn vouched_clocks_fit_in_a_frame_for_any_number_of_actors() {
 
 #[test]
 fn a_late_value_that_arrives_again_stays_deleted() {
-    let (key, mut disk, durable) = (key_of([A, C]), Disk::new(), &mut WriteBatch::default());
+    let key = key_of([A, C]);
+    let mut disk = Disk::new();
+    let durable = &mut WriteBatch::default();
     let mut c = open(C, &mut Disk::new());
     c.write(&key, Some(Value(b"late".to_vec())), &VersionVector::default(), durable);
     let (_, late) = c.containers_to_hand_over().next().expect("the evicted node has a value");
@@ -187,8 +200,11 @@ fn a_late_value_that_arrives_again_stays_deleted() {
 
 #[test]
 fn a_discarded_late_value_does_not_delete_the_value_that_it_replaced() {
-    let (key, mut disk, durable) = (key_of([A, C]), Disk::new(), &mut WriteBatch::default());
-    let (mut a, mut c) = (open(A, &mut disk), open(C, &mut Disk::new()));
+    let key = key_of([A, C]);
+    let mut disk = Disk::new();
+    let durable = &mut WriteBatch::default();
+    let mut a = open(A, &mut disk);
+    let mut c = open(C, &mut Disk::new());
     c.apply(a.write(&key, Some(Value(b"old".to_vec())), &VersionVector::default(), durable), durable);
     c.write(&key, Some(Value(b"new".to_vec())), c.get(&key).vector(), durable);
     c.note_contact();

@@ -57,7 +57,8 @@ fn the_log_keeps_its_bound_on_the_disk_too() {
 
 #[test]
 fn pruning_gets_past_more_dots_than_one_step_looks_at() {
-    let (mut store, durable) = (store(9_999), &mut WriteBatch::default());
+    let mut store = store(9_999);
+    let durable = &mut WriteBatch::default();
     (0..1_030).for_each(|number| drop(put(&mut store, number, durable)));
     let mut known = NodeClock::default();
     known.add(Dot { actor: store.actor(), counter: 1_030 });
@@ -69,7 +70,8 @@ fn pruning_gets_past_more_dots_than_one_step_looks_at() {
 
 #[test]
 fn no_op_changes_are_not_written() {
-    let (mut store, mut durable) = (store(9), WriteBatch::default());
+    let mut store = store(9);
+    let mut durable = WriteBatch::default();
     store.write(&key(1), None, &VersionVector::default(), &mut durable);
     assert_eq!((durable.deletes.len(), store.counters().containers_removed), (0, 0), "there was nothing to delete");
     let written = put(&mut store, 1, &mut durable);
@@ -101,7 +103,8 @@ fn comparison_with_a_new_actor_replaces_the_old_one() {
 
 #[test]
 fn ring_change_drops_the_dots_of_lost_keys_and_the_watermarks() {
-    let (mut store, durable) = (store(999), &mut WriteBatch::default());
+    let mut store = store(999);
+    let durable = &mut WriteBatch::default();
     (0..50).for_each(|number| drop(put(&mut store, number, durable)));
     // These deletes have seen dots that this node lacks, so they leave containers without values.
     let unseen = VersionVector::from_iter([(OF_B, 5)]);
@@ -120,7 +123,8 @@ fn ring_change_drops_the_dots_of_lost_keys_and_the_watermarks() {
 #[test]
 fn a_clock_speaks_for_gained_ranges_only_while_it_has_no_dot() {
     for has_dot in [false, true] {
-        let (mut store, durable) = (store(9), &mut WriteBatch::default());
+        let mut store = store(9);
+        let durable = &mut WriteBatch::default();
         if has_dot {
             put(&mut store, 1, durable);
         }
@@ -133,7 +137,8 @@ fn a_clock_speaks_for_gained_ranges_only_while_it_has_no_dot() {
 
 #[test]
 fn comparisons_count_only_after_the_last_hint_holder_reports() {
-    let (mut store, durable) = (store(9), &mut WriteBatch::default());
+    let mut store = store(9);
+    let durable = &mut WriteBatch::default();
     with_c(&mut store, &[B, C]);
     let compare_all = |store: &mut CausalStore| {
         [B, C]
@@ -159,7 +164,8 @@ fn comparisons_count_only_after_the_last_hint_holder_reports() {
 
 #[test]
 fn counter_zero_is_not_a_valid_dot() {
-    let (mut store, durable) = (store(9), &mut WriteBatch::default());
+    let mut store = store(9);
+    let durable = &mut WriteBatch::default();
     let zero_dot = Dot { actor: store.actor(), counter: 0 };
     let update = Update { dots: vec![zero_dot], ..put(&mut store, 1, durable) };
     assert_eq!(store.apply(update, durable), None);

@@ -163,7 +163,8 @@ impl HyParView {
     pub(in crate::gossip::dissemination) fn prefer(&mut self, linked: Vec<NodeId>) {
         if linked.len() >= 2 * self.config.active_max.max(4) {
             self.views.add_passive(&mut self.rng, &linked, &[]);
-            (self.preferred, self.next_swap) = (linked, None);
+            self.preferred = linked;
+            self.next_swap = None;
         }
     }
 

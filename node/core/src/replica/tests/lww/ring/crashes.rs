@@ -102,7 +102,8 @@ fn a_crash_after_any_output_of_two_changes_at_once_loses_nothing() {
 
 #[test]
 fn a_replacement_waits_for_the_old_node_to_crash_and_then_removes_it() {
-    let (old, new) = (NodeId(4), NodeId(5));
+    let old = NodeId(4);
+    let new = NodeId(5);
     let mut cluster = TestCluster::ready(config(4, 3), 1);
     cluster.add(new, Some(old));
     cluster.start(new);

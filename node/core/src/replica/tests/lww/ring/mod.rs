@@ -89,7 +89,8 @@ impl Run {
         let up = self.up();
         if let Some(&node) = up.choose(&mut self.rng) {
             let key_index = self.rng.random_range(0..KEYS);
-            let (key, level) = (self.keys[key_index].clone(), Level::Quorum);
+            let key = self.keys[key_index].clone();
+            let level = Level::Quorum;
             let request = match self.rng.random_range(0..10) {
                 0..5 => {
                     self.values += 1;
@@ -122,8 +123,12 @@ impl Run {
     }
 
     fn check_replies(&mut self) {
-        let (replies, floors, seed) = (&self.cluster.replies, &mut self.floors, self.seed);
-        let (violations, reads, writes) = (&mut self.violations, &mut self.reads, &mut self.writes);
+        let replies = &self.cluster.replies;
+        let floors = &mut self.floors;
+        let seed = self.seed;
+        let violations = &mut self.violations;
+        let reads = &mut self.reads;
+        let writes = &mut self.writes;
         self.in_flight.retain(|id, request| {
             let stated = match replies.get(id) {
                 None => return true,
@@ -496,7 +501,8 @@ fn a_dead_node_is_replaced_under_load_by_one_on_its_tokens() {
     for run in &runs {
         let after = run.cluster.topology(NodeId(1));
         assert_eq!(after.phase(NodeId(3)), Some(Phase::Left));
-        let (old, new) = (before.natural().owned_ranges(NodeId(3)), after.natural().owned_ranges(NodeId(7)));
+        let old = before.natural().owned_ranges(NodeId(3));
+        let new = after.natural().owned_ranges(NodeId(7));
         assert_eq!(old, new);
     }
 }
@@ -561,7 +567,8 @@ fn writes_survive_a_full_restart() -> bool {
     let mut good = true;
     for number in 0..60 {
         let key = key(&format!("later{number}"));
-        let (owners, former) = (topology.natural().replicas(&key), founders.natural().replicas(&key));
+        let owners = topology.natural().replicas(&key);
+        let former = founders.natural().replicas(&key);
         if !owners.contains(&newcomer) {
             continue;
         }
