@@ -207,7 +207,9 @@ fn measure(row: &Row, path: &Path) {
     {
         let open = || File::open(path).map(|file| BufReader::with_capacity(1 << 18, file));
         let checked = judge_jsonl(open, &[model], &CheckOptions::default()).expect("the history is valid");
-        checked.verdicts.iter().for_each(holds);
+        for verdict in &checked.verdicts {
+            holds(verdict);
+        }
         cpu_seconds() - begun
     } else {
         let case = read(row, path);

@@ -55,13 +55,17 @@ fn expect_refusal(cluster: &mut Cluster, id: u16, (from, to): (&str, &str), mess
 async fn a_restored_backup_reuses_no_dot_while_its_peers_are_down() {
     let mut cluster = Cluster::new(2, "{ replication: 2, conflict: dcc }");
     write(&cluster.serve().await.1[0], "before", Level::All).await;
-    (1..=2).for_each(|id| cluster.kill(id));
+    for id in 1..=2 {
+        cluster.kill(id);
+    }
     copy_directory(&cluster.path("data-n1"), &cluster.path("backup"));
 
     let (endpoint, connections) = cluster.serve().await;
     write(&connections[0], "missed", Level::All).await;
     assert_eq!(read(&connections[0], "missed").await, (1, 2), "each start creates an actor");
-    (1..=2).for_each(|id| cluster.kill(id));
+    for id in 1..=2 {
+        cluster.kill(id);
+    }
 
     edit(&cluster, 1, "data-n1", "backup");
     cluster.start(1);
@@ -78,7 +82,9 @@ async fn a_restored_backup_reuses_no_dot_while_its_peers_are_down() {
 async fn a_refused_start_leaves_the_store_usable() {
     let mut cluster = Cluster::new(2, "{ replication: 2, vnodes: 4 }");
     write(&cluster.serve().await.1[0], "k", Level::All).await;
-    (1..=2).for_each(|id| cluster.kill(id));
+    for id in 1..=2 {
+        cluster.kill(id);
+    }
 
     expect_refusal(&mut cluster, 1, ("vnodes: 4", "vnodes: 9"), "set `vnodes: 4`");
     expect_refusal(&mut cluster, 1, ("replication: 2", "replication: 1"), "set `replication: 2`");
@@ -118,7 +124,9 @@ async fn members_that_joined_later_find_each_other_at_new_addresses() {
     let is_linked = |report: &StatusReport| report.peers.len() == 3 && is_healthy(report);
     cluster.until(&connections[2], "linked to all peers", is_linked).await;
 
-    joined.into_iter().for_each(|id| cluster.kill(id));
+    for id in joined {
+        cluster.kill(id);
+    }
     for id in joined {
         edit(&cluster, id, &format!(":710{id}"), &format!(":700{id}"));
         cluster.start(id);

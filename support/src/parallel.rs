@@ -33,7 +33,9 @@ fn for_each_index(count: usize, threads: usize, work: &(dyn Fn(usize) + Sync)) {
         || iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)).take_while(|at| *at < count).for_each(work);
     thread::scope(|scope| {
         let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work_on)).collect();
-        workers.into_iter().for_each(|worker| worker.join().unwrap_or_else(|panic| resume_unwind(panic)));
+        for worker in workers {
+            worker.join().unwrap_or_else(|panic| resume_unwind(panic));
+        }
     });
 }
 
@@ -63,7 +65,13 @@ impl<T: Send + 'static> Pipeline<T> {
         let start = |_| {
             let jobs = Arc::clone(&jobs);
             let next = move || jobs.lock().ok()?.recv().ok();
-            thread::Builder::new().spawn(move || iter::from_fn(next).for_each(|job| run(job, work))).ok()
+            thread::Builder::new()
+                .spawn(move || {
+                    for job in iter::from_fn(next) {
+                        run(job, work);
+                    }
+                })
+                .ok()
         };
         let workers = (0..workers).filter_map(start).collect();
         Pipeline { work, submit: Some(submit), jobs, results: VecDeque::new(), workers }
@@ -104,7 +112,9 @@ impl<T> Drop for Pipeline<T> {
     fn drop(&mut self) {
         self.submit = None;
         // A panic matters only if its item is popped.
-        self.workers.drain(..).for_each(|worker| drop(worker.join()));
+        for worker in self.workers.drain(..) {
+            let _ = worker.join();
+        }
     }
 }
 
@@ -124,7 +134,9 @@ mod tests {
     fn a_pipeline_keeps_the_order_with_any_number_of_workers() {
         for workers in [0, 1, 4] {
             let mut pipeline = Pipeline::new(workers, |item: &mut u64| *item *= 2);
-            (0..100).for_each(|item| pipeline.push(item));
+            for item in 0..100 {
+                pipeline.push(item);
+            }
             assert!((0..90).all(|item| pipeline.pop() == Some(item * 2)));
             assert_eq!(pipeline.pending(), 10);
         }

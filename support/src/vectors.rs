@@ -4,7 +4,9 @@
 /// Raises each number to its counterpart in `other`, as in a merge of two vector clocks.
 #[inline(never)]
 pub fn raise_each(numbers: &mut [u32], other: &[u32]) {
-    numbers.iter_mut().zip(other).for_each(|(number, other)| *number = (*number).max(*other));
+    for (number, other) in numbers.iter_mut().zip(other) {
+        *number = (*number).max(*other);
+    }
 }
 
 /// Returns whether any number is less than its counterpart in `other`.

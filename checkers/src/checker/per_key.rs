@@ -146,10 +146,14 @@ fn merge_key_verdicts(mut verdict: Verdict, key_verdicts: Vec<(Option<&Datum>, V
             let mut kinds = key_verdict.kinds;
             kinds.append(&mut verdict.kinds);
             verdict.kinds.clear();
-            kinds.into_iter().for_each(|kind| verdict.found(&kind.kind, kind.count));
+            for kind in kinds {
+                verdict.found(&kind.kind, kind.count);
+            }
             verdict.assumptions = key_verdict.assumptions;
         } else {
-            key_verdict.kinds.into_iter().for_each(|kind| verdict.found(&kind.kind, kind.count));
+            for kind in key_verdict.kinds {
+                verdict.found(&kind.kind, kind.count);
+            }
         }
     }
 

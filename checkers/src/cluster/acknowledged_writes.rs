@@ -118,7 +118,9 @@ fn check_siblings(case: &Case, state: &FinalState, facts: &Facts<'_>, mut verdic
     verdict.assumptions = vec![siblings::ASSUMPTION.to_owned()];
     verdict.violations = wrong.len() as u64;
     verdict.count("lost", verdict.violations);
-    wrong.iter().for_each(|sibling| verdict.found(sibling.kind, 1));
+    for sibling in &wrong {
+        verdict.found(sibling.kind, 1);
+    }
 
     let Some(first) = wrong.into_iter().next() else {
         let kept = counted(counts.required, "write");
@@ -176,7 +178,9 @@ fn check_keys(
             }
         }
         lost_writes += lost_on_key;
-        kinds_on_key.into_iter().for_each(|kind| verdict.found(kind, 1));
+        for kind in kinds_on_key {
+            verdict.found(kind, 1);
+        }
     }
 
     verdict.count("keys_judged", checked);
@@ -189,7 +193,9 @@ fn check_keys(
             Some(_) => lost.explain_read(&observation.description),
             None => lost.explain_stored(&observation.description),
         };
-        lost.operations.into_iter().chain(observation.operation).for_each(|operation| verdict.involve(operation));
+        for operation in lost.operations.into_iter().chain(observation.operation) {
+            verdict.involve(operation);
+        }
         return verdict;
     }
 

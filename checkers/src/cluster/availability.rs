@@ -55,10 +55,12 @@ pub fn check(case: &Case, options: &CheckOptions, prevented: &[u64]) -> Verdict 
         by_phase.entry(&phase.name).or_default().prevented += 1;
     }
     total.record_evidence(&mut verdict, "all");
-    by_phase.iter_mut().for_each(|(phase, share)| share.record_evidence(&mut verdict, &format!("phase.{phase}")));
-    by_node_or_function
-        .iter_mut()
-        .for_each(|((dimension, name), share)| share.record_evidence(&mut verdict, &format!("{dimension}.{name}")));
+    for (phase, share) in &mut by_phase {
+        share.record_evidence(&mut verdict, &format!("phase.{phase}"));
+    }
+    for ((dimension, name), share) in &mut by_node_or_function {
+        share.record_evidence(&mut verdict, &format!("{dimension}.{name}"));
+    }
     let outage = longest_outage(case, operations);
     if let Some((_, length)) = outage {
         verdict.measure("longest_outage_ms", length as f64 / 1e6);

@@ -122,12 +122,16 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
     }
 
     let violations = (wrong.len() + differing.len()) as u64;
-    wrong.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
+    for (kind, ..) in &wrong {
+        verdict.found(kind, 1);
+    }
     if let Some((_, explanation, operations)) = wrong.into_iter().next() {
         verdict.violations = violations;
         verdict.judgement = Judgement::Violated;
         verdict.explanation = explanation;
-        operations.into_iter().for_each(|operation| verdict.involve(operation));
+        for operation in operations {
+            verdict.involve(operation);
+        }
         return verdict;
     }
 

@@ -38,7 +38,9 @@ pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [KeyHistory<'c>]) ->
         key.or_insert_with(|| FinalKey { key: &entry.key, history: None, entries: Vec::new() }).entries.push(entry);
     }
     let mut keys: Vec<FinalKey<'c>> = keys.into_values().collect();
-    keys.iter_mut().for_each(|key| key.entries.order_by(|a, b| a.node.cmp(&b.node)));
+    for key in &mut keys {
+        key.entries.order_by(|a, b| a.node.cmp(&b.node));
+    }
     keys
 }
 

@@ -172,7 +172,9 @@ impl Differences {
                     // Only a former member may know the key of an open difference.
                     let open = Vec::from_iter(self.open.keys().filter_map(|it| it.key().map(str::to_owned)));
                     let keys = known_keys(state).into_iter().chain(open.iter().map(String::as_str));
-                    keys.for_each(|key| self.compare(state, key, *time));
+                    for key in keys {
+                        self.compare(state, key, *time);
+                    }
                 }
             }
             Update::Answer { time, node, .. } if self.has_views => {
@@ -189,7 +191,9 @@ impl Differences {
                 });
             }
             Update::Answer { time, added, removed, .. } => {
-                added.iter().chain(removed).filter_map(Item::key).for_each(|key| self.compare(state, key, *time));
+                for key in added.iter().chain(removed).filter_map(Item::key) {
+                    self.compare(state, key, *time);
+                }
             }
             _ => {}
         }

@@ -149,10 +149,10 @@ fn check_agreed(
     let Some((_, agreed)) = replicas.first().filter(|_| key.duplicate.is_none()) else { return };
     match &comparison.wrong_siblings {
         Some(wrong) => {
-            wrong.get(&key.key).into_iter().for_each(|WrongSibling { kind, sentence, operations, .. }| {
+            if let Some(WrongSibling { kind, sentence, operations, .. }) = wrong.get(&key.key) {
                 let sentence = || format!("{sentence} The replicas agreed on {}.", format_values(agreed));
                 conclusion.pending.add(kind, operations.first().copied(), sentence);
-            })
+            }
         }
         None => check_order(comparison, key, replicas, conclusion),
     }
@@ -210,12 +210,16 @@ fn find_repairs<'a>(state: &State, changes: &'a Changes, facts: &'a Facts<'a>, k
 
                 let is_wiped = outages().any(|outage| outage.emptied.contains(&node));
                 let arrivals = step.arrivals().into_iter().filter(|value| value.is_some() || !is_wiped);
-                arrivals.for_each(|value| add(value, step.after, step.seen));
+                for value in arrivals {
+                    add(value, step.after, step.seen);
+                }
             }
             // A node that refills its disk before it answers shows no transition.
             for &seen in &known.returns {
                 let values = known.timelines.values(key, seen + 1).unwrap_or_default();
-                values.iter().for_each(|value| add(Some(*value), 0, seen));
+                for value in values {
+                    add(Some(*value), 0, seen);
+                }
             }
         }
     }
@@ -278,7 +282,9 @@ fn compare(state: &State, changes: &Changes, facts: &Facts<'_>, keys: &[KeyHisto
 pub fn check_with(state: &State, changes: &Changes, facts: &Facts<'_>) -> Verdict {
     let keys = by_key(&changes.history);
     let mut conclusion = compare(state, changes, facts, &keys);
-    find_unwritten(state, &keys).iter().for_each(|unwritten| unwritten.add_to(&mut conclusion));
+    for unwritten in find_unwritten(state, &keys).iter() {
+        unwritten.add_to(&mut conclusion);
+    }
 
     let repairs = find_repairs(state, changes, facts, &keys);
     conclusion.summary += &repairs.report(&mut conclusion.evidence);

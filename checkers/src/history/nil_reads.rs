@@ -43,6 +43,8 @@ pub(crate) fn is_bare(record: &Record) -> bool {
 /// nothing.
 pub(crate) fn as_unknown(recording: &Recording) -> Recording {
     let mut recording = recording.clone();
-    recording.records.iter_mut().filter(|record| is_nil_read(record)).for_each(|record| record.kind = EventType::Fail);
+    for record in recording.records.iter_mut().filter(|record| is_nil_read(record)) {
+        record.kind = EventType::Fail;
+    }
     recording
 }

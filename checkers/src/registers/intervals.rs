@@ -171,10 +171,9 @@ pub(crate) fn check_intervals(
     if let Some((read, returned, missed)) = first_violation {
         let first = if returned.is_some() || read.absent { ("stale-read", stale) } else { ("thin-air", thin_air) };
         let second = if first.0 == "stale-read" { ("thin-air", thin_air) } else { ("stale-read", stale) };
-        [first, second]
-            .into_iter()
-            .filter(|(_, count)| *count > 0)
-            .for_each(|(kind, count)| verdict.found(kind, count));
+        for (kind, count) in [first, second].into_iter().filter(|(_, count)| *count > 0) {
+            verdict.found(kind, count);
+        }
         verdict.violations = stale + thin_air;
         verdict.judgement = Judgement::Violated;
         explain(&mut verdict, registers, read, returned, missed);

@@ -152,7 +152,9 @@ impl<'h> KnownOrder<'h> {
 
         for deletes in &mut by_age {
             deletes.sort_unstable();
-            (1..deletes.len()).for_each(|at| deletes[at].1 = deletes[at].1.max(deletes[at - 1].1));
+            for at in 1..deletes.len() {
+                deletes[at].1 = deletes[at].1.max(deletes[at - 1].1);
+            }
         }
 
         let behind = semantics.clock_faults.iter().map(|fault| fault.behind).max().unwrap_or(0);
@@ -357,7 +359,9 @@ impl<'h> KnownOrder<'h> {
             let first = self.describe(older);
             let second = self.describe(newer);
             verdict.explanation.push(format!("Key {key}: {first}, and {second} with a newer version."));
-            [older, newer].into_iter().for_each(|node| verdict.involve(self.graph.op(node).index));
+            for node in [older, newer] {
+                verdict.involve(self.graph.op(node).index);
+            }
         }
         verdict.violations = 1;
         verdict.found("contradiction", 1);

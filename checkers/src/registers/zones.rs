@@ -57,10 +57,14 @@ pub(crate) fn zones_by_key(registers: &Registers, nodes: &[Node], impossible: &[
     let mut zone_of = vec![NONE; nodes.len()];
 
     let mut changes = vec![0; registers.keys.len()];
-    nodes.iter().filter(|node| !node.is_read).for_each(|node| changes[node.key as usize] += 1);
+    for node in nodes.iter().filter(|node| !node.is_read) {
+        changes[node.key as usize] += 1;
+    }
     let mut by_key: Vec<Zones> = changes.iter().map(|count| Zones { zones: Vec::with_capacity(count + 1) }).collect();
     let initial = Zone { first_end: BEFORE_ALL, write_begin: BEFORE_ALL, last_read: BEFORE_ALL, took_effect: true };
-    by_key.iter_mut().for_each(|key| key.zones.push(initial));
+    for key in &mut by_key {
+        key.zones.push(initial);
+    }
 
     for (at, node) in nodes.iter().enumerate().filter(|(_, node)| !node.is_read) {
         let zones = &mut by_key[node.key as usize].zones;

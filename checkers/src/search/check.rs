@@ -267,7 +267,9 @@ fn check_linearizability(objects: &[Object], starts_empty: bool, options: &Check
     }
 
     let mut method_counts = [0_u64; 3];
-    results.iter().for_each(|(_, method)| method_counts[*method as usize] += 1);
+    for (_, method) in &results {
+        method_counts[*method as usize] += 1;
+    }
     let results = results.into_iter().map(|(result, _)| result).collect();
     let mut verdict = conclude(objects, results, verdict, "not-linearizable", PriorCounts::default());
     for (name, count) in ["keys_by_version", "keys_by_time", "keys_by_search"].into_iter().zip(method_counts) {
@@ -369,7 +371,9 @@ fn conclude<C>(
         operations += object.labels.len() as u64;
         let (outcome, evidence, assumption) = report;
         observations += evidence;
-        assumption.into_iter().for_each(|assumption| verdict.assume(assumption));
+        if let Some(assumption) = assumption {
+            verdict.assume(assumption);
+        }
         match outcome {
             ObjectResult::Holds => {}
             ObjectResult::Unknown(why) => {
@@ -398,7 +402,9 @@ fn conclude<C>(
         // List the kind of the explained violation first.
         verdict.found(core.why.as_ref().map_or(kind, |why| why.kind), 0);
         let others = violated - kinds.len() as u64;
-        kinds.into_iter().for_each(|kind| verdict.found(kind, 1));
+        for kind in kinds {
+            verdict.found(kind, 1);
+        }
         if others > 0 {
             verdict.found(kind, others);
         }

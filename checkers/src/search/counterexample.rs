@@ -124,7 +124,9 @@ pub(crate) fn core<M: SequentialModel>(
         let since = |moment: u64| -> Vec<IndexedCall<'_, M::Call>> {
             let remaining = prefix.iter().filter(|(_, call)| call.ended.is_none_or(|ended| ended >= moment));
             let mut calls: Vec<IndexedCall<'_, M::Call>> = remaining.cloned().collect();
-            calls.iter_mut().for_each(|(_, call)| call.optional |= call.began < moment);
+            for (_, call) in &mut calls {
+                call.optional |= call.began < moment;
+            }
             calls
         };
 
@@ -204,7 +206,9 @@ impl<'c, M: SequentialModel> Minimizer<'_, 'c, M> {
                 }
                 let tried = &all[from..all.len().min(from + chunk)];
                 let mut relaxed = calls.clone();
-                tried.iter().for_each(|at| relaxed[*at].1.optional = true);
+                for at in tried {
+                    relaxed[*at].1.optional = true;
+                }
                 if self.is_impossible(initial, &relaxed) {
                     *calls = relaxed;
                 } else {

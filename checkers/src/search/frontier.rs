@@ -725,8 +725,12 @@ impl<'s> Search<'s> {
             return;
         }
         let mut is_wanted = vec![false; self.usage.states];
-        self.frontier.iter().for_each(|config| is_wanted[config.state as usize] = true);
+        for config in &self.frontier {
+            is_wanted[config.state as usize] = true;
+        }
         let numbers = self.space.retain(&is_wanted, &mut self.usage);
-        self.frontier.iter_mut().for_each(|config| config.state = numbers[config.state as usize]);
+        for config in &mut self.frontier {
+            config.state = numbers[config.state as usize];
+        }
     }
 }

@@ -188,7 +188,9 @@ impl<'c> Search<'c> {
         let cursors = vec![0; chains.len()];
         let uses = vec![Uses::default(); values];
         let mut search = Search { calls, chains, cursors, value: initial, uses, remaining: 0 };
-        (0..calls.len()).for_each(|at| search.count(at, 1));
+        for at in 0..calls.len() {
+            search.count(at, 1);
+        }
         search
     }
 

@@ -112,7 +112,9 @@ pub(crate) fn order(
     skipped: &[u32],
 ) -> Vec<u32> {
     let mut is_placed: Vec<bool> = calls.iter().map(|call| call.optional || call.ended.is_none()).collect();
-    trail.iter().map(|(call, _)| call).chain(skipped).for_each(|call| is_placed[*call as usize] = true);
+    for call in trail.iter().map(|(call, _)| call).chain(skipped) {
+        is_placed[*call as usize] = true;
+    }
     // The calls are sorted by invocation time.
     let mut others = (0..calls.len() as u32).filter(|call| !is_placed[*call as usize]).peekable();
     // The calls that have started and are not on the trail, but have no position yet.

@@ -47,7 +47,9 @@ impl Order {
                 "the order found has each operation once"
             );
         }
-        self.omitted.iter().for_each(|at| is_included[*at as usize] = true);
+        for at in &self.omitted {
+            is_included[*at as usize] = true;
+        }
         let is_missing =
             |(call, is_included): (&Called<M::Call>, &bool)| !is_included && call.ended.is_some() && !call.optional;
         assert!(!calls.iter().zip(&is_included).any(is_missing), "the order found lacks a completed operation");

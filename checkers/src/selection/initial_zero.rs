@@ -40,7 +40,9 @@ pub(super) fn recheck(violated: Verdict, checker: &Checker, case: &Case, options
     }
 
     let mut recording = recording.clone();
-    recording.records.iter_mut().filter(|record| is_zero(record)).for_each(|record| record.value = Datum::Nil);
+    for record in recording.records.iter_mut().filter(|record| is_zero(record)) {
+        record.value = Datum::Nil;
+    }
     let with_deletes = Case { recording: Some(recording), faults: case.faults.clone(), ..Case::default() };
     let options = CheckOptions { nil_reads: Some(NilReads::Absent), ..options.clone() };
     reconcile(violated, uncertain_order::check_model(checker, &with_deletes, &options))

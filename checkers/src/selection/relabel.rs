@@ -93,7 +93,9 @@ impl<'c> Relabeler<'c> {
         if verdict.explanation.iter().any(|sentence| sentence.contains(TEXT_VALUE_DIGITS))
             && let Ok(registers) = self.case.registers()
         {
-            verdict.explanation.iter_mut().for_each(|sentence| *sentence = registers.restore_texts(sentence));
+            for sentence in &mut verdict.explanation {
+                *sentence = registers.restore_texts(sentence);
+            }
         }
     }
 

@@ -32,7 +32,9 @@ fn check_if(is_reused: fn(&Case) -> bool, checker: &Checker, case: &Case, option
     let Ok(registers) = case.registers() else { return verdict };
     let mut registers = registers.into_owned();
     let mut sessions = Sessions::default();
-    registers.ops.iter_mut().for_each(|op| op.session = sessions.of(op.process));
+    for op in &mut registers.ops {
+        op.session = sessions.of(op.process);
+    }
     registers.sessions = sessions.count;
 
     let continued = (checker.check)(&Case { registers: Some(registers), ..Case::default() }, options);

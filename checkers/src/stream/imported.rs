@@ -88,7 +88,9 @@ pub(crate) fn survey(
         let why = format!("Line {line}: this read returns a collection, so the writes may add elements to a set.");
         return Err(Declined::NeedsMemory(why));
     }
-    unfinished.iter().for_each(|open| survey.note_zero(open));
+    for open in &unfinished {
+        survey.note_zero(open);
+    }
 
     let by_format = || nil_reads::default_for_format(summary.format, summary.has_indices, is_bare);
     let nil_reads = has_nil_read.then(|| nil_reads.unwrap_or_else(by_format));

@@ -23,8 +23,12 @@ pub(crate) fn merge_verdicts(parts: Vec<Verdict>) -> Verdict {
     for (_, part) in parts.into_iter().enumerate().filter(|(at, _)| *at != worst) {
         verdict.add_evidence(part.evidence);
         verdict.violations += part.violations;
-        part.kinds.into_iter().for_each(|kind| verdict.found(&kind.kind, kind.count));
-        part.assumptions.into_iter().for_each(|assumption| verdict.assume(assumption));
+        for kind in part.kinds {
+            verdict.found(&kind.kind, kind.count);
+        }
+        for assumption in part.assumptions {
+            verdict.assume(assumption);
+        }
     }
 
     if count > 1 && verdict.judgement == Judgement::Holds {

@@ -233,7 +233,9 @@ impl Pass {
                 format!("The {versions} versions of {keys} keys that are in flight together do not fit into memory.")
             });
             self.sessions = None;
-            self.keys.iter_mut().for_each(|(_, versions)| *versions = Versions::new(0));
+            for (_, versions) in &mut self.keys {
+                *versions = Versions::new(0);
+            }
         }
     }
 

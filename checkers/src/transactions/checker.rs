@@ -144,6 +144,8 @@ pub(crate) fn check_transactions(
 
     verdict.violations = finding.count;
     verdict.found(&finding.anomaly.to_string(), finding.count);
-    finding.operations.iter().for_each(|operation| verdict.involve(*operation));
+    for operation in &finding.operations {
+        verdict.involve(*operation);
+    }
     verdict
 }

@@ -163,7 +163,9 @@ impl Converter {
             _ => self.builder.begin(operation.index(), operation.client(), began),
         }
         let version = operation.completion.and_then(|record| record.version).or(operation.invocation.version);
-        version.into_iter().for_each(|version| self.builder.version(version));
+        if let Some(version) = version {
+            self.builder.version(version);
+        }
 
         let is_ok = operation.outcome == Outcome::Ok;
         let line = operation.completion.unwrap_or(operation.invocation).line;

@@ -102,7 +102,9 @@ fn results_may_have_a_field_of_their_own() {
             format!("client,op,key,value,{name},start,end\n{operations}"),
             format!("client,op,status,value,{name}\n{events}"),
         ] {
-            forms(&table).iter().for_each(|log| assert_both(log, "2", "1"));
+            for log in forms(&table).iter() {
+                assert_both(log, "2", "1");
+            }
         }
     }
 }

@@ -118,12 +118,22 @@ impl Editor {
             4 => drop(self.lines.remove(either)),
             5 => self.lines.swap(end - 1, end),
             6 => self.set(either, "value", value),
-            7 => both.into_iter().for_each(|at| self.set(at, "value", value)),
+            7 => {
+                for at in both {
+                    self.set(at, "value", value);
+                }
+            }
             8 => self.set(either, "f", &f),
-            9 => both.into_iter().for_each(|at| self.set(at, "f", &f)),
+            9 => {
+                for at in both {
+                    self.set(at, "f", &f);
+                }
+            }
             10 => {
                 let process = self.pick(&["\"a\"", "nil", "99", "2305843009213693953"]);
-                both.into_iter().for_each(|at| self.set(at, "process", process));
+                for at in both {
+                    self.set(at, "process", process);
+                }
             }
             11 => {
                 self.set(start, "process", ":nemesis");
@@ -132,7 +142,9 @@ impl Editor {
             12 => {
                 let time = self.pick(&["0", "1715000000000000000"]);
                 let first = self.pick(&[0, end]);
-                (first..self.lines.len()).for_each(|at| self.set(at, "time", time));
+                for at in first..self.lines.len() {
+                    self.set(at, "time", time);
+                }
             }
             13 => {
                 let name = self.pick(&["index", "time"]);
@@ -140,7 +152,9 @@ impl Editor {
             }
             14 | 15 => {
                 let name = self.pick(&["index", "time"]);
-                (0..self.lines.len()).for_each(|at| self.remove(at, name));
+                for at in 0..self.lines.len() {
+                    self.remove(at, name);
+                }
             }
             16 => self.lines.truncate(end),
             17 => {
@@ -222,7 +236,9 @@ fn compare_edited(history: &str, names: &[&str]) -> u64 {
     let mut violations = 0;
     for seed in 0..seeds {
         let mut editor = Editor { lines: history.lines().map(str::to_owned).collect(), seed };
-        (0..seed % 4).for_each(|_| editor.edit());
+        for _ in 0..seed % 4 {
+            editor.edit();
+        }
         let file = editor.file();
         let mut settings = Settings::default();
         let mut options = CheckOptions::default();

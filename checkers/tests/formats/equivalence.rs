@@ -103,7 +103,9 @@ fn verdicts_do_not_depend_on_the_form() {
     let outcome = runner.run(&strategy, |(steps, deletes, small_limit)| {
         let events = events(&steps, deletes);
         let mut lines = Vec::new();
-        events.iter().for_each(|event| event.write_json_line(&mut lines));
+        for event in &events {
+            event.write_json_line(&mut lines);
+        }
         let native = Case { history: History::from_events(events).unwrap(), ..Case::default() };
         let expected = judge(&native, &models, &CheckOptions::default()).unwrap();
         for (verdict, counts) in expected.iter().zip(&mut *counts.borrow_mut()) {

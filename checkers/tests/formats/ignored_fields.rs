@@ -14,7 +14,9 @@ const OWN_WRITES: &str = "read-your-writes";
 fn completed(table: &str) -> String {
     let mut rows: Vec<String> = table.split("; ").map(str::to_owned).collect();
     for (name, cell) in [(",key", ",k"), (",status", ",200")].into_iter().filter(|(name, _)| !table.contains(name)) {
-        rows.iter_mut().enumerate().for_each(|(at, row)| *row += if at == 0 { name } else { cell });
+        for (at, row) in rows.iter_mut().enumerate() {
+            *row += if at == 0 { name } else { cell };
+        }
     }
     rows.join("; ")
 }

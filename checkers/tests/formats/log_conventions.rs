@@ -52,7 +52,9 @@ pub(super) fn forms(table: &str) -> [String; 3] {
 /// Checks a table before and after a conversion, which must preserve the verdict.
 #[track_caller]
 pub(super) fn assert_table(table: &str, model: &str, expected: Judgement) {
-    forms(table).iter().for_each(|log| assert_with_conversion(log, model, expected));
+    for log in forms(table).iter() {
+        assert_with_conversion(log, model, expected);
+    }
 }
 
 #[track_caller]

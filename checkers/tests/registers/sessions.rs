@@ -392,7 +392,9 @@ fn compact_and_full_histories_get_the_same_verdicts() {
     run(2_000, &(steps(2..22), any::<bool>()), |(steps, is_atomic)| {
         let events = events(&steps);
         let mut lines = Vec::new();
-        events.iter().for_each(|event| event.write_json_line(&mut lines));
+        for event in &events {
+            event.write_json_line(&mut lines);
+        }
         let mut history = History::from_events(events).unwrap();
         let mut registers = registers_from_jsonl(lines.as_slice()).unwrap();
         prop_assert_eq!(&registers.ops, &Registers::from_history(&history).ops);

@@ -138,7 +138,9 @@ fn an_imported_history_is_measured_by_its_timestamps() {
     case.recording.as_mut().unwrap().records.swap(3, 4);
     assert_eq!(classes(&case), [1, 0, 0]);
 
-    case.recording.as_mut().unwrap().records.iter_mut().for_each(|record| record.time = None);
+    for record in &mut case.recording.as_mut().unwrap().records {
+        record.time = None;
+    }
     let verdict = check(&case, 0);
     assert_eq!((verdict.judgement, Staleness::of(&verdict)), (Judgement::Unknown, None));
 }

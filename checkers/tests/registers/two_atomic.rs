@@ -199,7 +199,9 @@ fn long_concurrent_histories_get_small_counterexamples() {
     let verdict = check(&steps);
     assert_eq!(verdict.judgement, Judgement::Holds, "{:?}", verdict.explanation);
     // Make every 50th read three versions stale.
-    (0..20_000).step_by(50).for_each(|at| steps[at].5 = 5);
+    for at in (0..20_000).step_by(50) {
+        steps[at].5 = 5;
+    }
     let verdict = check(&steps);
     assert_eq!(verdict.judgement, Judgement::Violated, "{:?}", verdict.explanation);
     assert!((2..=9).contains(&verdict.operations.len()), "{:#?}", verdict.explanation);

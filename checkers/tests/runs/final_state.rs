@@ -18,7 +18,9 @@ fn replicas_that_are_scanned_excuse_only_the_clock_of_a_coordinator() {
 
     let run = |entries: &str, skewed: u16| {
         let mut case = dsl::case(&format!("{history}\n{entries}")).unwrap();
-        case.history.operations.iter_mut().for_each(|operation| operation.node = Some("n1".to_owned()));
+        for operation in &mut case.history.operations {
+            operation.node = Some("n1".to_owned());
+        }
         let mut facts = Facts::new(&semantics);
         facts.clocks = Some([(skewed, semantics.clone())].into());
         check_final_state(&case, &Default::default(), &facts).judgement

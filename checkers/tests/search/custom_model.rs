@@ -90,13 +90,19 @@ fn recording(steps: &[Step]) -> Recording {
             step.process = next_process;
             next_process += 1;
         }
-        open.values_mut().for_each(|(_, remaining)| *remaining = remaining.saturating_sub(1));
+        for (_, remaining) in open.values_mut() {
+            *remaining = remaining.saturating_sub(1);
+        }
         records.push(Record::new(EventType::Invoke, Process::Client(step.process), step.f, step.argument.clone()));
         open.insert(step.process, (step.clone(), step.overlap));
     }
 
-    open.values().for_each(|(step, _)| end(step, &mut records));
-    (0..).zip(&mut records).for_each(|(index, record)| record.index = index);
+    for (step, _) in open.values() {
+        end(step, &mut records);
+    }
+    for (index, record) in (0..).zip(&mut records) {
+        record.index = index;
+    }
     Recording { records, ..Recording::default() }
 }
 
@@ -265,7 +271,9 @@ fn busy(clients: u64, operations: u64, mut next: impl FnMut(u64, u64) -> (&'stat
         }
     }
 
-    (0..).zip(&mut records).for_each(|(index, record)| record.index = index);
+    for (index, record) in (0..).zip(&mut records) {
+        record.index = index;
+    }
     Recording { records, ..Recording::default() }
 }
 

@@ -269,9 +269,9 @@ fn delta_is_the_smallest_shift_that_makes_a_register_linearizable() {
         let brute_force_delta = (0..100_u64).find(|shift| {
             let mut shifted = calls.clone();
             // Shifted invocation times stop at 0.
-            shifted.iter_mut().filter(|call| matches!(call.call, RegisterCall::Read(_))).for_each(|call| {
+            for call in shifted.iter_mut().filter(|call| matches!(call.call, RegisterCall::Read(_))) {
                 call.began = call.began.saturating_sub(*shift);
-            });
+            }
             shifted.order_by_key(|call| call.began);
             linearize(&CasRegister, &[0], &shifted, Limits { budget: &Budget::default() }) == Ended::Linearizable
         });

@@ -505,7 +505,9 @@ fn large_versioned_histories_need_no_search() {
                 ended.push(format!("{{:process {client}, :type :ok, :f :{f}, :value nil}}\n"));
             }
         }
-        ended.into_iter().for_each(|line| file.push_str(&line));
+        for line in ended {
+            file.push_str(&line);
+        }
     }
 
     let good = verdict(&file, &CheckOptions::default());

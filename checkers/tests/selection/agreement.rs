@@ -166,7 +166,9 @@ fn transactions_with_repeated_values_agree_with_all_orders() {
             };
             (0..2).map(step).collect()
         });
-        operations[..2].iter_mut().for_each(|operation| operation.steps[0] = (true, 0, 1));
+        for operation in &mut operations[..2] {
+            operation.steps[0] = (true, 0, 1);
+        }
         let case = case(&operations, transaction);
         let all = operations.iter().collect::<Vec<_>>();
         let in_session = |a: &Operation, b: &Operation| a.process == b.process && a.end < b.start;

@@ -153,7 +153,9 @@ fn history(small: &SmallHistory) -> TransactionHistory {
         }
         let completed = if txn.outcome == Outcome::Info { None } else { Some(txn.completed) };
         builder.end(txn.outcome, completed);
-        txn.version.into_iter().for_each(|version| builder.version(version));
+        if let Some(version) = txn.version {
+            builder.version(version);
+        }
     }
     builder.finish().unwrap()
 }
@@ -649,7 +651,9 @@ fn check(cases: u32, honest: u8, change: Change) {
     let result = runner.run(&raws(), |(lists, raws, has_tied_times)| {
         let counts = compare(&changed(build_history(lists, &raws, honest, has_tied_times), change, &raws))?;
         let mut all = totals.get();
-        all.iter_mut().zip(counts).for_each(|(all, count)| *all += count);
+        for (all, count) in all.iter_mut().zip(counts) {
+            *all += count;
+        }
         totals.set(all);
         Ok(())
     });

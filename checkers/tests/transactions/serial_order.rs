@@ -66,7 +66,9 @@ fn serial_order_explains_every_read() {
             };
             let mut txns = database::simulate(shape);
             // Make some transactions indeterminate.
-            txns.iter_mut().step_by(9).for_each(|txn| txn.outcome = Outcome::Info);
+            for txn in txns.iter_mut().step_by(9) {
+                txn.outcome = Outcome::Info;
+            }
             let case = Case { transactions: Some(database::history(&txns, lists)), ..Case::default() };
 
             for level in LEVELS {

@@ -73,7 +73,9 @@ fn events(operations: u64, keys: u64, clients: u64, deletes: bool) -> (Vec<Event
 fn is_decided_within_a_linear_budget(operations: u64, keys: u64, clients: u64, deletes: bool) {
     let (events, registers) = events(operations, keys, clients, deletes);
     let mut text = Vec::new();
-    events.iter().for_each(|event| event.write_json_line(&mut text));
+    for event in &events {
+        event.write_json_line(&mut text);
+    }
     let history = read_jsonl(text.as_slice()).unwrap();
     assert_eq!(history, History::from_events(events).unwrap());
 

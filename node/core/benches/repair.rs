@@ -117,7 +117,9 @@ fn update_us(keys: usize, depth: u8) -> f64 {
     let mut tree = MerkleTree::new(depth);
     let digest = |number: usize, stamp| version_digest(&key(number), Some(&version(stamp)));
     let before: Vec<_> = (0..keys).map(|number| digest(number, 1)).collect();
-    before.iter().for_each(|digest| tree.change(leaf(digest), None, Some(digest)));
+    for digest in &before {
+        tree.change(leaf(digest), None, Some(digest));
+    }
     tree.refresh();
     let updates = (0..keys.min(200_000)).map(|index| spread(index, keys));
     let chosen: Vec<_> = updates.map(|number| (before[number], key(number), version(2))).collect();

@@ -334,9 +334,13 @@ impl Driver {
                 ),
             }
         }
-        events.into_iter().for_each(log_event);
+        for event in events {
+            log_event(event);
+        }
         // These links are idle or dead, so no output that waits for the disk needs them.
-        hang_up.into_iter().for_each(|peer| self.links.hang_up(peer));
+        for peer in hang_up {
+            self.links.hang_up(peer);
+        }
         if !durable.is_empty() {
             self.committer.append(&durable);
         }

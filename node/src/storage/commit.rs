@@ -242,7 +242,9 @@ impl Shared {
     }
 
     fn wake_all(&self) {
-        self.turns.iter().for_each(Condvar::notify_one);
+        for turn in &self.turns {
+            turn.notify_one();
+        }
         self.durable_before.notify_one();
     }
 

@@ -167,7 +167,9 @@ impl Segment {
         let mut mask = self.mask;
         mask.rotate_left((offset % Segment::MASK_BYTES as u64) as usize);
         for chunk in bytes.chunks_mut(Segment::MASK_BYTES) {
-            chunk.iter_mut().zip(&mask).for_each(|(byte, mask)| *byte ^= mask);
+            for (byte, mask) in chunk.iter_mut().zip(&mask) {
+                *byte ^= mask;
+            }
         }
     }
 }

@@ -254,7 +254,9 @@ fn a_table_from_before_a_relabeling_is_refused() {
 #[test]
 fn a_store_whose_files_are_all_empty_is_refused() {
     let mut image = HISTORY[0].image.clone();
-    image.0.values_mut().for_each(Vec::clear);
+    for bytes in image.0.values_mut() {
+        bytes.clear();
+    }
     assert_eq!(image.keys(), None);
 }
 
@@ -295,7 +297,9 @@ fn an_interrupted_creation_is_completed() {
     for table in [&[][..], &vec![0; created.len()], &without_magic[..SECTOR_BYTES], &without_magic, &created] {
         let directory = Image::default().with(TABLE, table).with(&journal_name(1), b"").to_directory();
         let (store, _) = Store::open(directory.path()).unwrap();
-        (0..3).for_each(|key| apply(&store, &[numbered(key)]));
+        for key in 0..3 {
+            apply(&store, &[numbered(key)]);
+        }
         assert_eq!(Image::of(directory.path()).keys(), Some(3));
     }
 }
@@ -305,7 +309,9 @@ fn a_checkpoint_does_not_hide_damage_to_an_open_journal() {
     for is_zeroed in [false, true] {
         let directory = memory_directory();
         let (store, _) = Store::open(directory.path()).unwrap();
-        (0..2).for_each(|key| apply(&store, &[numbered(key)]));
+        for key in 0..2 {
+            apply(&store, &[numbered(key)]);
+        }
         let path = directory.path().join(journal_name(3));
         let journal = std::fs::File::options().write(true).open(path).unwrap();
         journal.set_len(LOG_OFFSET as u64).unwrap();

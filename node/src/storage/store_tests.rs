@@ -16,7 +16,9 @@ fn put(key: &str, value: &str) -> WriteBatch {
 
 fn group(batches: &[WriteBatch]) -> Group {
     let mut group = Group::default();
-    batches.iter().for_each(|batch| group.push(batch));
+    for batch in batches {
+        group.push(batch);
+    }
     group
 }
 
@@ -299,7 +301,9 @@ fn a_corrupted_store_is_rejected_with_advice() {
         let value = table.windows(100).position(|window| window == [b'v'; 100]).unwrap();
         let mut flipped = table.clone();
         // Corrupt every copy of the pages, so that it does not matter which are in use.
-        flipped[value..].iter_mut().filter(|byte| **byte == b'v').for_each(|byte| *byte = b'w');
+        for byte in flipped[value..].iter_mut().filter(|byte| **byte == b'v') {
+            *byte = b'w';
+        }
         for damaged in [&flipped[..], &table[..table.len() / 2], b"another file"] {
             complete.with_table(damaged).refused();
         }

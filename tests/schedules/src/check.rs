@@ -218,7 +218,9 @@ impl KeyCheck<'_> {
             // A value may be absent if a delete or a write that has itself survived may have replaced it.
             is_explained[number] |= write.is_delete || state.values.contains(&number);
             if is_explained[number] {
-                write.replaces.iter().for_each(|replaced| is_explained[*replaced] = true);
+                for replaced in &write.replaces {
+                    is_explained[*replaced] = true;
+                }
             }
             has_later_delete |= write.is_delete;
 

@@ -87,9 +87,13 @@ struct Run<'a> {
 
 impl Run<'_> {
     fn execute(mut self, script: &[Action]) -> Result<(), Failure> {
-        self.setup.cluster.config().members.iter().for_each(|_| _ = self.world.add(None));
+        for _ in &self.setup.cluster.config().members {
+            self.world.add(None);
+        }
         self.recover(1)?;
-        self.world.nodes().for_each(|node| self.operator.back_up(&mut self.world, node));
+        for node in self.world.nodes() {
+            self.operator.back_up(&mut self.world, node);
+        }
 
         for &action in script {
             self.world.trace(format_args!("# {action:?}"));
@@ -102,7 +106,9 @@ impl Run<'_> {
 
         self.world.trace(format_args!("# all faults end"));
         self.world.release(|_| true);
-        self.world.nodes().for_each(|node| self.world.machine(node).clock_offset_ms = 0);
+        for node in self.world.nodes() {
+            self.world.machine(node).clock_offset_ms = 0;
+        }
         let recovery = self.recover(QUIET_TICKS);
         self.check(recovery)
     }
@@ -161,7 +167,9 @@ impl Run<'_> {
     /// Checks the loss and the restore of each disk at a moment when the operator may lose one. A script would rarely choose
     /// the right disk at the right moment.
     fn check_copies(&mut self) -> Result<(), Failure> {
-        self.history.keys().for_each(|key| self.past.record(&self.world, key));
+        for key in self.history.keys() {
+            self.past.record(&self.world, key);
+        }
         if self.operator.is_recovering() || !self.operator.are_all_running(&mut self.world) {
             return Ok(());
         }
@@ -183,7 +191,9 @@ impl Run<'_> {
         let mut obstacle = String::new();
         // Without anti-entropy, some recoveries never end.
         for tick in 1..=if must_converge { RECOVERY_TICKS } else { RECOVERY_TICKS / 100 } {
-            self.world.nodes().for_each(|node| self.operator.start(&mut self.world, node));
+            for node in self.world.nodes() {
+                self.operator.start(&mut self.world, node);
+            }
             self.world.wait(TICK_MS_MAX.min(200 * tick), 1);
             self.operator.finish_eviction(&mut self.world);
             self.operator.observe(&mut self.world);

@@ -188,7 +188,9 @@ impl Generator<'_> {
                 self.use_node(node);
             }
         }
-        self.endings.iter_mut().for_each(|(turns, _)| *turns -= 1);
+        for (turns, _) in &mut self.endings {
+            *turns -= 1;
+        }
     }
 
     fn until_released(&mut self, action: impl FnOnce(usize) -> Action) {
@@ -215,7 +217,9 @@ impl Generator<'_> {
     }
 
     fn read(&mut self) {
-        self.some_keys().for_each(|key| self.at_node(|node| Action::Read { node, key }));
+        for key in self.some_keys() {
+            self.at_node(|node| Action::Read { node, key });
+        }
     }
 
     fn delete(&mut self) {

@@ -35,7 +35,9 @@ impl Setup {
 
     fn try_generate(random: &mut Random) -> Option<Setup> {
         let mut config = ClusterConfig::default();
-        SETTINGS.iter().for_each(|setting| vary(setting, &mut config, random));
+        for setting in SETTINGS {
+            vary(setting, &mut config, random);
+        }
         // Many ranges, deep trees and coded symbols make a run many times slower, so few runs have them.
         if !random.one_in(20) {
             config.vnodes = config.vnodes.min(random.pick(&[1, 1, 2, 3]));

@@ -297,7 +297,9 @@ fn a_restored_dot_log_repeats_no_mark_that_a_peer_remembers() {
 /// Starts a cluster, and then cuts the links between two sets of nodes.
 fn divided(config: ClusterConfig, planted: Planted, seed: u64, sides: [NodeSet; 2]) -> World {
     let mut world = World::new(Cluster::new(config.clone()).unwrap(), planted, seed, false);
-    config.members.iter().for_each(|_| _ = world.add(None));
+    for _ in &config.members {
+        world.add(None);
+    }
     world.wait(2_000, 8);
     world.cut(0, sides);
     world.wait(2_000, 8);
@@ -327,7 +329,9 @@ fn two_nodes_cannot_remove_each_other() {
         let mut world = divided(config(5, 3), planted, seed, [NodeSet::of(N1), NodeSet::of(N2)]);
         members_after(&mut world, &[(N1, N2), (N2, N1)]).len()
     };
-    (0..50).for_each(|seed| assert_eq!(remaining(Planted::NONE, seed), 4, "seed {seed}"));
+    for seed in 0..50 {
+        assert_eq!(remaining(Planted::NONE, seed), 4, "seed {seed}");
+    }
     assert_eq!(remaining(Planted::named("removals-not-ordered").unwrap(), 0), 3);
 }
 

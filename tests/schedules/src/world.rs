@@ -57,7 +57,9 @@ impl Machine {
 
     fn store(&mut self, batch: WriteBatch) {
         self.disk.extend(batch.puts);
-        batch.deletes.iter().for_each(|key| drop(self.disk.remove(key)));
+        for key in &batch.deletes {
+            self.disk.remove(key);
+        }
     }
 }
 
@@ -169,7 +171,9 @@ impl World {
         machine.replica = None;
         machine.deadline = None;
         machine.links = Default::default();
-        std::mem::take(&mut machine.unsynced).into_iter().take(kept).for_each(|output| machine.store(output.durable));
+        for output in std::mem::take(&mut machine.unsynced).into_iter().take(kept) {
+            machine.store(output.durable);
+        }
     }
 
     /// Sends a client's request, unless the node is not running.
@@ -264,7 +268,9 @@ impl World {
     }
 
     fn accept(&mut self, node: NodeId, output: Output) {
-        output.events.iter().for_each(|event| self.trace(format_args!("{node} logs {event:?}")));
+        for event in &output.events {
+            self.trace(format_args!("{node} logs {event:?}"));
+        }
         let machine = self.machine(node);
         machine.deadline = machine.replica.as_ref().and_then(Replica::next_deadline);
         let needs_no_sync = machine.is_synced() && output.durable.is_empty();
@@ -279,8 +285,12 @@ impl World {
         let mut next = self.machine(node).unsynced.pop_front();
         while let Some(output) = next {
             self.machine(node).store(output.durable);
-            output.send.into_iter().for_each(|send| self.transmit(node, send));
-            output.hang_up.into_iter().for_each(|peer| *self.end_mut(node, peer) = LinkEnd::default());
+            for send in output.send {
+                self.transmit(node, send);
+            }
+            for peer in output.hang_up {
+                *self.end_mut(node, peer) = LinkEnd::default();
+            }
             for (id, response) in output.reply {
                 self.trace(format_args!("{node} answers {id:?} with {response:?}"));
                 let earlier = self.responses[id.0 as usize].replace((self.time, response));
@@ -321,7 +331,9 @@ impl World {
             self.end_mut(own, other).connection = Some(self.time.0);
         }
         for (own, other) in ends {
-            std::mem::take(&mut self.end_mut(own, other).unsent).into_iter().for_each(|send| self.transmit(own, send));
+            for send in std::mem::take(&mut self.end_mut(own, other).unsent) {
+                self.transmit(own, send);
+            }
             let incarnation = self.machine(other).incarnation;
             if let Some(replica) = &mut self.machine(own).replica {
                 replica.on_hello(other, incarnation);

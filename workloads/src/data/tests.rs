@@ -75,10 +75,9 @@ fn transactions_have_every_shape_and_keys_retire() {
         let steps = workload.steps(&operation.action);
         let first_use = |key: &Value| steps.iter().position(|step| step[1] == *key);
         shapes.insert(steps.iter().map(|step| (step[0] == "r", first_use(&step[1]))).collect::<Vec<_>>());
-        steps
-            .iter()
-            .filter(|step| step[0] != "r")
-            .for_each(|step| *writes.entry(step[1].to_string()).or_default() += 1);
+        for step in steps.iter().filter(|step| step[0] != "r") {
+            *writes.entry(step[1].to_string()).or_default() += 1;
+        }
     }
     // Each step reads or writes, and 1, 2 and 3 steps can share their keys in 1, 2 and 5 ways.
     assert_eq!(shapes.len(), 2 + 4 * 2 + 8 * 5);
@@ -90,7 +89,9 @@ fn bursts_make_clients_start_together() {
     let share_together = |bursts: u64| {
         let operations = spec(DataType::Cas, json!({"bursts": bursts})).generate(3, 60_000, 1);
         let mut starts = BTreeMap::<u64, usize>::new();
-        operations.iter().for_each(|operation| *starts.entry(operation.at_ms).or_default() += 1);
+        for operation in &operations {
+            *starts.entry(operation.at_ms).or_default() += 1;
+        }
         100 * starts.values().filter(|count| **count >= 3).sum::<usize>() / operations.len()
     };
     assert!(share_together(0) < 2 && (42..58).contains(&share_together(50)) && share_together(100) > 98);

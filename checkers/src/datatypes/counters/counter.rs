@@ -311,7 +311,9 @@ pub(super) fn check_key(operations: &[RecordedOperation<'_>], initial: i128, mut
     verdict.count("reads", reads.len() as u64);
     verdict.count("reads_out_of_bounds", wrong.iter().filter(|read| kind(read) != "impossible-sum").count() as u64);
     verdict.violations = wrong.len() as u64;
-    wrong.iter().for_each(|read| verdict.found(kind(read), 1));
+    for read in &wrong {
+        verdict.found(kind(read), 1);
+    }
 
     if let Some(&(at, lowest, highest)) = wrong.first() {
         let (read, value) = reads[at];

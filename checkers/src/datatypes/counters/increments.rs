@@ -252,7 +252,9 @@ pub(super) fn check_by_position(
     verdict.count("adds", (counts.len() + indeterminate.len()) as u64);
     verdict.count("reads", observations.iter().filter(|observation| observation.is_read).count() as u64);
     verdict.violations = violations.len() as u64;
-    violations.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
+    for (kind, ..) in &violations {
+        verdict.found(kind, 1);
+    }
     if let Some((_, involved, explanation)) = violations.first() {
         for observation in involved {
             verdict.involve(observation.operation.index());

@@ -39,7 +39,9 @@ impl Sums {
         amounts.sort_unstable_by_key(|amount| amount.unsigned_abs());
 
         let mut sums = Sums { unit, ranges: vec![(0, 0)], ranges_max, is_exact: true };
-        amounts.into_iter().for_each(|amount| sums.include(amount));
+        for amount in amounts {
+            sums.include(amount);
+        }
         sums
     }
 
@@ -48,7 +50,9 @@ impl Sums {
         let amount = i128::from(amount);
         let count = self.ranges.len();
         self.ranges.extend_from_within(..);
-        self.ranges[count..].iter_mut().for_each(|range| *range = (range.0 + amount, range.1 + amount));
+        for range in &mut self.ranges[count..] {
+            *range = (range.0 + amount, range.1 + amount);
+        }
 
         // The stable sort merges the two ascending halves in linear time.
         #[expect(clippy::disallowed_methods, reason = "this sort is in an inner loop")]

@@ -204,7 +204,9 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &SortedSet
             "crash" | "kill" => {
                 let own = record.node.clone().filter(|_| record.value.is_nil()).map(Datum::Str);
                 let nodes = record.value.items().unwrap_or(std::slice::from_ref(own.as_ref().unwrap_or(&record.value)));
-                nodes.iter().for_each(|node| drop(last.remove(&name(node))));
+                for node in nodes {
+                    last.remove(&name(node));
+                }
                 crashed.extend(nodes.iter().map(|node| (name(node), record.index)));
             }
             "view" if is_sample(record) => {
@@ -378,7 +380,9 @@ impl Violations<'_> {
     fn found(&mut self, kind: &str, records: &[&Record], message: String) {
         self.verdict.found(kind, 1);
         if self.message.is_none() {
-            records.iter().for_each(|record| self.verdict.involve(record.op_index()));
+            for record in records {
+                self.verdict.involve(record.op_index());
+            }
             self.message = Some(message);
         }
     }

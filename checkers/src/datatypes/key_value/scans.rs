@@ -266,8 +266,12 @@ fn find_surviving_write<'c, 'o, 'r>(
 fn report_violations(violations: &[Violation<'_, '_>], verdict: &mut Verdict) {
     verdict.judgement = Judgement::Violated;
     let mut kinds: SortedMap<&str, u64> = SortedMap::new();
-    violations.iter().for_each(|violation| *kinds.entry(violation.kind).or_default() += 1);
-    kinds.iter().for_each(|(kind, count)| verdict.found(kind, *count));
+    for violation in violations {
+        *kinds.entry(violation.kind).or_default() += 1;
+    }
+    for (kind, count) in &kinds {
+        verdict.found(kind, *count);
+    }
     for kind in kinds.keys() {
         let first =
             violations.iter().find(|violation| violation.kind == *kind).expect("a violation of this kind was found");

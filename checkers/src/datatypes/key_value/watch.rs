@@ -257,9 +257,13 @@ fn conclude(violations: &[Violation<'_, '_>], links: u64, seen: u64, processes: 
     if let Some((kind, explanation, involved)) = violations.first() {
         verdict.violations = violations.len() as u64;
         verdict.found(kind, 0);
-        violations.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
+        for (kind, ..) in violations {
+            verdict.found(kind, 1);
+        }
         verdict.explanation.extend(explanation.iter().cloned());
-        involved.iter().for_each(|operation| verdict.involve(operation.index()));
+        for operation in involved {
+            verdict.involve(operation.index());
+        }
         verdict.judgement = Judgement::Violated;
         return verdict;
     }

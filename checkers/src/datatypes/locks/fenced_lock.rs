@@ -69,7 +69,9 @@ fn find_equal_tokens(
             indeterminate[op.owner as usize].push(op.began());
         }
     }
-    releases.iter_mut().for_each(|ends| ends.sort_unstable());
+    for ends in &mut releases {
+        ends.sort_unstable();
+    }
 
     let mut by_token: Vec<usize> = (0..granted.len()).collect();
     by_token.order_by_key(|at| (granted[*at].1, granted[*at].0.ended()));

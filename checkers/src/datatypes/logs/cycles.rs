@@ -44,11 +44,15 @@ pub(super) fn find_cycle(messages: &Messages, order: &Order) -> Option<PollCycle
     let steps = messages.steps.len();
     // The index in `edges` of each step's first outgoing edge, or the end if the step has none.
     let mut first_edge = vec![edges.len(); steps];
-    edges.iter().enumerate().rev().for_each(|(at, edge)| first_edge[edge.from] = at);
+    for (at, edge) in edges.iter().enumerate().rev() {
+        first_edge[edge.from] = at;
+    }
     let outgoing_edges = |from: usize| edges[first_edge[from]..].iter().take_while(move |edge| edge.from == from);
 
     let mut in_degree = vec![0_u32; steps];
-    edges.iter().for_each(|edge| in_degree[edge.to] += 1);
+    for edge in &edges {
+        in_degree[edge.to] += 1;
+    }
     // For each step, the latest start among it and its predecessors, and the edge that leads there.
     let began = |step: usize| messages.steps[step].operation.began;
     let mut latest_start: Vec<(u32, Option<&Edge>)> = (0..steps).map(|step| (began(step), None)).collect();
@@ -143,7 +147,9 @@ fn find_poll_cycle(edges: &[Edge], in_degree: &[u32]) -> Option<Vec<Edge>> {
     }
     // Every remaining step has a remaining predecessor, so walking backwards reaches a cycle.
     let mut incoming_edge = vec![None; in_degree.len()];
-    remaining.iter().for_each(|edge| incoming_edge[edge.to] = Some(*edge));
+    for edge in &remaining {
+        incoming_edge[edge.to] = Some(*edge);
+    }
     let mut path: Vec<Edge> = Vec::new();
     let mut seen: SortedSet<usize> = SortedSet::new();
     let mut at = remaining.first()?.to;

@@ -162,7 +162,9 @@ pub(crate) fn check_log(messages: &Messages, mut verdict: Verdict) -> Verdict {
             Some(example) if is_violation => {
                 verdict.violations += findings.count;
                 verdict.found(kind, findings.count);
-                example.steps.iter().for_each(|step| verdict.involve(messages.steps[*step].operation.index));
+                for step in &example.steps {
+                    verdict.involve(messages.steps[*step].operation.index);
+                }
                 let all = if findings.count > 1 { format!(" ({} occurrences)", findings.count) } else { String::new() };
                 verdict.explanation.push(format!("{kind}{all}: {}", example.explanation));
             }

@@ -236,10 +236,9 @@ impl Elements<'_, '_> {
     /// that remains under this lenient assumption is definite.
     pub(super) fn assume_all_removed(&mut self) {
         let Some(first) = self.indeterminate_removals.iter().map(|removal| begin(removal)).min() else { return };
-        self.lifetimes
-            .iter_mut()
-            .filter(|lifetime| lifetime.removed.is_none())
-            .for_each(|lifetime| lifetime.removal = (first, NEVER));
+        for lifetime in self.lifetimes.iter_mut().filter(|lifetime| lifetime.removed.is_none()) {
+            lifetime.removal = (first, NEVER);
+        }
     }
 }
 

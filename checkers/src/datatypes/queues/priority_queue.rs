@@ -315,7 +315,9 @@ fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Viola
                 }
             }
         }
-        equals.iter().filter_map(|at| lifetimes[*at].inside()).for_each(|inside| cover.add(inside));
+        for inside in equals.iter().filter_map(|at| lifetimes[*at].inside()) {
+            cover.add(inside);
+        }
     }
 
     for found in &elements.found_empty {
@@ -343,7 +345,9 @@ fn explain(
     if lifetime.is_none() {
         kinds.reverse();
     }
-    kinds.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
+    for (kind, count) in kinds.into_iter().filter(|(_, count)| *count > 0) {
+        verdict.found(kind, count);
+    }
     verdict.violations = violations.len() as u64;
 
     let Some(lifetime) = *lifetime else { return explain_not_empty(lifetimes, operation, "queue", verdict) };

@@ -164,7 +164,9 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     if previous_dequeue.is_none() {
         kinds.reverse();
     }
-    kinds.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
+    for (kind, count) in kinds.into_iter().filter(|(_, count)| *count > 0) {
+        verdict.found(kind, count);
+    }
 
     if let Some(previous_dequeue) = previous_dequeue {
         verdict.involve(previous_dequeue.index());

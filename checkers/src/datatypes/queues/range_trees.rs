@@ -11,7 +11,9 @@ impl MinTree {
     pub(super) fn new(numbers: impl ExactSizeIterator<Item = u64>) -> MinTree {
         let size = numbers.len().next_power_of_two();
         let mut nodes = vec![u64::MAX; 2 * size];
-        numbers.enumerate().for_each(|(at, number)| nodes[size + at] = number);
+        for (at, number) in numbers.enumerate() {
+            nodes[size + at] = number;
+        }
         for at in (1..size).rev() {
             nodes[at] = nodes[2 * at].min(nodes[2 * at + 1]);
         }

@@ -172,7 +172,9 @@ fn push_pop_times(lifetime: &Lifetime<'_, '_>) -> Option<PushPopTimes> {
 fn violation(elements: &Elements<'_, '_>) -> Option<Violation> {
     if !elements.found_empty.is_empty() {
         let mut cover = Cover::default();
-        elements.lifetimes.iter().filter_map(Lifetime::inside).for_each(|inside| cover.add(inside));
+        for inside in elements.lifetimes.iter().filter_map(Lifetime::inside) {
+            cover.add(inside);
+        }
         let is_wrong = |pop: &&RecordedOperation<'_>| cover.first_gap(begin(pop), end(pop)).is_none();
         if let Some(at) = elements.found_empty.iter().position(is_wrong) {
             return Some(Violation::NotEmpty(at));

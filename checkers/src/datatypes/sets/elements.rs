@@ -166,7 +166,9 @@ pub(super) fn elements<'o, 'r>(operations: &'o [RecordedOperation<'r>], premises
         // A list that a client added is one element.
         let is_element = all.get(removal.argument()).is_some_and(|element| element.first_add.is_some());
         let targets = if is_element { std::slice::from_ref(removal.argument()) } else { removed(removal) };
-        targets.iter().for_each(|target| all.entry(target).or_default().removals.push(removal));
+        for target in targets {
+            all.entry(target).or_default().removals.push(removal);
+        }
     }
 
     for element in all.values_mut() {

@@ -79,7 +79,9 @@ impl SetHistory {
         let count = operations.clone().count();
         let mut builder = SetHistoryBuilder::expecting(count);
         builder.reserve(count);
-        operations.for_each(|operation| builder.push(operation));
+        for operation in operations {
+            builder.push(operation);
+        }
         SetHistory { is_run, ..builder.finish() }
     }
 
@@ -165,10 +167,14 @@ impl SetHistoryBuilder {
             *element = *number;
         };
 
-        adds.iter_mut().for_each(|add| renumber(&mut add.element, &mut indices));
+        for add in &mut adds {
+            renumber(&mut add.element, &mut indices);
+        }
         let added = indices.len() as u32;
         let results = reads.iter_mut().filter_map(|read| read.result.as_deref_mut().ok());
-        results.flatten().for_each(|element| renumber(element, &mut indices));
+        for element in results.flatten() {
+            renumber(element, &mut indices);
+        }
         SetHistory { adds, reads, added, is_run: false, elements, indices }
     }
 

@@ -35,7 +35,9 @@ pub(super) fn write(record: &Record, hints: Option<Datum>, layout: Layout, line:
         match &record.key {
             Some(key) if layout.keys_in_pairs => write!(line, "[{} {}]", Edn(key), Edn(&record.value))?,
             key => {
-                key.iter().for_each(|key| extra("key", key.clone()));
+                if let Some(key) = &key {
+                    extra("key", key.clone());
+                }
                 write!(line, "{}", Edn(&record.value))?;
             }
         }
@@ -52,9 +54,13 @@ pub(super) fn write(record: &Record, hints: Option<Datum>, layout: Layout, line:
         ("version", record.version),
     ];
     for (name, number) in numbers {
-        number.into_iter().for_each(|number| extra(name, Datum::Int(number.cast_signed())));
+        if let Some(number) = number {
+            extra(name, Datum::Int(number.cast_signed()));
+        }
     }
-    hints.into_iter().for_each(|hints| extra(HINTS_FIELD, hints));
+    if let Some(hints) = hints {
+        extra(HINTS_FIELD, hints);
+    }
     extras.extend(record.details.iter().filter_map(|details| details.entries()).flatten().cloned());
     if !extras.is_empty() {
         write!(line, "\t{EXTRAS_TAG} {}", Edn(&Datum::Map(extras))).expect("writing to memory cannot fail");

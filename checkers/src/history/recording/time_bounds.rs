@@ -31,14 +31,18 @@ pub(super) fn apply(all: &mut [RecordedOperation<'_>], records: &[Record], readi
     let is_loose = reading.bound != Bound::Tight;
     if reading.bound == Bound::Loose {
         // Give each operation its own client number (`code`), so that no process order remains.
-        (1..).zip(all.iter_mut()).for_each(|(code, operation)| operation.code = code);
+        for (code, operation) in (1..).zip(all.iter_mut()) {
+            operation.code = code;
+        }
     }
 
     if reading.clock_error == 0 && !reading.tied {
         // The recorded order is exact, and the records may have no times at all. Only an operation
         // whose invocation is ambiguous has to move, to its earliest possible start.
         if is_loose {
-            all.iter_mut().for_each(|operation| operation.began = operation.earliest);
+            for operation in all.iter_mut() {
+                operation.began = operation.earliest;
+            }
         }
         return;
     }

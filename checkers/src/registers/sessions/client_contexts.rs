@@ -53,7 +53,9 @@ impl ClientContexts {
     /// Returns the writes that any of these changes may have replaced.
     pub(super) fn replaceable_by(&self, changes: &FixedBitSet) -> FixedBitSet {
         let mut writes = FixedBitSet::new();
-        changes.ones().for_each(|change| writes.union_with(&self.of_changes[change]));
+        for change in changes.ones() {
+            writes.union_with(&self.of_changes[change]);
+        }
         writes
     }
 

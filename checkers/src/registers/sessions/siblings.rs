@@ -165,14 +165,18 @@ pub(crate) fn check(
     });
     let all: Vec<&Step<'_>> = steps.iter().collect();
     let mut keys: SortedMap<&str, Vec<&Step<'_>>> = SortedMap::new();
-    steps.iter().for_each(|step| keys.entry(&step.operation.key).or_default().push(step));
+    for step in &steps {
+        keys.entry(&step.operation.key).or_default().push(step);
+    }
 
     let steps_of =
         |key| if matches!(scope, Scope::WritesOfWriters | Scope::ReadsOfWriters) { &all } else { &keys[key] };
     let replay_key = |key, inferred, placeholder| {
         let client_contexts = semantics.context_slots.map(ClientContexts::new);
         let mut replay = Replay { inferred, placeholder, client_contexts, ..Replay::default() };
-        steps_of(key).iter().for_each(|step| replay.apply(key, step, scope, semantics));
+        for step in steps_of(key).iter() {
+            replay.apply(key, step, scope, semantics);
+        }
         replay
     };
 
@@ -218,7 +222,9 @@ pub(crate) fn check(
     verdict.count("reads_judged", reads);
     verdict.count("reads_possibly_stale", possibly_stale);
     verdict.count("reads_stale", verdict.violations);
-    found.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
+    for (kind, ..) in &found {
+        verdict.found(kind, 1);
+    }
     let reads = counted(reads, "read");
     match found.into_iter().next() {
         Some((_, operations, sentence)) => Verdict { operations, ..verdict }.because(Judgement::Violated, sentence),
@@ -433,9 +439,9 @@ impl<'h> Replay<'h> {
         }
 
         let reflected = &(&absent | &known.written) & &self.blind;
-        returned
-            .ones()
-            .for_each(|write| self.inferred.note_survival(self.changes[write].0.index, &reflected, read.index));
+        for write in returned.ones() {
+            self.inferred.note_survival(self.changes[write].0.index, &reflected, read.index);
+        }
         Ok(absent)
     }
 

@@ -128,11 +128,15 @@ pub(crate) fn check_guarantee_with(
         counts.possibly_stale = counts.constrained;
     }
     counts.record_evidence(&mut verdict);
-    found.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
+    for (kind, count) in found.into_iter().filter(|(_, count)| *count > 0) {
+        verdict.found(kind, count);
+    }
     if let Some((_, explanation)) = best {
         verdict.judgement = Judgement::Violated;
         verdict.explanation = explanation.sentences;
-        explanation.operations.into_iter().for_each(|operation| verdict.involve(operation));
+        for operation in explanation.operations {
+            verdict.involve(operation);
+        }
         return verdict;
     }
 

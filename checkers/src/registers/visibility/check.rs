@@ -93,7 +93,9 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
     for impossible_read in &graph.impossible {
         verdict.found(kind_of(*impossible_read), 1);
     }
-    check.found.iter().for_each(|(kind, count)| verdict.found(kind, *count));
+    for (kind, count) in &check.found {
+        verdict.found(kind, *count);
+    }
     verdict.violations = verdict.kinds.iter().map(|kind| kind.count).sum();
     if let Some(explanation) = check.explanation {
         verdict.judgement = Judgement::Violated;
@@ -109,7 +111,9 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
                 value that was visible to the read.";
             verdict.explanation.push(reason.to_owned());
         }
-        explanation.operations.into_iter().for_each(|operation| verdict.involve(operation));
+        for operation in explanation.operations {
+            verdict.involve(operation);
+        }
         return verdict;
     }
 

@@ -107,7 +107,9 @@ impl<'g> EdgeGraph<'g> {
     pub(crate) fn unsortable_nodes(&self) -> Vec<u32> {
         let count = self.starts.len() - 2;
         let mut in_degree = vec![0_u32; count];
-        self.edges.iter().for_each(|edge| in_degree[edge.to as usize] += 1);
+        for edge in &self.edges {
+            in_degree[edge.to as usize] += 1;
+        }
         let mut ready: Vec<u32> = (0..count as u32).filter(|node| in_degree[*node as usize] == 0).collect();
         let mut taken = 0;
         while let Some(node) = ready.pop() {
@@ -141,7 +143,9 @@ impl EdgeGraph<'_> {
     /// Returns the edges of a cycle among the result of `unsortable_nodes`.
     pub(crate) fn some_cycle(&self, unsorted: &[u32]) -> Vec<Edge> {
         let mut states = vec![VisitState::Done; self.starts.len() - 2];
-        unsorted.iter().for_each(|node| states[*node as usize] = VisitState::New);
+        for node in unsorted {
+            states[*node as usize] = VisitState::New;
+        }
         for start in unsorted {
             if states[*start as usize] != VisitState::New {
                 continue;

@@ -50,7 +50,9 @@ pub(super) fn match_null_reads(graph: &mut Graph<'_>, edges: SessionEdges, budge
             unmatched.take_while(|_| !budget.is_over()).filter_map(|read| Some((read, sources.only(read)?))).collect();
 
         graph.unknown_reads -= matches.len() as u64;
-        matches.iter().for_each(|&(read, source)| graph.nodes[read as usize].version = source);
+        for &(read, source) in &matches {
+            graph.nodes[read as usize].version = source;
+        }
         if graph.unknown_reads == 0 || matches.iter().all(|(_, source)| *source == INITIAL) {
             return;
         }

@@ -56,7 +56,9 @@ impl SessionOrder {
         let mut reads = vec![(NONE, NONE); sessions];
         let mut writes = vec![(NONE, NONE); sessions];
         let mut last = vec![0; sessions];
-        graph.nodes.iter().enumerate().for_each(|(at, node)| last[node.session as usize] = at);
+        for (at, node) in graph.nodes.iter().enumerate() {
+            last[node.session as usize] = at;
+        }
         for (at, node) in graph.nodes.iter().enumerate() {
             let session = node.session as usize;
             let mut branch;

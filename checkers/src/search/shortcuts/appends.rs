@@ -108,7 +108,9 @@ impl<'c> Parts<'c> {
     /// `None` if the deadline passes.
     fn parse(&self, text: &str, starts: &[usize], work: &mut Work<'_>) -> Option<Parsed> {
         let mut parsed = Parsed { split_counts: vec![0; text.len() + 1], from: vec![0; text.len() + 1] };
-        starts.iter().for_each(|start| parsed.split_counts[*start] = 1);
+        for start in starts {
+            parsed.split_counts[*start] = 1;
+        }
         for from in 0..text.len() {
             if parsed.split_counts[from] == 0 {
                 continue;
@@ -376,10 +378,10 @@ impl Appended<'_, '_> {
         for list in [&mut begun, &mut completed] {
             list.sort_unstable();
             let mut sum = 0;
-            list.iter_mut().for_each(|(_, length)| {
+            for (_, length) in list.iter_mut() {
                 sum += *length;
                 *length = sum;
-            });
+            }
         }
 
         // Returns `count` with the total length of the first `count` appends of a list.

@@ -28,11 +28,11 @@ impl Decided {
     /// Creates a violation whose explanation lists `calls` in the given order, without duplicates.
     pub(crate) fn violated(kind: &'static str, mut calls: Vec<usize>, sentence: impl Into<String>) -> Decided {
         let mut distinct = Vec::with_capacity(calls.len());
-        calls.drain(..).for_each(|call| {
+        for call in calls.drain(..) {
             if !distinct.contains(&call) {
                 distinct.push(call);
             }
-        });
+        }
         let failed = *distinct.last().expect("the conflict is nonempty");
         let why = Some(Why { kind, sentence: sentence.into() });
         Decided::Violated { failed, core: Core { needed: distinct, why, ..Core::default() } }

@@ -72,7 +72,9 @@ impl CompactCheck {
         let mut orders = linearizations(&self.case, model, options);
         if self.is_unkeyed_register {
             // The compact form gives the register a placeholder name.
-            orders.iter_mut().for_each(|order| order.key = None);
+            for order in &mut orders {
+                order.key = None;
+            }
         }
         orders
     }

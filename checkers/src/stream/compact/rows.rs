@@ -128,7 +128,9 @@ impl Rows {
     fn collect(mut self, collector: &mut RegisterCollector) -> Option<u64> {
         let (events, _) = schedule(&mut self.intervals);
         let mut ends = vec![0; self.all.len()];
-        (0..).zip(&events).for_each(|(position, event)| ends[*event as usize / 2] = position);
+        for (position, event) in (0..).zip(&events) {
+            ends[*event as usize / 2] = position;
+        }
         collector.reserve(self.all.len());
 
         let blank = |f: &str| Record::new(EventType::Invoke, Process::Unnamed, f, Datum::Nil);

@@ -170,7 +170,7 @@ pub(crate) fn closure(
     let chains = Chains::new(history, observed);
     let mut clocks = vec![[0_u32; COLUMNS]; before.nodes() as usize];
     for block in 0..chains.count.div_ceil(COLUMNS as u32) {
-        clocks.iter_mut().for_each(|clock| *clock = [0; COLUMNS]);
+        clocks.fill([0; COLUMNS]);
         if !step_budget.spend(order.len() as u64 * COLUMNS as u64) {
             return false;
         }
@@ -185,7 +185,9 @@ pub(crate) fn closure(
             }
             for arc in before.outgoing(*node).iter().filter(|arc| arc.kind & mask != 0) {
                 let to = &mut clocks[arc.to as usize];
-                to.iter_mut().zip(clock).for_each(|(to, from)| *to = (*to).max(from));
+                for (to, from) in to.iter_mut().zip(clock) {
+                    *to = (*to).max(from);
+                }
             }
         }
 

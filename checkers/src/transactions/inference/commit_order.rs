@@ -35,7 +35,9 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, lists
 
     let commits = commits(history, observed);
     let mut writers = vec![0; commits.len()];
-    observed.writes.all().iter().for_each(|key| writers[*key as usize] += 1);
+    for key in observed.writes.all().iter() {
+        writers[*key as usize] += 1;
+    }
     let mut is_contradicted = vec![false; commits.len()];
     check_lists(history, lists, findings, &mut is_contradicted);
     check_reads(history, observed, &commits, findings, &mut is_contradicted);
@@ -76,7 +78,9 @@ fn commits(history: &TransactionHistory, observed: &Observed) -> Vec<Vec<Commit>
             commits[*key as usize].extend(history.version(id).map(|version| (version, id.0)));
         }
     }
-    commits.iter_mut().for_each(|commits| commits.sort_unstable());
+    for commits in &mut commits {
+        commits.sort_unstable();
+    }
     commits
 }
 

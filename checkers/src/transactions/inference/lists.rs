@@ -269,9 +269,13 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
         let finals = finals.map(|number| observed.writers.by_number[number as usize]);
         let finals = finals.filter(|writer| writer.is_final).map(|writer| writer.transaction);
         let finals: Vec<u32> = finals.chain(order.last().copied()).collect();
-        finals.iter().for_each(|writer| is_shown[*writer as usize] = true);
+        for writer in &finals {
+            is_shown[*writer as usize] = true;
+        }
         let mut unseen: Vec<u32> = by_key[key].iter().copied().filter(|writer| !is_shown[*writer as usize]).collect();
-        finals.iter().for_each(|writer| is_shown[*writer as usize] = false);
+        for writer in &finals {
+            is_shown[*writer as usize] = false;
+        }
         if unseen.len() > UNSEEN_MAX {
             lists.truncated_key.get_or_insert(Key(key as u32));
             // Prefer the writers that completed first: a read that misses any completed writer also

@@ -139,7 +139,9 @@ mod tests {
         for (shape, pair) in shapes {
             let pairs: Vec<(u32, i64)> = (0..1_000).map(pair).collect();
             let mut written = ValueRanges::new(8);
-            pairs.iter().for_each(|(key, value)| written.add(*key, *value));
+            for (key, value) in &pairs {
+                written.add(*key, *value);
+            }
             let mut places = WriteIndex::new(written);
 
             let mut existing = BTreeMap::new();

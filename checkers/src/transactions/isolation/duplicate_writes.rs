@@ -422,7 +422,9 @@ impl<'h> Search<'h> {
         while let Some(&next) = self.required.first() {
             furthest = furthest.max(next);
             if !step_budget.spend(1) {
-                path.into_iter().rev().for_each(|(_, undo, _)| state.undo(undo));
+                for (_, undo, _) in path.into_iter().rev() {
+                    state.undo(undo);
+                }
                 return Searched::OutOfBudget;
             }
             let Some(id) = candidates.pop() else {

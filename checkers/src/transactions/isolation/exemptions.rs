@@ -150,7 +150,9 @@ fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
     let ended = |id: u32| transaction(id).completed.filter(|_| transaction(id).outcome == Outcome::Ok);
     let mut writers: Vec<Vec<u32>> = vec![Vec::new(); history.key_count()];
     for (id, _) in history.iter() {
-        observed.writes.of(id.0).iter().for_each(|key| writers[*key as usize].push(id.0));
+        for key in observed.writes.of(id.0).iter() {
+            writers[*key as usize].push(id.0);
+        }
     }
 
     // For a key with a known order of writers, returns one time for each position in that order:
@@ -174,10 +176,10 @@ fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
             writers[key].iter().filter_map(|id| Some((ended(*id)?, transaction(*id).invoked))).collect();
         ends.sort_unstable();
         let mut last = 0;
-        ends.iter_mut().for_each(|(_, began)| {
+        for (_, began) in &mut ends {
             last = last.max(*began);
             *began = last;
-        });
+        }
         ends
     };
 

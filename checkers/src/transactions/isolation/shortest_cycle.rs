@@ -107,7 +107,9 @@ impl<'a> Proof<'a> {
             by_completion = ended.map(|(id, _)| id.0).collect();
             by_completion.order_by_number(|id| history.transactions()[*id as usize].completed.unwrap_or_default());
             completion_ranks = vec![u32::MAX; history.transactions().len()];
-            (0..).zip(&by_completion).for_each(|(rank, id)| completion_ranks[*id as usize] = rank);
+            for (rank, id) in (0..).zip(&by_completion) {
+                completion_ranks[*id as usize] = rank;
+            }
         }
         Proof { history, graph, by_completion, completion_ranks }
     }
@@ -166,7 +168,9 @@ impl<'a> Proof<'a> {
         // For each node and state, the rank of the earliest completion that it reaches.
         let mut earliest = vec![u32::MAX; nodes as usize * states as usize];
         for (node, completion) in (0_u32..).zip(&self.completion_ranks) {
-            (0..states).for_each(|state| earliest[state_index(node, state)] = *completion);
+            for state in 0..states {
+                earliest[state_index(node, state)] = *completion;
+            }
         }
 
         for steps in 1_u32.. {
@@ -290,7 +294,9 @@ impl Chains {
             self.edges.push(Edge { from: *writer, to: at + 1, kind: WW, origin: key });
         }
         self.nodes += order.len() as u32 + 1;
-        unseen.iter().for_each(|writer| self.add_free_edge(self.nodes - 1, *writer));
+        for writer in unseen {
+            self.add_free_edge(self.nodes - 1, *writer);
+        }
         first
     }
 

@@ -4,7 +4,9 @@
 /// Returns the first `N` bytes (at most 32) of the hash of the concatenated parts.
 pub(crate) fn hash_of<const N: usize>(parts: &[&[u8]]) -> [u8; N] {
     let mut hasher = blake3::Hasher::new();
-    parts.iter().for_each(|part| _ = hasher.update(part));
+    for part in parts {
+        hasher.update(part);
+    }
     first_bytes(hasher.finalize().as_bytes())
 }
 

@@ -69,7 +69,9 @@ impl Removals {
 
     pub(super) fn on_view_change(&mut self, is_member: impl Fn(NodeId) -> bool) {
         self.consents.retain(|(proposer, _), node| is_member(*proposer) && is_member(*node));
-        self.requests.iter_mut().for_each(|request| request.consenting.clear());
+        for request in &mut self.requests {
+            request.consenting.clear();
+        }
     }
 }
 
@@ -132,7 +134,9 @@ impl Membership {
             }
         }
         if !self.removals.requests.is_empty() {
-            Vec::from_iter(self.topology.present()).into_iter().for_each(|member| self.request_consent(cx, member));
+            for member in Vec::from_iter(self.topology.present()) {
+                self.request_consent(cx, member);
+            }
         }
     }
 

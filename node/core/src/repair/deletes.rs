@@ -56,6 +56,8 @@ impl Repair {
         if cx.membership.is_ready() {
             cx.membership.record_caught_up(cx.node);
         }
-        again.into_iter().for_each(|peer| self.request_fresh_session(cx, peer));
+        for peer in again {
+            self.request_fresh_session(cx, peer);
+        }
     }
 }

@@ -35,7 +35,9 @@ pub(super) struct LostCopies {
 
 impl LostCopies {
     pub(super) fn on_compared(&mut self, peer: NodeId) {
-        self.comparisons.iter_mut().for_each(|(_, (_, waiting))| _ = waiting.remove(&peer));
+        for (_, (_, waiting)) in &mut self.comparisons {
+            waiting.remove(&peer);
+        }
     }
 
     fn number(&self, cx: &Context<'_>) -> u64 {
@@ -119,7 +121,10 @@ impl Repair {
         message: RecoveryMessage,
     ) {
         if let RecoveryMessage::Request(number, step) = message {
-            return self.take_step(cx, handoff, from, number, step).into_iter().for_each(|reply| send(cx, from, reply));
+            if let Some(reply) = self.take_step(cx, handoff, from, number, step) {
+                send(cx, from, reply);
+            }
+            return;
         }
         let number = self.lost_copies.number(cx);
         let Some((step, nodes)) = &mut self.lost_copies.step else { return };
@@ -163,7 +168,9 @@ impl Repair {
                 Some((known, waiting)) if *known == number => waiting.is_empty(),
                 _ => {
                     self.lost_copies.comparisons.insert(node, (number, neighbors(cx)));
-                    neighbors(cx).into_iter().for_each(|peer| self.request_fresh_session(cx, peer));
+                    for peer in neighbors(cx) {
+                        self.request_fresh_session(cx, peer);
+                    }
                     false
                 }
             },

@@ -137,7 +137,9 @@ impl Retirement {
 
     /// Records a requested comparison, and returns the peers to compare with next.
     pub(super) fn on_compared(&mut self, cx: &mut Context<'_>, peer: NodeId) -> Vec<NodeId> {
-        self.comparisons.iter_mut().for_each(|comparisons| _ = comparisons.waiting.remove(&peer));
+        if let Some(comparisons) = &mut self.comparisons {
+            comparisons.waiting.remove(&peer);
+        }
         self.next_round(cx)
     }
 
@@ -209,6 +211,8 @@ impl Repair {
         let Some(vector) = self.vector.as_mut().filter(|_| is_member) else { return };
         let peers = vector.retirement.advance(cx, hints);
         vector.retirement.gossip(cx);
-        peers.into_iter().for_each(|peer| self.request_fresh_session(cx, peer));
+        for peer in peers {
+            self.request_fresh_session(cx, peer);
+        }
     }
 }

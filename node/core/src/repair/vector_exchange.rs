@@ -158,7 +158,9 @@ impl Repair {
         vector.exchanges.on_ring();
         // The schedule would need one interval for each neighbor to repeat the comparisons.
         if cx.node.config.exchange_interval_ms > 0 {
-            live_neighbors(cx).into_iter().for_each(|peer| vector.start(cx, peer));
+            for peer in live_neighbors(cx) {
+                vector.start(cx, peer);
+            }
         }
     }
 }

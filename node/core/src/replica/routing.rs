@@ -116,7 +116,9 @@ impl Replica {
 
     fn on_repair_request(&mut self, request_id: RequestId) {
         let Some(peers) = self.with_repair(|repair, cx| repair.begin_repair(cx, request_id)) else { return };
-        peers.into_iter().for_each(|peer| self.request_comparison(peer));
+        for peer in peers {
+            self.request_comparison(peer);
+        }
         self.with_repair(Repair::answer_repairs);
     }
 

@@ -108,7 +108,9 @@ impl Replica {
     pub(super) fn request_pending_comparisons(&mut self) {
         let mut peers = self.membership.pending_comparisons();
         peers.extend(self.repair.requested_peers());
-        peers.into_iter().for_each(|peer| self.request_comparison(peer));
+        for peer in peers {
+            self.request_comparison(peer);
+        }
     }
 
     pub(super) fn request_comparison(&mut self, peer: NodeId) {

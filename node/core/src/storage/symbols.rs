@@ -244,7 +244,9 @@ mod tests {
     fn buckets_are_added_to_symbols_with_the_probabilities_of_the_paper() {
         const BUCKETS: u32 = 40_000;
         let mut counts = [0_u32; 1024];
-        (0..BUCKETS).flat_map(|bucket| indexes(bucket, 1024)).for_each(|index| counts[index] += 1);
+        for index in (0..BUCKETS).flat_map(|bucket| indexes(bucket, 1024)) {
+            counts[index] += 1;
+        }
         assert_eq!(counts[0], BUCKETS);
         for octave in 0..10 {
             let span = 1_usize << octave..2 << octave;

@@ -29,7 +29,9 @@ pub(crate) fn separate_clients(records: &mut [Record], files: &[(&str, Range<usi
             *last = record.time.max(*last);
         }
         has_one_process_each &= of_file.len() <= 1;
-        of_file.into_iter().for_each(|(process, activity)| activities.entry(process).or_default().push(activity));
+        for (process, activity) in of_file {
+            activities.entry(process).or_default().push(activity);
+        }
     }
 
     let has_unnamed = activities.remove(&Process::Unnamed).is_some();

@@ -181,7 +181,9 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
 
     let mut order = OrderTracker::default();
     let clients = LazyClients::new(&recording.records);
-    recording.records.iter().filter(|record| clients.has(&record.process)).for_each(|record| order.see(record));
+    for record in recording.records.iter().filter(|record| clients.has(&record.process)) {
+        order.see(record);
+    }
     let clients = &clients.finish();
 
     let records = &mut recording.records;
@@ -229,7 +231,9 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
         None if order.timed == 0 && numbered.is_empty() => {
             let mut grouping = ClientGrouping::default();
             let of_clients = recording.records.iter().filter(|record| clients.has(&record.process));
-            of_clients.for_each(|record| grouping.see(&record.process));
+            for record in of_clients {
+                grouping.see(&record.process);
+            }
             recording.notes.extend(grouping.note());
         }
         None => {}
@@ -244,7 +248,9 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
     };
     if is_renumbered {
         recording.reading.paired_by_index = false;
-        (0..).zip(&mut recording.records).for_each(|(at, record)| record.index = at);
+        for (at, record) in (0..).zip(&mut recording.records) {
+            record.index = at;
+        }
         recording
             .notes
             .push("The records were renumbered in the order in which they are checked, starting at 0.".to_owned());

@@ -73,9 +73,15 @@ pub(crate) fn may_mean_absent(value: &Datum) -> bool {
 /// Applies a function to every scalar in a value, including the keys of maps.
 fn for_scalars(value: &mut Datum, change: &mut impl FnMut(&mut Datum)) {
     match value {
-        Datum::List(items) => items.iter_mut().for_each(|item| for_scalars(item, change)),
+        Datum::List(items) => {
+            for item in items.iter_mut() {
+                for_scalars(item, change);
+            }
+        }
         Datum::Set(items) => {
-            items.iter_mut().for_each(|item| for_scalars(item, change));
+            for item in items.iter_mut() {
+                for_scalars(item, change);
+            }
             items.sort();
         }
         Datum::Map(entries) => {
@@ -174,7 +180,9 @@ pub(crate) fn settle(records: &mut [Record], has_result_field: bool) -> Vec<Stri
             }
         }
     } else if calculates {
-        records.iter_mut().for_each(|record| for_scalars(&mut record.value, &mut to_integer));
+        for record in records.iter_mut() {
+            for_scalars(&mut record.value, &mut to_integer);
+        }
     } else {
         let is_in_result_field = |record: &Record| has_result_field && is_result(record);
         let column = |results: bool| records.iter().filter(move |record| is_in_result_field(record) == results);

@@ -196,7 +196,9 @@ fn generalize(text: &str, operation: &RecordedOperation<'_>) -> String {
                     && !pattern[at + name.len()..].starts_with(char::is_alphanumeric)
             };
             let places: Vec<usize> = pattern.rmatch_indices(&name).map(|(at, _)| at).filter(is_word).collect();
-            places.into_iter().for_each(|at| pattern.replace_range(at..at + name.len(), placeholder));
+            for at in places {
+                pattern.replace_range(at..at + name.len(), placeholder);
+            }
         }
     }
     pattern.replace(|letter: char| letter.is_control() || letter == '*', " ")

@@ -109,7 +109,9 @@ pub(super) fn require_unused_tags<'r>(
             edits.note(
                 "Writes that require the same tag are checked as if they required the value before the first of them.",
             );
-            pair.iter().for_each(|write| Condition::Value(value).attach(edits.record(write.invocation)));
+            for write in pair {
+                Condition::Value(value).attach(edits.record(write.invocation));
+            }
         }
     }
 }

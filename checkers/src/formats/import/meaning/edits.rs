@@ -77,11 +77,9 @@ impl Edits<'_> {
     }
 
     pub(super) fn rename(&mut self, operation: &RecordedOperation<'_>, f: &str) {
-        operation
-            .completion
-            .into_iter()
-            .chain([operation.invocation])
-            .for_each(|record| self.record(record).f = f.into());
+        for record in operation.completion.into_iter().chain([operation.invocation]) {
+            self.record(record).f = f.into();
+        }
     }
 
     pub(super) fn note(&mut self, note: &str) {

@@ -173,7 +173,9 @@ fn excess_of_reads(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
     }
     for sums in [&mut increments, &mut decrements] {
         sums.order_by(Ord::cmp);
-        (1..sums.len()).for_each(|at| sums[at].1 += sums[at - 1].1);
+        for at in 1..sums.len() {
+            sums[at].1 += sums[at - 1].1;
+        }
     }
     let before =
         |sums: &[(u32, i128)], at: u32| sums[..sums.partition_point(|it| it.0 < at)].last().map_or(0, |it| it.1);

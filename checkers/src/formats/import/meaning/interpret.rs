@@ -58,7 +58,9 @@ pub(crate) fn interpret(
         }
         changes.apply(recording);
     }
-    recording.records.iter_mut().for_each(Mark::remove_all);
+    for record in &mut recording.records {
+        Mark::remove_all(record);
+    }
 
     if let Some((shared, at)) = fork {
         let read = move |answers: Answers, prefers_last: bool| {
@@ -68,7 +70,9 @@ pub(crate) fn interpret(
             for step in &steps[at..] {
                 plan(&recording, *step, &source, &mut choices).apply(&mut recording);
             }
-            recording.records.iter_mut().for_each(Mark::remove_all);
+            for record in &mut recording.records {
+                Mark::remove_all(record);
+            }
             (recording, choices)
         };
 

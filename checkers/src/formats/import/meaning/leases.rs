@@ -66,7 +66,9 @@ pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &
         let record = |kind| Record { kind, time, f: "release".into(), ..acquire.invocation.clone() };
         edits.changes.inserted.entry(at).or_default().extend([record(EventType::Invoke), record(EventType::Ok)]);
     }
-    edits.changes.inserted.values_mut().for_each(|records| records.order_by_key(|record| record.time));
+    for records in edits.changes.inserted.values_mut() {
+        records.order_by_key(|record| record.time);
+    }
 }
 
 /// Makes violations uncertain if a lock was held for longer than a timeout that may be its lease.

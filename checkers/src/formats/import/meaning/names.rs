@@ -144,7 +144,9 @@ pub(super) fn table(recording: &Recording, source: &Source) -> Option<Translatio
             && !read_results::is_final_read(name)
             && !is_neutral
     });
-    names.iter_mut().filter(|name| **name != UPDATE).for_each(|name| *name = functions::base(name));
+    for name in names.iter_mut().filter(|name| **name != UPDATE) {
+        *name = functions::base(name);
+    }
 
     let table = data_type(recording, &names)?;
     (names.iter().any(|name| translation(table, name).is_some()) && applicable(recording).is_empty()).then_some(table)

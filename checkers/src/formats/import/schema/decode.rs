@@ -166,7 +166,9 @@ impl Decoder {
 
         self.audit.add_record(record);
         if self.mapping.synonyms.is_enabled {
-            invocation.into_iter().chain([record]).for_each(|record| self.spelling.add(record));
+            for record in invocation.into_iter().chain([record]) {
+                self.spelling.add(record);
+            }
             self.needs_all_records |= !functions::needs_value(&record.f) && numbers::may_mean_absent(&record.value);
         }
         for cell in if slots.has_leftovers { &slots.row.cells[..] } else { &[] } {

@@ -132,7 +132,9 @@ impl Transactions {
             converter.builder.end(if is_ok { Outcome::Ok } else { Outcome::Fail }, Some(end));
         }
         converter.builder.untimed();
-        notes.iter().for_each(|note| converter.builder.note(note.clone()));
+        for note in notes {
+            converter.builder.note(note.clone());
+        }
         converter.builder.finish()
     }
 

@@ -24,19 +24,29 @@ pub(super) fn lower_bound<'h>(measured: &Measurement<'h>, graph: &Graph<'_>) -> 
     let zones = zones_by_key(registers, &graph.nodes, &[]);
     let mut by_key: Vec<u64> = zones.iter().map(|zones| zones.delta().unwrap_or(0)).collect();
     let mut raise = |read: &RegisterOp, delta: u64| by_key[read.key as usize] = delta.max(by_key[read.key as usize]);
-    measured.reads.samples.iter().for_each(|sample| raise(sample.read, sample.age));
+    for sample in &measured.reads.samples {
+        raise(sample.read, sample.age);
+    }
 
     // Zones compare only timestamps. A read must also begin before any version that follows its own
     // version for another reason was visible.
     let known = graph.nodes.iter().filter(|node| node.is_read && !matches!(node.version, INITIAL | UNKNOWN));
     let reads_from = known.map(|node| (node.op as usize, graph.nodes[node.version as usize].op as usize));
     let mut visible: Vec<u64> = ops.iter().map(|op| op.completed).collect();
-    reads_from.clone().for_each(|(read, write)| visible[write] = visible[write].min(ops[read].completed));
+    for (read, write) in reads_from.clone() {
+        visible[write] = visible[write].min(ops[read].completed);
+    }
 
     let mut superseded = vec![OPEN; ops.len()];
-    measured.keys.iter().for_each(|key| key.find_first_successors(&|at| visible[at], &mut superseded));
-    reads_from.clone().for_each(|(read, write)| superseded[write] = superseded[write].min(superseded[read]));
-    reads_from.for_each(|(read, write)| raise(&ops[read], ops[read].invoked.saturating_sub(superseded[write])));
+    for key in &measured.keys {
+        key.find_first_successors(&|at| visible[at], &mut superseded);
+    }
+    for (read, write) in reads_from.clone() {
+        superseded[write] = superseded[write].min(superseded[read]);
+    }
+    for (read, write) in reads_from {
+        raise(&ops[read], ops[read].invoked.saturating_sub(superseded[write]));
+    }
 
     by_key.into_iter().zip(registers.keys.iter().map(|key| &**key)).max().unwrap_or_default()
 }

@@ -76,9 +76,15 @@ impl Staleness {
 
     /// Adds the reads of another history.
     pub fn add(&mut self, other: &Staleness) {
-        other.without_faults.0.iter().for_each(|(from_us, reads)| self.without_faults.count(*from_us, *reads));
-        other.with_faults.0.iter().for_each(|(from_us, reads)| self.with_faults.count(*from_us, *reads));
-        other.ages_us.iter().for_each(|(age_us, count)| *self.ages_us.entry(*age_us).or_default() += count);
+        for (from_us, reads) in &other.without_faults.0 {
+            self.without_faults.count(*from_us, *reads);
+        }
+        for (from_us, reads) in &other.with_faults.0 {
+            self.with_faults.count(*from_us, *reads);
+        }
+        for (age_us, count) in &other.ages_us {
+            *self.ages_us.entry(*age_us).or_default() += count;
+        }
         self.age_us_max = self.age_us_max.max(other.age_us_max);
     }
 
@@ -123,7 +129,9 @@ impl Staleness {
             [("stale_share", reads.stale_share()), ("age_p50_ms", self.age_ms(50)), ("age_p99_ms", self.age_ms(99))];
         verdict.evidence.extend(derived.into_iter().filter_map(|(name, figure)| Some((name.to_owned(), figure?))));
 
-        self.ages_us.iter().for_each(|(age_us, count)| verdict.count(format!("ages_us:{age_us}"), *count));
+        for (age_us, count) in &self.ages_us {
+            verdict.count(format!("ages_us:{age_us}"), *count);
+        }
         for (name, curve) in [("without_faults", &self.without_faults), ("with_faults", &self.with_faults)] {
             for (from_us, reads) in &curve.0 {
                 let classes = [("fresh", reads.fresh), ("stale", reads.stale), ("unclassified", reads.unclassified)];

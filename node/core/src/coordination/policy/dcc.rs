@@ -190,7 +190,11 @@ impl Policy for Siblings {
 fn without_context(update: &ContainerUpdate) -> ContainerUpdate {
     let mut container = Container::default();
     let seen = VersionVector::default();
-    update.dots.iter().for_each(|dot| container.write(&seen, *dot, None));
-    update.container.values().iter().for_each(|(dot, value)| container.write(&seen, *dot, Some(value.clone())));
+    for dot in &update.dots {
+        container.write(&seen, *dot, None);
+    }
+    for (dot, value) in update.container.values().iter() {
+        container.write(&seen, *dot, Some(value.clone()));
+    }
     ContainerUpdate { container, dots: update.dots.clone() }
 }

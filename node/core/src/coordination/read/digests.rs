@@ -98,7 +98,9 @@ pub(in crate::coordination) fn difference<'a, V: Joinable + 'a>(
     let mut joined = answers.next().cloned().unwrap_or_default();
     // Skip the join if all answers agree.
     if answers.clone().any(|answer| answer.differs(&joined)) {
-        answers.for_each(|answer| joined.join(answer));
+        for answer in answers {
+            joined.join(answer);
+        }
     }
     if planted!(planted, OldestWins) {
         joined = answered.clone().map(|(_, answer)| answer).find(|a| a.differs(&joined)).cloned().unwrap_or(joined);

@@ -228,7 +228,9 @@ impl Coordinator {
                 if !merging {
                     cx.node.counters.hit(CoverageProbe::VersionElsewhere);
                 }
-                nodes.into_iter().for_each(|node| self.ask_replica::<P>(cx, id, node, false));
+                for node in nodes {
+                    self.ask_replica::<P>(cx, id, node, false);
+                }
             }
             Step::Agreed(value) => self.answer_read(cx, id, value),
             Step::Merged(difference) => self.repair_read(cx, id, difference),

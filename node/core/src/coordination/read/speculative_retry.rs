@@ -92,7 +92,9 @@ impl Coordinator {
             let is_further = next.is_some();
             cx.node.counters.hit(if is_further { CoverageProbe::ReadWidened } else { CoverageProbe::ReadAskedAgain });
         }
-        asks.into_iter().for_each(|node| self.ask_replica::<P>(cx, id, node, false));
+        for node in asks {
+            self.ask_replica::<P>(cx, id, node, false);
+        }
 
         if hopeful < needed {
             cx.node.counters.hit(CoverageProbe::ReadGivenUp);

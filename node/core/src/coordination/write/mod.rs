@@ -353,7 +353,9 @@ impl Coordinator {
     /// Removes and returns the completed writes that still await acknowledgements.
     pub(super) fn take_unacknowledged<P: Policy>(&mut self, cx: &mut Context<'_>) -> Vec<Unacknowledged<P>> {
         let missed = core::mem::take(&mut P::requests_mut(self).unacknowledged);
-        missed.iter().for_each(|(id, missed)| cx.node.timers.clear(missed.deadline, Timer::Unacknowledged(*id)));
+        for (id, missed) in &missed {
+            cx.node.timers.clear(missed.deadline, Timer::Unacknowledged(*id));
+        }
         missed.into_values().collect()
     }
 

@@ -221,7 +221,9 @@ impl FailureDetector {
     /// between pairs that dial each other.
     pub(crate) fn await_higher_ids(&mut self, identity: NodeId) {
         let until = self.last_tick.plus_ms(self.timeout_ms);
-        self.peers.range_mut(identity..).for_each(|(_, peer)| peer.last_probed_at = Some(until));
+        for (_, peer) in self.peers.range_mut(identity..) {
+            peer.last_probed_at = Some(until);
+        }
     }
 
     /// Switches the detector to phi accrual.
@@ -286,7 +288,9 @@ impl FailureDetector {
                 peer.reported_up = None;
             }
         }
-        self.peers.iter_mut().for_each(|(id, peer)| peer.is_adopted = members.contains(id));
+        for (id, peer) in &mut self.peers {
+            peer.is_adopted = members.contains(id);
+        }
     }
 
     /// Returns the state of the member `peer`, and starts watching it if necessary.

@@ -128,7 +128,9 @@ impl Swim {
 
     /// Abandons all probes, because their answers may have arrived while this node was paused.
     pub(super) fn on_own_pause(&mut self) {
-        self.members.values_mut().for_each(|member| member.probe = None);
+        for member in self.members.values_mut() {
+            member.probe = None;
+        }
     }
 
     /// Returns the next peer of the round. Each round visits every peer once, in a new random order.

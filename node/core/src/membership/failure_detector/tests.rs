@@ -343,7 +343,9 @@ fn rotate(silent: &[u16], needed: u16, is_used: bool) -> Vec<HeartbeatActions> {
     let mut detector = FailureDetector::watching_neighbors(&peers, 1_000, 3_000, Time(0)).with_rotation();
     let mut counters = Counters::default();
     let mut events = Vec::new();
-    peers.iter().for_each(|peer| detector.on_link(*peer, Link::Up, Time(0), &mut counters, &mut events));
+    for peer in &peers {
+        detector.on_link(*peer, Link::Up, Time(0), &mut counters, &mut events);
+    }
     if is_used {
         detector.on_sent(NodeId(silent[0]), Traffic::Use, Time(1));
     }

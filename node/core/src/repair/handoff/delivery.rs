@@ -199,9 +199,9 @@ impl HintedHandoff {
         entries: Vec<(Key, HintContent)>,
     ) {
         if planted!(cx.planted, HintRemovedUnsent) {
-            entries
-                .iter()
-                .for_each(|(key, content)| drop(self.queues.remove(owner, key, content, &mut cx.output.durable)));
+            for (key, content) in &entries {
+                self.queues.remove(owner, key, content, &mut cx.output.durable);
+            }
         }
         let sent_at = cx.now.time;
         let timeout_ms = cx.config.request_timeout_ms;
@@ -302,7 +302,9 @@ mod tests {
     #[test]
     fn batch_is_sent_when_the_owner_returns_and_removed_when_acknowledged() {
         let mut fixture = Fixture::new();
-        (0..50).for_each(|name| fixture.enqueue(name));
+        for name in 0..50 {
+            fixture.enqueue(name);
+        }
         assert_eq!(fixture.attempt(true), (1_000, None));
         assert_eq!(fixture.attempt(false), (2_000, Some(50)));
         assert!(!fixture.with(|handoff, cx| handoff.on_acknowledged(cx, OWNER, OperationId(9), &[])), "another");

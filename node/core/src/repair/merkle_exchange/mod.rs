@@ -236,7 +236,9 @@ impl AntiEntropy {
     /// Switches to a new ring, and cancels all sessions and session requests.
     pub fn on_ring(&mut self, now: Time, ring: &Ring, identity: NodeId) {
         self.counters.sessions_abandoned += self.sessions.len() as u64;
-        self.sessions.keys().for_each(|peer| self.changed.on_session_failed(*peer));
+        for peer in self.sessions.keys() {
+            self.changed.on_session_failed(*peer);
+        }
         self.sessions.clear();
         self.requested.clear();
         self.finished.clear();

@@ -286,7 +286,9 @@ impl Session {
     fn shuffle_transfer(&mut self, seed: u64) {
         if !self.is_shuffled && self.report.keys_received + self.report.keys_sent >= TRANSFER_KEYS_MIN {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
-            self.nodes.chunk_by_mut(|a, b| a.level == b.level).for_each(|level| level.shuffle(&mut rng));
+            for level in self.nodes.chunk_by_mut(|a, b| a.level == b.level) {
+                level.shuffle(&mut rng);
+            }
             self.is_shuffled = true;
         }
     }

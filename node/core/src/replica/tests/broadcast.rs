@@ -148,7 +148,9 @@ fn the_size_of_the_archive_and_not_its_age_limits_the_missed_broadcasts() {
         }
         network.wait_ms(10_000);
         network.cut_off = Some(NodeId(3));
-        (0..300).for_each(|_| drop(network.ask(1, publish("news"))));
+        for _ in 0..300 {
+            network.ask(1, publish("news"));
+        }
         network.wait_ms(300_000);
         network.cut_off = None;
         network.wait_ms(10_000);

@@ -128,7 +128,9 @@ pub(super) fn deleted_values_do_not_reach_a_joining_node(planted: Planted) -> bo
 
     cluster.crash(away);
     cluster.run_ms(8_000);
-    keys.iter().for_each(|key| write(&mut cluster, owner, key, Level::Quorum));
+    for key in &keys {
+        write(&mut cluster, owner, key, Level::Quorum);
+    }
     cluster.cut_both(fallback, away);
     cluster.start(away);
     cluster.run_until("it has caught up", 60_000, |cluster| stores_key(cluster, away, last));
@@ -253,7 +255,9 @@ fn a_change_of_the_ring_fills_no_queue_beyond_its_bound_and_loses_nothing() {
     let keys: Vec<Key> = (2..=8).flat_map(keys_of).collect();
     assert!(keys.len() > 40, "they would fit into one queue");
     let mut cluster = TestCluster::ready(config, 1);
-    (2..=8).for_each(|owner| cluster.cut_both(hint_holder, NodeId(owner)));
+    for owner in 2..=8 {
+        cluster.cut_both(hint_holder, NodeId(owner));
+    }
     for key in &keys {
         // A node that shares no range is marked down only after a failed request.
         cluster.get(hint_holder, key, Level::One);

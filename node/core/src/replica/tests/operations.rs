@@ -183,7 +183,9 @@ fn a_backup_from_before_a_join_hands_over_the_writes_that_it_accepts() {
         }
         cluster.run_ms(5_000);
 
-        (2..=5).for_each(|node| cluster.cut_both(FIRST, NodeId(node)));
+        for node in 2..=5 {
+            cluster.cut_both(FIRST, NodeId(node));
+        }
         cluster.restore(FIRST, backup);
         fill(&mut cluster, FIRST, "new", Level::One);
         cluster.heal();
@@ -371,7 +373,9 @@ fn a_node_that_replaces_a_stranger_stays_outside_until_it_is_corrected() {
 #[test]
 fn the_sweep_removes_a_backlog_of_tombstones_at_once() {
     let mut cluster = TestCluster::ready(ClusterConfig { tombstone_grace_ms: 600_000, ..config(1, 1) }, 1);
-    (0..250).for_each(|batch| delete(&mut cluster, FIRST, &format!("{batch}-")));
+    for batch in 0..250 {
+        delete(&mut cluster, FIRST, &format!("{batch}-"));
+    }
     cluster.crash(FIRST);
     cluster.run_ms(600_000);
     cluster.start(FIRST);

@@ -111,7 +111,9 @@ fn fallback_copies_are_read(planted: Planted) -> bool {
     let mut cluster = TestCluster::ready_planted(sloppy(), 1, planted);
     let replicas = cluster.replicas(&key("k"));
     let other = cluster.members().into_iter().find(|node| !replicas.contains(node)).expect("six nodes");
-    replicas.iter().for_each(|node| cluster.crash(*node));
+    for node in &replicas {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(other, &key("k"), "x", Level::Quorum)));
     matches!(cluster.get(other, &key("k"), Level::Quorum), Some(ClientResponse::Read { value: Some(_), .. }))
@@ -120,7 +122,9 @@ fn fallback_copies_are_read(planted: Planted) -> bool {
 fn fallbacks_do_not_count_as_primaries(planted: Planted) -> bool {
     let mut cluster = TestCluster::ready_planted(sloppy(), 1, planted);
     let replicas = cluster.replicas(&key("k"));
-    replicas[1..].iter().for_each(|node| cluster.crash(*node));
+    for node in &replicas[1..] {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     let options = WriteOptions { level: Level::Quorum, primaries: Some(Level::Quorum), durable: None };
     let value = Some(Value(b"x".to_vec()));

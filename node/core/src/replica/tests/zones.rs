@@ -30,7 +30,9 @@ fn start(change: impl FnOnce(&mut ClusterConfig)) -> TestCluster {
         cluster.crash(node);
         cluster.wipe(node);
     }
-    cluster.all().into_iter().for_each(|node| cluster.start(node));
+    for node in cluster.all() {
+        cluster.start(node);
+    }
     cluster
         .run_until("all nodes are ready", 10_000, |cluster| cluster.all().iter().all(|node| cluster.is_ready(*node)));
     cluster
@@ -63,7 +65,9 @@ fn each_level_needs_exactly_its_replicas() {
             let key = key("k");
             let (east, coordinator) = roles(&cluster, &key, EAST);
             let (west, _) = roles(&cluster, &key, WEST);
-            east[..east_down].iter().chain(&west[..west_down]).for_each(|node| cluster.crash(*node));
+            for node in east[..east_down].iter().chain(&west[..west_down]) {
+                cluster.crash(*node);
+            }
             cluster.run_ms(3_000);
 
             for (level, succeeds) in levels.into_iter().zip(expected) {
@@ -99,14 +103,18 @@ fn fallbacks_stay_in_their_zone_and_hints_cross_zones() {
     let key = key("k");
     let (east, east_other) = roles(&cluster, &key, EAST);
     let (west, west_other) = roles(&cluster, &key, WEST);
-    west.iter().for_each(|node| cluster.crash(*node));
+    for node in &west {
+        cluster.crash(*node);
+    }
     cluster.run_ms(3_000);
     assert_eq!(failure(cluster.put(east[0], &key, "v", Level::LOCAL_QUORUM)), None);
     cluster.run_ms(200);
 
     let hints_on = |node| west.iter().filter(|owner| cluster.hint_on_disk(node, **owner, &key).is_some()).count();
     assert_eq!([west_other, east_other, east[0]].map(hints_on), [1, 0, 2]);
-    west.iter().for_each(|node| cluster.start(*node));
+    for node in &west {
+        cluster.start(*node);
+    }
     cluster
         .run_until("the hints arrive", 20_000, |cluster| west.iter().all(|node| cluster.stored(*node, &key).is_some()));
 }
@@ -115,7 +123,9 @@ fn fallbacks_stay_in_their_zone_and_hints_cross_zones() {
 fn ring_changes_keep_the_replicas_of_each_zone() {
     let mut cluster = start(|_| {});
     let keys = Vec::from_iter((0..40).map(|number| key(&format!("k{number}"))));
-    keys.iter().for_each(|key| assert_eq!(failure(cluster.put(EAST[0], key, "v", Level::All)), None));
+    for key in &keys {
+        assert_eq!(failure(cluster.put(EAST[0], key, "v", Level::All)), None);
+    }
     assert_eq!(failure(cluster.call(EAST[3], ClientRequest::Leave)), None);
     cluster.run_until("n4 leaves", 60_000, |cluster| cluster.has_left(EAST[3]));
     assert_eq!(failure(cluster.call(EAST[2], ClientRequest::Leave)), Some(ClientErrorKind::Refused));

@@ -163,7 +163,11 @@ fn unusable_maps_are_rejected() {
     assert!(is_usable(&good));
     type Corruption = fn(&mut MemberMap);
     let corruptions: [Corruption; 5] = [
-        |map| map.values_mut().for_each(|member| member.phase = Phase::Left),
+        |map| {
+            for member in map.values_mut() {
+                member.phase = Phase::Left;
+            }
+        },
         |map| drop(map.insert(NodeId(0), RingMember::founder())),
         |map| map.get_mut(&NodeId(1)).unwrap().address = vec![0; 65],
         |map| map.get_mut(&NodeId(1)).unwrap().replaces = Some(NodeId(0)),

@@ -157,9 +157,9 @@ impl Container {
     }
 
     pub(super) fn fill_by(&mut self, bases: impl Iterator<Item = (ActorId, u64)>, replicas: &[NodeId]) {
-        bases
-            .filter(|(actor, _)| *actor == ActorId::FLOOR || replicas.contains(&actor.node))
-            .for_each(|(actor, base)| self.vector.raise(actor, base));
+        for (actor, base) in bases.filter(|(actor, _)| *actor == ActorId::FLOOR || replicas.contains(&actor.node)) {
+            self.vector.raise(actor, base);
+        }
     }
 
     fn insert(&mut self, dot: Dot, value: Value) {

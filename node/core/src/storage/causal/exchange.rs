@@ -360,7 +360,9 @@ impl Exchanges {
                     return Some(self.end_exchange(now, from, ExchangeOutcome::Compare, store));
                 }
 
-                claim.iter().for_each(|(entry_actor, base)| store.claim(entry_actor, base, durable));
+                for (entry_actor, base) in claim.iter() {
+                    store.claim(entry_actor, base, durable);
+                }
                 store.claim_non_replica_dots(&clock.bases(), durable);
                 store.strip_step(durable);
                 store.prune_step(durable);

@@ -78,7 +78,9 @@ impl CausalStore {
     /// Removes the entries that the node clock covers. That clock must be valid for all held tokens.
     pub(super) fn strip_range_clocks(&mut self, durable: &mut WriteBatch) {
         let pieces = &mut self.range_clocks.0;
-        pieces.iter_mut().for_each(|(_, vector)| vector.retain(|actor, counter| counter > self.clock.base(actor)));
+        for (_, vector) in pieces.iter_mut() {
+            vector.retain(|actor, counter| counter > self.clock.base(actor));
+        }
         pieces.dedup_by(|a, b| a.1 == b.1);
         if pieces.first().is_some_and(|(_, vector)| vector.is_empty()) {
             pieces.remove(0);

@@ -345,7 +345,9 @@ impl CausalStore {
         self.note_own_counter(container.vector().get(self.writer), container.vector().floor());
         let new_dots = sorted_distinct(container.dots().chain(dots).filter(|dot| !self.clock.contains(*dot)));
         if planted!(self.planted, ClockBeforeFill) {
-            new_dots.iter().for_each(|dot| self.record_dot(*dot, &key, durable));
+            for dot in &new_dots {
+                self.record_dot(*dot, &key, durable);
+            }
         }
 
         let before = self.get_at(token, &key);

@@ -40,13 +40,17 @@ impl Watermarks {
 
     /// Forgets the reports of a neighbor that may have restarted from a backup, even of an earlier store.
     pub(super) fn forget(&mut self, node: NodeId) {
-        self.rows.get_mut(&node).into_iter().for_each(|(_, clock)| *clock = NodeClock::default());
+        if let Some((_, clock)) = self.rows.get_mut(&node) {
+            *clock = NodeClock::default();
+        }
         self.retired.retain(|actor| actor.node != node);
     }
 
     /// Clears all clocks after a ring change, because they referred to other keys.
     pub(crate) fn forget_clocks(&mut self) {
-        self.rows.iter_mut().for_each(|(_, (_, clock))| *clock = NodeClock::default());
+        for (_, (_, clock)) in &mut self.rows {
+            *clock = NodeClock::default();
+        }
     }
 
     /// Whether the neighbour is known to have accounted for the dot.

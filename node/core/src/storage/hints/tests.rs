@@ -105,7 +105,9 @@ fn a_shorter_grace_after_a_restart_ends_old_hints_sooner_and_a_longer_one_not_la
         let content = crate::storage::recovery::decode(RecoveredState { entries: durable.puts }, Conflict::Lww)
             .expect("valid entries");
         let mut after = HintQueues::new(1_000, 500, grace_ms, Planted::NONE);
-        content.hints.into_iter().for_each(|(owner, key, held)| after.recover(owner, key, held));
+        for (owner, key, held) in content.hints {
+            after.recover(owner, key, held);
+        }
         assert_eq!(after.batch(OWNER, 9, 900, wall(100 + lifetime_ms - 1)).len(), 1, "grace {grace_ms}");
         assert_eq!(after.batch(OWNER, 9, 900, wall(100 + lifetime_ms)).len(), 0, "grace {grace_ms}");
     }
@@ -226,7 +228,9 @@ fn the_sweep_gets_past_many_that_stay_and_on_to_the_next_owner() {
         let content = HintContent::Version(version(ms, 1));
         queues.put(NodeId(owner), &key, content, HintKind::Fallback, wall(600), durable, &mut counters)
     };
-    (1..=600).for_each(|key| assert_eq!(keep(2, key, 600), HintOutcome::Kept));
+    for key in 1..=600 {
+        assert_eq!(keep(2, key, 600), HintOutcome::Kept);
+    }
     keep(3, 0, 1);
     let swept = [(); 2].map(|()| queues.sweep(wall(1_500), durable, &mut counters));
     assert_eq!((swept, records(&queues)), ([0, 1], 600));

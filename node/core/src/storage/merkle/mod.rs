@@ -164,7 +164,9 @@ impl MerkleTree {
 
         // Recompute the parents level by level, and continue only above hashes that changed.
         for level in (0..self.depth).rev() {
-            changed.iter_mut().for_each(|position| *position >>= 1);
+            for position in &mut changed {
+                *position >>= 1;
+            }
             changed.dedup();
             changed.retain(|&position| {
                 let children = [position << 1, position << 1 | 1].map(|child| self.get(level + 1, child));

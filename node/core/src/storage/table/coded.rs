@@ -37,7 +37,9 @@ impl<V: Record> Table<V> {
     /// range and must be equal on all replicas.
     pub fn enable_symbols(&mut self, vnodes: u16) {
         self.symbol_capacity = capacity_for(vnodes);
-        self.ranges.values_mut().for_each(|range| range.symbols = None);
+        for range in self.ranges.values_mut() {
+            range.symbols = None;
+        }
         for (sort_key, stored) in &self.data {
             let token = Token(sort_key.token);
             let range = owned_range_at(&mut self.ranges, token);
@@ -59,7 +61,9 @@ impl<V: Record> Table<V> {
     pub(crate) fn symbols(&self, ranges: &[RangeId], indexes: impl Iterator<Item = usize> + Clone) -> Vec<Symbol> {
         let mut sums = vec![Symbol::ZERO; indexes.clone().count()];
         for prefix in self.prefixes(ranges) {
-            sums.iter_mut().zip(indexes.clone()).for_each(|(sum, index)| *sum = sum.plus(prefix.symbol(index)));
+            for (sum, index) in sums.iter_mut().zip(indexes.clone()) {
+                *sum = sum.plus(prefix.symbol(index));
+            }
         }
         sums
     }

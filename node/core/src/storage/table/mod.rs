@@ -263,7 +263,9 @@ impl<V: Record> Table<V> {
             range.change_symbols(self.symbol_capacity, token, None, Some(&digest));
         }
         if planted!(self.planted, SymbolsNotRebuilt) {
-            self.ranges.values_mut().for_each(|range| range.symbols = None);
+            for range in self.ranges.values_mut() {
+                range.symbols = None;
+            }
         }
         // The first range may wrap around, and then begins with the highest tokens.
         let wrapped = removed.windows(2).position(|pair| pair[0] > pair[1]).map_or(0, |last| last + 1);

@@ -103,7 +103,9 @@ fn is_written(log: &Log<'_, '_>, cell: &Cell<'_, '_>) -> bool {
 /// Whether numbers follow the data more closely than counts and measurements would.
 fn exceeds_chance(log: &Log<'_, '_>, cells: &Cells<'_, '_>, reads: &[&Cell<'_, '_>]) -> bool {
     let mut frequencies = vec![0; cells.distinct()];
-    reads.iter().for_each(|read| frequencies[read.number as usize] += 1);
+    for read in reads {
+        frequencies[read.number as usize] += 1;
+    }
     let distinct = frequencies.iter().filter(|count| **count > 0).count();
     let scalars = reads.iter().map(|read| read.entry.value).filter(|value| !is_composite(value));
     let by_chance =

@@ -160,7 +160,9 @@ fn find_overlaps(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Vec<bool> {
 /// Estimates the number of overlaps if the values had nothing to do with the times.
 fn expected_overlaps(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> f64 {
     let mut frequencies = vec![0.0; cells.distinct()];
-    cells.all.iter().for_each(|cell| frequencies[cell.number as usize] += 1.0);
+    for cell in &cells.all {
+        frequencies[cell.number as usize] += 1.0;
+    }
     let equal_pairs: f64 = frequencies.iter().map(|count| count * (count - 1.0)).sum();
 
     let periods: Vec<[u64; 2]> = cells.all.iter().map(|cell| period(log, cell)).collect();

@@ -125,7 +125,9 @@ impl Decoder {
             }
         }
         if has_unused_field {
-            slots.iter().flatten().for_each(|slot| self.used[row.cells[usize::from(slot.cell)].field] = true);
+            for slot in slots.iter().flatten() {
+                self.used[row.cells[usize::from(slot.cell)].field] = true;
+            }
         }
 
         let signal = Signal::combine(signal, error);

@@ -30,7 +30,9 @@ fn measured(count: u8, far: &[u16]) -> TestNode {
     for (pending, delay_ms) in [(&mut fast, 0), (&mut slow, 80)] {
         while !pending.is_empty() {
             node.wait_ms(delay_ms);
-            pending.iter().for_each(|(peer, nonce)| node.receive(*peer, Proximity(Pong(*nonce))));
+            for (peer, nonce) in pending.iter() {
+                node.receive(*peer, Proximity(Pong(*nonce)));
+            }
             *pending = pings(&mut node);
         }
     }

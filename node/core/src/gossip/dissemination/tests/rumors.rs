@@ -50,7 +50,9 @@ fn a_counter_removes_a_rumor_after_k_blind_or_useless_contacts() {
 #[test]
 fn a_coin_ends_one_rumor_in_three_at_each_contact() {
     let mut node = node_of(Direction::Push, Interest::Blind, LossBy::Coin);
-    (0..900).for_each(|sequence| send_rumor(&mut node, sequence, false));
+    for sequence in 0..900 {
+        send_rumor(&mut node, sequence, false);
+    }
     node.wait_ms(ROUND_MS);
     assert!((550..650).contains(&node.layer.state_size()), "{} are left", node.layer.state_size());
 }
@@ -71,7 +73,9 @@ fn a_rumor_stays_new_and_unshared_in_its_first_round() {
 #[test]
 fn the_oldest_rumor_is_evicted_at_the_limit() {
     let mut node = node_of(Direction::Push, Interest::Feedback, LossBy::Counter);
-    (0..=1_024).rev().for_each(|sequence| send_rumor(&mut node, sequence, false));
+    for sequence in (0..=1_024).rev() {
+        send_rumor(&mut node, sequence, false);
+    }
     node.wait_ms(ROUND_MS);
     let [(_, DisseminationMessage::Rumor(RumorMessage::Rumors { rumors, feedback: true }))] = &node.sent[..] else {
         panic!("{} messages", node.sent.len());
@@ -101,6 +105,8 @@ fn a_removed_rumor_frees_its_slot() {
     let mut node = node_of(Direction::Push, Interest::Blind, LossBy::Counter);
     send_rumor(&mut node, 0, false);
     node.wait_ms(5 * ROUND_MS);
-    (1..=1_025).for_each(|sequence| send_rumor(&mut node, sequence, false));
+    for sequence in 1..=1_025 {
+        send_rumor(&mut node, sequence, false);
+    }
     assert_eq!(node.layer.counters().rumors_removed, 2);
 }

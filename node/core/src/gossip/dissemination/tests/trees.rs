@@ -80,9 +80,13 @@ fn the_least_recently_heard_origin_is_evicted() {
 #[test]
 fn announcements_beyond_eight_of_one_broadcast_or_a_thousand_broadcasts_are_dropped() {
     let mut node = node_seven(&full(BroadcastKind::Plumtree));
-    (10..19).for_each(|peer| node.tree(peer, PlumtreeMessage::IHave { announced: vec![(id(0), 1)] }));
+    for peer in 10..19 {
+        node.tree(peer, PlumtreeMessage::IHave { announced: vec![(id(0), 1)] });
+    }
     assert_eq!(node.layer.counters().announcements_dropped, 1);
-    (1..=1_024).for_each(|sequence| node.tree(2, PlumtreeMessage::IHave { announced: vec![(id(sequence), 1)] }));
+    for sequence in 1..=1_024 {
+        node.tree(2, PlumtreeMessage::IHave { announced: vec![(id(sequence), 1)] });
+    }
     assert_eq!((node.layer.counters().announcements_dropped, node.layer.flaw()), (2, None));
 }
 

@@ -79,7 +79,9 @@ mod tests {
         let mut symbols = vec![Symbol::ZERO; length];
         for &bucket in buckets {
             let single = Symbol::of(bucket, bucket.wrapping_mul(0x9e37_79b9) / 2 + 1);
-            indexes(bucket, length).for_each(|index| symbols[index] = symbols[index].plus(single));
+            for index in indexes(bucket, length) {
+                symbols[index] = symbols[index].plus(single);
+            }
         }
         symbols
     }

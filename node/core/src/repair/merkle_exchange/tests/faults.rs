@@ -17,7 +17,11 @@ fn cluster_with_differences() -> TestCluster {
         match number % 3 {
             0 => cluster.put(N1, &number_key(number), version(2, Some(b"n1"))),
             1 => cluster.put(N2, &number_key(number), version(2, Some(b"n2"))),
-            _ => [N1, N2].into_iter().for_each(|id| cluster.put(id, &number_key(number), version(1, None))),
+            _ => {
+                for id in [N1, N2] {
+                    cluster.put(id, &number_key(number), version(1, None));
+                }
+            }
         }
     }
     cluster

@@ -38,7 +38,9 @@ impl TestCluster {
     }
 
     fn overwrite(&mut self, id: NodeId, numbers: Range<usize>, stamp: u64) {
-        numbers.for_each(|number| self.put(id, &number_key(number), version(stamp, Some(b"value"))));
+        for number in numbers {
+            self.put(id, &number_key(number), version(stamp, Some(b"value")));
+        }
     }
 
     fn rateless_counters(&self) -> RatelessCounters {
@@ -243,7 +245,9 @@ fn repeated_answers_are_ignored() {
     let mut cluster = TestCluster::diverged();
     cluster.request(N1, N2);
     while let Some((from, to, message)) = cluster.in_flight.pop_front() {
-        (0..if to == N1 { 2 } else { 1 }).for_each(|_| cluster.deliver(from, to, message.clone()));
+        for _ in 0..if to == N1 { 2 } else { 1 } {
+            cluster.deliver(from, to, message.clone());
+        }
     }
     let rounds = cluster.finished(N1)[0].rounds;
     assert_eq!(cluster.counters(N1).messages_ignored, rounds);
@@ -263,7 +267,9 @@ fn symbols_do_not_depend_on_the_history_of_the_table() {
         if !table.ranges().eq(rebuilt.ranges()) {
             table.hold(&owned);
         }
-        table.scan(None).for_each(|(key, version)| rebuilt.put(key.clone(), version.clone()));
+        for (key, version) in table.scan(None) {
+            rebuilt.put(key.clone(), version.clone());
+        }
         rebuilt.enable_symbols(FEW_SYMBOLS);
         for range in owned.iter().map(|range| [range.id()]) {
             assert_eq!(table.summary(&range), rebuilt.summary(&range));

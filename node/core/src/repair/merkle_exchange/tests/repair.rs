@@ -222,7 +222,9 @@ fn only_two_versions_of_one_stamp_are_a_tie() {
 #[test]
 fn many_small_values_go_in_several_messages_and_one_differing_range_is_counted_once() {
     let mut cluster = TestCluster::new(2, 2, 0);
-    (0..10_000).for_each(|number| cluster.put(N1, &number_key(number), version(1, Some(b""))));
+    for number in 0..10_000 {
+        cluster.put(N1, &number_key(number), version(1, Some(b"")));
+    }
     let report = cluster.run_session(N1, N2);
     assert_eq!((report.ranges_differing, cluster.table(N2).len()), (report.ranges_compared, 10_000));
     assert_eq!(cluster.counters(N2).marks.count(CoverageProbe::SyncInvalid), 0);

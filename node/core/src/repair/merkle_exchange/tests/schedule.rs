@@ -88,7 +88,9 @@ fn repeated_requests_do_not_starve_other_peers() {
 
     // A session between equal tables has two messages.
     for _ in 0..4 * peers.len() {
-        peers.iter().for_each(|peer| cluster.request(N1, *peer));
+        for peer in &peers {
+            cluster.request(N1, *peer);
+        }
         cluster.now = cluster.now.plus_ms(100);
         cluster.deliver_next();
         finished.extend(cluster.finished(N1).into_iter().map(|report| report.peer));
@@ -211,7 +213,9 @@ fn a_peer_that_found_equal_ranges_is_visited_only_after_a_change() {
         }
         cluster.settle();
         if changes_later {
-            (0..50).for_each(|number| cluster.put(N1, &Key(vec![number]), version(1, None)));
+            for number in 0..50 {
+                cluster.put(N1, &Key(vec![number]), version(1, None));
+            }
         }
 
         cluster.pass_deadline(N1);

@@ -23,7 +23,9 @@ impl TestCluster {
     ) -> Result<(), ConfigError> {
         let previous = Cluster::new(self.config.clone())?.placement();
         let new = Cluster::new(config.clone()).expect("the new settings are valid");
-        self.all().into_iter().for_each(|node| self.crash(node));
+        for node in self.all() {
+            self.crash(node);
+        }
         let adapt = |node| {
             let mut stored = self.backup(node);
             stored.apply(&new.adapt_store(node, &stored, is_recorded.then_some(previous))?);
@@ -31,9 +33,15 @@ impl TestCluster {
             Ok((node, stored))
         };
         let stores: Result<Vec<_>, ConfigError> = self.all().into_iter().map(adapt).collect();
-        let stores = stores.inspect_err(|_| self.all().into_iter().for_each(|node| self.start(node)))?;
+        let stores = stores.inspect_err(|_| {
+            for node in self.all() {
+                self.start(node);
+            }
+        })?;
         self.config = config;
-        stores.into_iter().for_each(|(node, stored)| self.restore(node, stored));
+        for (node, stored) in stores {
+            self.restore(node, stored);
+        }
         Ok(())
     }
 

@@ -66,7 +66,9 @@ fn values_at(cluster: &TestCluster, node: NodeId, name: &str) -> Vec<Value> {
 
 fn without(config: ClusterConfig, nodes: &[NodeId]) -> TestCluster {
     let mut cluster = TestCluster::ready(config, 1);
-    nodes.iter().for_each(|node| cluster.crash(*node));
+    for node in nodes {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     cluster
 }
@@ -153,7 +155,9 @@ fn any_is_answered_by_a_hint_when_no_replica_is_in_reach_and_loses_nothing() {
 
     let mut expected = Vec::new();
     for round in 0..3 {
-        replicas.iter().for_each(|node| cluster.crash(*node));
+        for node in &replicas {
+            cluster.crash(*node);
+        }
         cluster.run_ms(4_000);
         for level in [Level::One, Level::Quorum] {
             assert!(is_unavailable(write(&mut cluster, outside, "k", Some("no"), &[], level)));
@@ -175,7 +179,9 @@ fn any_is_answered_by_a_hint_when_no_replica_is_in_reach_and_loses_nothing() {
             expected.push("again".into());
         }
 
-        replicas.iter().for_each(|node| cluster.start(*node));
+        for node in &replicas {
+            cluster.start(*node);
+        }
         cluster.run_until("every replica has its hint", 20_000, |cluster| cluster.pending() == 0);
         let expected: Vec<&str> = expected.iter().map(alloc::string::String::as_str).collect();
         let mut expected = values(&expected);
@@ -190,12 +196,16 @@ fn any_is_answered_by_a_hint_when_no_replica_is_in_reach_and_loses_nothing() {
 fn proxy_actor_dots_leave_no_state_after_a_delete() {
     let mut cluster = TestCluster::ready(ClusterConfig { exchange_interval_ms: 100, ..hinting(4) }, 1);
     let (replicas, outside) = replicas_and_others(&cluster);
-    replicas.iter().for_each(|node| cluster.crash(*node));
+    for node in &replicas {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     assert!(is_written(write(&mut cluster, outside, "k", Some("x"), &[], Level::Any)));
     assert!(is_written(write(&mut cluster, outside, "k", None, &[], Level::Any)), "removes what its coordinator knows");
     assert!(is_written(write(&mut cluster, outside, "k", Some("y"), &[], Level::Any)));
-    replicas.iter().for_each(|node| cluster.start(*node));
+    for node in &replicas {
+        cluster.start(*node);
+    }
     cluster.run_until("every replica has its hint", 20_000, |cluster| cluster.pending() == 0);
     let (found, context) = read(&mut cluster, outside, "k");
     assert_eq!(found, values(&["y"]));
@@ -221,7 +231,9 @@ fn a_full_queue_drops_hints_and_fails_no_write_but_at_any() {
     }
     assert!(cluster.counter(replicas[0], "hints_dropped") > 0);
     assert!(cluster.counter(replicas[0], "hints_pending_bytes") <= 200);
-    replicas[..2].iter().for_each(|node| cluster.crash(*node));
+    for node in &replicas[..2] {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     let long = "x".repeat(200);
     assert!(is_unavailable(write(&mut cluster, outside, "k", Some(&long), &[], Level::Any)));
@@ -269,7 +281,9 @@ fn a_container_hint_outlives_the_tombstone_grace_period() {
 fn a_proxy_actor_limits_the_bytes_per_key() {
     let mut cluster = TestCluster::ready(hinting(4), 1);
     let (replicas, outsider) = replicas_and_others(&cluster);
-    replicas.iter().for_each(|node| cluster.crash(*node));
+    for node in &replicas {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     // Each of four members has a quarter of 256 KiB.
     let half = "x".repeat(32 << 10);

@@ -117,7 +117,9 @@ fn a_non_replica_coordinator_forwards_writes() {
         cluster.container(replicas[1], &key("k")).expect("runs").dots().map(|dot| dot.actor.node).collect();
     assert!(actor_nodes.iter().all(|node| replicas.contains(node)), "only replicas make dots: {actor_nodes:?}");
 
-    replicas.iter().skip(1).for_each(|node| cluster.crash(*node));
+    for node in replicas.iter().skip(1) {
+        cluster.crash(*node);
+    }
     cluster.run_ms(5_000);
     let refused = write(&mut cluster, outside.0, Some("c"), &[], Level::Quorum);
     assert!(

@@ -158,7 +158,9 @@ impl Run {
     }
 
     fn steps(&mut self, count: usize) {
-        (0..count).for_each(|_| self.step());
+        for _ in 0..count {
+            self.step();
+        }
     }
 
     fn stop_departed_nodes(&mut self) {
@@ -359,7 +361,11 @@ fn run_with_faults(changes: &[Change], hint_mode: HintMode, seed: u64, planted: 
             }
             3..7 => run.cluster.heal(),
             7 => run.cluster.pause(node),
-            8..11 => all.iter().for_each(|node| run.cluster.resume(*node)),
+            8..11 => {
+                for node in &all {
+                    run.cluster.resume(*node);
+                }
+            }
             11 => run.cluster.crash(node),
             12..15 => {
                 if let Some(node) = all.iter().find(|node| !run.cluster.is_up(**node)) {
@@ -451,7 +457,9 @@ fn crash_after(changes: &[Change], hint_mode: HintMode, victim: NodeId, output: 
     run.steps(60);
     let before = if run.cluster.all().contains(&victim) { run.cluster.outputs(victim) } else { 0 };
     run.cluster.crash_after = Some((victim, before.saturating_add(output)));
-    changes.iter().for_each(|change| run.begin(*change));
+    for change in changes {
+        run.begin(*change);
+    }
 
     let mut away_since = None;
     for number in 0..3_000 {

@@ -151,7 +151,9 @@ fn a_scan_goes_on_without_a_silent_node_and_is_unavailable_without_a_quorum() {
         assert_eq!(scan(&mut cluster, A, KeyRange::default(), 100).len(), 30);
     }
     cluster.heal();
-    [B, C, NodeId(4)].iter().for_each(|node| cluster.crash(*node));
+    for node in &[B, C, NodeId(4)] {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     let all = ClientRequest::Scan { range: KeyRange::default(), limit: 100, level: Level::Quorum };
     match cluster.call(A, all) {

@@ -64,7 +64,9 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
     assert!(is_written(write(&mut cluster, others[0], Some("old"), &[], Level::All)));
     let (_, context) = read(&mut cluster, others[0]);
 
-    replicas.iter().for_each(|node| cluster.crash(*node));
+    for node in &replicas {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     assert!(is_written(write(&mut cluster, others[1], Some("new"), &context, Level::Quorum)));
     assert!(is_written(write(&mut cluster, others[2], Some("beside"), &[], Level::All)));
@@ -81,7 +83,9 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
         assert!(store.table_ref().get(&key("k")).is_none(), "separate from the fallback replica's own data");
     }
 
-    replicas.iter().for_each(|node| cluster.start(*node));
+    for node in &replicas {
+        cluster.start(*node);
+    }
     cluster.run_until("all is handed over", 30_000, |cluster| cluster.pending() == 0);
     assert_eq!(read(&mut cluster, replicas[0]).0, values(&["both"]));
 
@@ -99,7 +103,9 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
 fn a_fallback_counts_toward_w_and_r_and_not_toward_the_primaries() {
     let mut cluster = TestCluster::ready(sloppy(), 1);
     let (replicas, others) = replicas_and_others(&cluster);
-    replicas[1..].iter().for_each(|node| cluster.crash(*node));
+    for node in &replicas[1..] {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     let put = |level, primaries| ClientRequest::PutWith {
         key: key("k"),
@@ -128,7 +134,9 @@ fn a_fallback_drops_a_hint_only_after_its_owner_stored_it() {
         assert!(is_written(write(&mut cluster, replicas[0], Some("x"), &[], Level::All)));
         assert_eq!(cluster.pending(), 1, "one fallback replica stores it");
         // Crash the other replicas, so that only the fallback can deliver the write.
-        replicas[..2].iter().for_each(|node| cluster.crash(*node));
+        for node in &replicas[..2] {
+            cluster.crash(*node);
+        }
         cluster.start(away);
         let over = cluster.run_outputs(away, outputs, |cluster| cluster.pending() == 0);
         cluster.crash(away);

@@ -66,7 +66,9 @@ fn deletes_are_forgotten_and_nothing_is_lost(change: fn(&mut TestCluster)) {
         put_all(&mut cluster, &keys("last"));
         cluster.partition(&[AWAY]);
         only.retain(|key| cluster.topology(AWAY).natural().is_replica(AWAY, key));
-        only.iter().for_each(|key| write(&mut cluster, AWAY, key, Some(Value(b"v".to_vec())), Level::One, Vec::new()));
+        for key in &only {
+            write(&mut cluster, AWAY, key, Some(Value(b"v".to_vec())), Level::One, Vec::new());
+        }
         cluster.crash(AWAY);
         cluster.heal();
         cluster.run_ms(8_000);

@@ -136,7 +136,9 @@ fn any_is_unavailable_when_no_replica_is_up_and_no_hint_fits() {
     let mut cluster = TestCluster::ready(config, 1);
     let replicas = cluster.replicas(&key("k"));
     let outside = cluster.members().into_iter().find(|node| !replicas.contains(node)).expect("four nodes");
-    replicas.iter().for_each(|node| cluster.crash(*node));
+    for node in &replicas {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     assert_eq!(kind_of(cluster.put(outside, &key("k"), "x", Level::Any)), ClientErrorKind::Unavailable);
     assert_eq!((cluster.pending(), cluster.counter(outside, "hints_dropped")), (0, 3));

@@ -79,7 +79,11 @@ fn run(config: ClusterConfig, seed: u64) -> Findings {
                 }
             }
             32..38 => cluster.pause(*members.choose(&mut rng).expect("members")),
-            38..48 => members.iter().for_each(|node| cluster.resume(*node)),
+            38..48 => {
+                for node in &members {
+                    cluster.resume(*node);
+                }
+            }
             48..70 => {
                 if let Some(node) = members.iter().find(|node| !cluster.is_up(**node)) {
                     cluster.start(*node);

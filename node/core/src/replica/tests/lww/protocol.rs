@@ -272,7 +272,9 @@ fn groups_differing(cluster: &TestCluster) -> usize {
     for node in cluster.members() {
         let counters = cluster.stored_counters(node).into_iter().filter(|(name, _)| name.starts_with("balance_"));
         let bytes = counters.flat_map(|(_, count)| count.to_be_bytes());
-        sums.iter_mut().zip(bytes).for_each(|(sum, byte)| *sum = sum.wrapping_add(byte));
+        for (sum, byte) in sums.iter_mut().zip(bytes) {
+            *sum = sum.wrapping_add(byte);
+        }
     }
     sums.into_iter().filter(|sum| *sum != 0).count()
 }

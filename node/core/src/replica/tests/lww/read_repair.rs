@@ -73,7 +73,9 @@ fn a_repair_that_is_not_acknowledged_goes_to_replicas_not_contacted_yet_and_thes
     cluster.run_until("a repair is on its way", 1_000, |cluster| cluster.counter_now(A, "read_repairs_sent") > 0);
     let asked = cluster.repaired_by(A);
     assert_eq!(asked.len(), 2, "two of the three answers were older");
-    asked.iter().for_each(|node| cluster.cut_both(A, *node));
+    for node in &asked {
+        cluster.cut_both(A, *node);
+    }
     assert!(is_read(cluster.wait(id), "new"));
     assert_eq!(cluster.counter(A, "read_repairs_widened"), 2);
     let holders = cluster.members().into_iter().filter(|node| {

@@ -34,7 +34,9 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
     let mut cluster = TestCluster::ready(sloppy(), 1);
     let (replicas, others) = replicas_and_others(&cluster);
     cluster.put(others[0], &key("k"), "old", Level::All);
-    replicas.iter().for_each(|node| cluster.crash(*node));
+    for node in &replicas {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(others[1], &key("k"), "new", Level::Quorum)));
     cluster.run_ms(20);
@@ -47,7 +49,9 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
         assert_eq!(value_of(cluster.get(*reader, &key("k"), Level::Quorum)), Some(b"new".to_vec()), "{reader}");
     }
     assert!(cluster.counter(others[0], "stand_in_reads") > 0);
-    replicas.iter().for_each(|node| cluster.start(*node));
+    for node in &replicas {
+        cluster.start(*node);
+    }
     cluster.run_until("all is handed over", 30_000, |cluster| cluster.pending() == 0);
     for node in &replicas {
         let stored = cluster.on_disk(*node, &key("k")).and_then(|version| version.value);
@@ -77,7 +81,9 @@ fn a_missed_write_is_hinted_once_by_a_fallback_or_the_coordinator() {
     let (replicas, others) = replicas_and_others(&cluster);
     let dead = &replicas[..2];
     let coordinator = replicas[2];
-    dead.iter().chain(&others[..2]).for_each(|node| cluster.crash(*node));
+    for node in dead.iter().chain(&others[..2]) {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(coordinator, &key("k"), "x", Level::One)));
     cluster.run_ms(20);
@@ -91,7 +97,9 @@ fn a_missed_write_is_hinted_once_by_a_fallback_or_the_coordinator() {
 fn a_fallback_delivers_its_hints_after_a_crash() {
     let mut cluster = TestCluster::ready(sloppy(), 1);
     let (replicas, others) = replicas_and_others(&cluster);
-    replicas.iter().for_each(|node| cluster.crash(*node));
+    for node in &replicas {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(others[0], &key("k"), "x", Level::All)));
     for node in &others {
@@ -111,11 +119,15 @@ fn a_crash_at_any_output_of_a_handoff_loses_nothing() {
     for victim in [replicas[0], others[0]] {
         for outputs in 0.. {
             let mut cluster = TestCluster::ready(sloppy(), 1);
-            replicas.iter().for_each(|node| cluster.crash(*node));
+            for node in &replicas {
+                cluster.crash(*node);
+            }
             cluster.run_ms(4_000);
             // Level `all` ensures that every fallback has the write.
             assert!(is_written(cluster.put(others[1], &key("k"), "x", Level::All)));
-            replicas.iter().for_each(|node| cluster.start(*node));
+            for node in &replicas {
+                cluster.start(*node);
+            }
             let over = cluster.run_outputs(victim, outputs, |cluster| cluster.pending() == 0);
             cluster.crash(victim);
             cluster.start(victim);
@@ -149,7 +161,9 @@ fn a_fallback_with_a_full_queue_does_not_count() {
 fn hints_for_former_owners_go_to_the_new_owners() {
     let mut cluster = TestCluster::ready(sloppy(), 1);
     let (replicas, others) = replicas_and_others(&cluster);
-    replicas.iter().for_each(|node| cluster.crash(*node));
+    for node in &replicas {
+        cluster.crash(*node);
+    }
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(others[0], &key("k"), "x", Level::All)));
     // Restart the other nodes with a configuration that omits the three replicas.

@@ -78,7 +78,9 @@ fn a_leave_waits_for_entering_members_and_new_owners() {
     let mut node = Single::new(of_members(3, 1), &[]);
     let all_settle = |node: &mut Single| {
         let seen = RingMessage::Seen { view: node.replica.membership.topology().view(), settled: true };
-        [A, B, NEW].into_iter().for_each(|peer| drop(node.peer(peer, PeerMessage::Ring(seen.clone()))));
+        for peer in [A, B, NEW] {
+            node.peer(peer, PeerMessage::Ring(seen.clone()));
+        }
         node.replica.membership.topology().phase(NodeId(1))
     };
     receive_member_update(&mut node, NEW, Phase::Entering, b"there");

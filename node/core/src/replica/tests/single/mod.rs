@@ -682,7 +682,9 @@ fn each_request_and_message_is_counted_as_what_it_is() {
     for (input, names) in cases {
         let mut node = Single::new(config(), &[(key.clone(), version(5))]);
         let mut expected = SortedMap::from_iter(node.replica.node.counters.named());
-        names.iter().for_each(|name| *expected.get_mut(*name).expect("a counter") += 1);
+        for name in names {
+            *expected.get_mut(*name).expect("a counter") += 1;
+        }
         node.input(input);
         assert_eq!(SortedMap::from_iter(node.replica.node.counters.named()), expected, "{names:?}");
     }

@@ -115,7 +115,9 @@ fn a_new_link_hears_the_view_and_then_the_writes_that_it_had_refused() {
 #[test]
 fn a_bounded_number_of_linked_non_members_is_tolerated() {
     let mut node = Single::new(config(), &[]);
-    (100..=1_124).for_each(|peer| drop(node.input(Input::Link { peer: NodeId(peer), state: Link::Up })));
+    for peer in 100..=1_124 {
+        node.input(Input::Link { peer: NodeId(peer), state: Link::Up });
+    }
     node.input(Input::Link { peer: NodeId(100), state: Link::Down });
     for (non_member, invalid) in [(1_123, 0), (1_124, 1), (100, 2)] {
         node.peer(NodeId(non_member), PeerMessage::Heartbeat);

@@ -40,7 +40,9 @@ fn applied_writes_stale_writes_and_keys_with_siblings_are_counted() {
     for (overwrites, with_siblings) in [(true, 0), (false, 1)] {
         let mut node = Single::new(dcc(3, Hints::None), &[]);
         let again = written_twice(&mut node, overwrites);
-        (0..3).for_each(|_| drop(node.peer(A, again.clone())));
+        for _ in 0..3 {
+            node.peer(A, again.clone());
+        }
         assert_eq!(node.counters(["writes_applied", "writes_stale"]), [2, 3]);
         assert_eq!(node.counters(["causal_dots_made", "causal_updates_applied", "causal_updates_stale"]), [1, 1, 3]);
         assert!(node.replica.stored_counters().contains(&("causal_keys_with_siblings".into(), with_siblings)));

@@ -80,7 +80,9 @@ fn exchange(a: &mut Node, b: &mut Node) -> (usize, usize) {
 fn pages_of_a_long_exchange(planted: Planted) -> Result<(), &'static str> {
     const COUNT: usize = 5_000;
     let (mut a, mut b) = compared(planted);
-    (0..COUNT).for_each(|number| write(&mut b, number));
+    for number in 0..COUNT {
+        write(&mut b, number);
+    }
     let (pages, _) = exchange(&mut a, &mut b);
     if a.store.table().state_digest() != b.store.table().state_digest() {
         return Err("the stores differ");
@@ -90,7 +92,9 @@ fn pages_of_a_long_exchange(planted: Planted) -> Result<(), &'static str> {
     // A's next request shows B that A has every dot, so B can empty its log.
     exchange(&mut a, &mut b);
     for node in [&mut a, &mut b] {
-        (0..10).for_each(|_| node.store.prune_step(&mut WriteBatch::default()));
+        for _ in 0..10 {
+            node.store.prune_step(&mut WriteBatch::default());
+        }
     }
     assert_eq!((a.store.log().len(), b.store.log().len()), (0, 0));
     Ok(())
@@ -112,7 +116,9 @@ fn a_claim_after_the_first_page_is_found() {
 #[test]
 fn the_bytes_of_an_exchange_are_little_more_than_what_differs() {
     let (mut a, mut b) = compared(Planted::NONE);
-    (0..20_000).for_each(|number| write(&mut b, number));
+    for number in 0..20_000 {
+        write(&mut b, number);
+    }
     exchange(&mut a, &mut b);
     for number in (0..20_000).step_by(20) {
         let key = Key(format!("{number:010}").into_bytes());
@@ -129,7 +135,9 @@ fn the_bytes_of_an_exchange_are_little_more_than_what_differs() {
 #[test]
 fn an_exchange_cut_off_claims_nothing_and_a_late_page_is_not_taken() {
     let (mut a, mut b) = compared(Planted::NONE);
-    (0..5_000).for_each(|number| write(&mut b, number));
+    for number in 0..5_000 {
+        write(&mut b, number);
+    }
     let request = a.exchanges.start(Time(0), B, &a.store).expect("no exchange is running");
     assert!(a.exchanges.start(Time(0), B, &a.store).is_none(), "one at a time");
     let (first, _) = turn(&mut a, &mut b, request);
@@ -261,7 +269,9 @@ fn the_answer_to_an_abandoned_exchange_is_ignored() {
 #[test]
 fn pages_must_come_from_one_actor_and_make_progress() {
     let (mut a, mut b) = compared(Planted::NONE);
-    (0..5_000).for_each(|number| write(&mut b, number));
+    for number in 0..5_000 {
+        write(&mut b, number);
+    }
     let first = pending_answer(&mut a, &mut b);
     let ExchangeMessage::Page { resume: first_end, .. } = first else { panic!("no page") };
     let request = deliver_answer(&mut a, &first).and_then(|reaction| reaction.send).expect("more pages remain");
@@ -304,7 +314,9 @@ fn an_exchange_vouches_for_the_dots_of_all_actors_of_the_peer() {
     let (mut a, mut b) = compared(Planted::NONE);
     let view = crate::ring::topology::View::INITIAL;
     let actors = [ActorId::proxy(B, view, 1), ActorId::proxy(A, view, 1), ActorId::of_store(B, 1)];
-    actors.iter().for_each(|actor| b.store.claim(*actor, 4, &mut WriteBatch::default()));
+    for actor in &actors {
+        b.store.claim(*actor, 4, &mut WriteBatch::default());
+    }
     exchange(&mut a, &mut b);
     assert_eq!(actors.map(|actor| a.store.clock().base(actor)), [4, 0, 4]);
 }

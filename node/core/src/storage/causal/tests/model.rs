@@ -113,7 +113,9 @@ impl Model {
             siblings_max: 0,
             removed: 0,
         };
-        members.iter().for_each(|node| model.start(*node));
+        for node in &members {
+            model.start(*node);
+        }
         model
     }
 
@@ -146,7 +148,9 @@ impl Model {
         let durable = self.rng.random_range(0..=state.pending.len());
         let batches: Vec<WriteBatch> =
             core::mem::take(&mut state.pending).into_iter().take(durable).map(|(batch, _)| batch).collect();
-        batches.into_iter().for_each(|batch| self.apply(node, batch));
+        for batch in batches {
+            self.apply(node, batch);
+        }
         for write in &mut self.writes {
             write.void |= write.holders.is_empty() && write.dot.actor.node == node;
         }
@@ -380,7 +384,9 @@ impl Model {
 
     fn quiesce(&mut self) {
         loop {
-            self.members().into_iter().for_each(|node| self.sync(node));
+            for node in self.members() {
+                self.sync(node);
+            }
             let Some((from, to, message)) = self.in_flight.pop() else { return };
             self.deliver(from, to, message);
         }

@@ -21,7 +21,9 @@ type Disk = BTreeMap<Vec<u8>, Vec<u8>>;
 
 fn save(disk: &mut Disk, batch: WriteBatch) {
     disk.extend(batch.puts);
-    batch.deletes.iter().for_each(|key| drop(disk.remove(key)));
+    for key in &batch.deletes {
+        disk.remove(key);
+    }
 }
 
 fn ring(members: &[NodeId]) -> Arc<Ring> {
@@ -30,7 +32,9 @@ fn ring(members: &[NodeId]) -> Arc<Ring> {
 
 fn content(disk: &Disk) -> CausalContent {
     let mut content = CausalContent::default();
-    disk.iter().for_each(|(key, value)| content.take(key, value).expect("the node's own entry decodes"));
+    for (key, value) in disk {
+        content.take(key, value).expect("the node's own entry decodes");
+    }
     content
 }
 
@@ -171,7 +175,9 @@ fn vouched_clocks_propagate_and_are_dropped_with_their_range() {
 #[test]
 fn vouched_clocks_fit_in_a_frame_for_any_number_of_actors() {
     let mut a = open(A, &mut Disk::new());
-    (0..16_000).for_each(|life| a.clock.raise(ActorId { node: B, life: u64::MAX - life }, u64::MAX));
+    for life in 0..16_000 {
+        a.clock.raise(ActorId { node: B, life: u64::MAX - life }, u64::MAX);
+    }
     let vouched = a.vouch(B);
     let bytes = crate::common::codec::encode(&vouched).len();
     assert!((16_000 * 20..16_384 * 23).contains(&bytes), "{bytes} bytes");

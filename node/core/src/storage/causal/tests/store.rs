@@ -59,12 +59,16 @@ fn the_log_keeps_its_bound_on_the_disk_too() {
 fn pruning_gets_past_more_dots_than_one_step_looks_at() {
     let mut store = store(9_999);
     let durable = &mut WriteBatch::default();
-    (0..1_030).for_each(|number| drop(put(&mut store, number, durable)));
+    for number in 0..1_030 {
+        put(&mut store, number, durable);
+    }
     let mut known = NodeClock::default();
     known.add(Dot { actor: store.actor(), counter: 1_030 });
     store.watermarks.hear(OF_B, &known);
     assert_eq!(store.watermarks.actor(B), Some(OF_B));
-    (0..2).for_each(|_| store.prune_step(durable));
+    for _ in 0..2 {
+        store.prune_step(durable);
+    }
     assert_eq!((store.log().len(), store.counters().dots_pruned), (1_029, 1));
 }
 
@@ -105,10 +109,14 @@ fn comparison_with_a_new_actor_replaces_the_old_one() {
 fn ring_change_drops_the_dots_of_lost_keys_and_the_watermarks() {
     let mut store = store(999);
     let durable = &mut WriteBatch::default();
-    (0..50).for_each(|number| drop(put(&mut store, number, durable)));
+    for number in 0..50 {
+        put(&mut store, number, durable);
+    }
     // These deletes have seen dots that this node lacks, so they leave containers without values.
     let unseen = VersionVector::from_iter([(OF_B, 5)]);
-    (50..100).for_each(|number| drop(store.write(&key(number), None, &unseen, durable)));
+    for number in 50..100 {
+        store.write(&key(number), None, &unseen, durable);
+    }
     store.watermarks.hear(OF_B, &store.clock().clone());
     let moved = with_c(&mut store, &[]);
     let held = |numbers: core::ops::Range<usize>| numbers.filter(|number| store.owns(&key(*number))).count();
@@ -141,9 +149,9 @@ fn comparisons_count_only_after_the_last_hint_holder_reports() {
     let durable = &mut WriteBatch::default();
     with_c(&mut store, &[B, C]);
     let compare_all = |store: &mut CausalStore| {
-        [B, C]
-            .into_iter()
-            .for_each(|node| store.record_comparison(ActorId { node, life: 2 }, 0, &mut Default::default()));
+        for node in [B, C] {
+            store.record_comparison(ActorId { node, life: 2 }, 0, &mut Default::default());
+        }
         store.is_settled()
     };
     for keeper in [B, C] {

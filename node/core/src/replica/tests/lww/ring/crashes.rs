@@ -38,7 +38,9 @@ fn crash_after(changes: &[Change], victim: NodeId, output: u64, seed: u64) -> (R
     }
     let before = if run.cluster.all().contains(&victim) { run.cluster.outputs(victim) } else { 0 };
     run.cluster.crash_after = Some((victim, before.saturating_add(output)));
-    changes.iter().for_each(|change| begin(&mut run, *change));
+    for change in changes {
+        begin(&mut run, *change);
+    }
     let mut away_since = None;
     for number in 0..3_000 {
         let is_away = !run.cluster.is_up(victim) && !run.gone.contains(&victim);

@@ -353,7 +353,11 @@ pub(in crate::replica::tests) fn run_with_faults(changes: &[Change], seed: u64, 
             2..4 if node != other => run.cluster.lose_silently(node, other),
             4..8 => run.cluster.heal(),
             8 => run.cluster.pause(node),
-            9..12 => all.iter().for_each(|node| run.cluster.resume(*node)),
+            9..12 => {
+                for node in &all {
+                    run.cluster.resume(*node);
+                }
+            }
             12 => run.cluster.crash(node),
             13..16 => {
                 if let Some(node) = all.iter().find(|node| !run.cluster.is_up(**node)) {
