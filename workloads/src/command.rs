@@ -116,7 +116,7 @@ impl ResultSource {
     /// Parses the name of a source, or the path of an XML file.
     pub fn parse(text: &str) -> Option<ResultSource> {
         let is_valid = Self::NAMES.contains(&text) || text.ends_with(".xml");
-        Self::deserialize(Value::from(text)).ok().filter(|_| is_valid)
+        if is_valid { Self::deserialize(Value::from(text)).ok() } else { None }
     }
 }
 

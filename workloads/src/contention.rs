@@ -32,8 +32,10 @@ pub(crate) fn form_bursts(load: &RegisterSpec, seed: u64, operations: &mut [Gene
         let group = u64::from(operation.client) * groups / u64::from(load.clients);
         let shifted_ms = operation.at_ms + round_ms * group / groups;
         let mut random = stream(seed, "burst", shifted_ms / round_ms * groups + group);
-        let start_ms = operation.at_ms.checked_sub(shifted_ms % round_ms);
-        let Some(start_ms) = start_ms.filter(|_| random.random_range(0..100) < percent) else { continue };
+        let Some(start_ms) = operation.at_ms.checked_sub(shifted_ms % round_ms) else { continue };
+        if random.random_range(0..100) >= percent {
+            continue;
+        }
         operation.at_ms = start_ms;
 
         if random.random_ratio(2, 3)

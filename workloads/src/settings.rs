@@ -177,5 +177,9 @@ fn per_million(text: &str) -> Option<u32> {
     let number = text.strip_suffix('%')?;
     let (integer, decimals) = number.split_once('.').unwrap_or((number, "0"));
     let has_digits = |part: &str, max| (1..=max).contains(&part.len()) && part.bytes().all(|it| it.is_ascii_digit());
-    format!("{integer}{decimals:0<4}").parse().ok().filter(|_| has_digits(integer, 2) && has_digits(decimals, 4))
+    if has_digits(integer, 2) && has_digits(decimals, 4) {
+        format!("{integer}{decimals:0<4}").parse().ok()
+    } else {
+        None
+    }
 }

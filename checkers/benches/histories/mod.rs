@@ -132,7 +132,7 @@ pub(crate) fn write_lagging_replicas_jsonl(operations: u64, keys: u64, clients: 
             copy[key as usize].map(|at| log[at].1)
         };
 
-        for (kind, value) in [(EventType::Invoke, value.filter(|_| is_write)), (EventType::Ok, value)] {
+        for (kind, value) in [(EventType::Invoke, if is_write { value } else { None }), (EventType::Ok, value)] {
             let index = operation * 2 + u64::from(kind == EventType::Ok);
             let event = Event {
                 index,

@@ -56,8 +56,8 @@ impl LastChange {
     /// Includes a change with any outcome.
     pub(crate) fn include(self, change: &OperationSummary, ended_at: Option<u64>) -> LastChange {
         LastChange {
-            position: self.position.max(change.ended.filter(|_| change.is_ok())),
-            time: self.time.max(change.invoked_at).max(ended_at.filter(|_| change.is_ok())),
+            position: self.position.max(if change.is_ok() { change.ended } else { None }),
+            time: self.time.max(change.invoked_at).max(if change.is_ok() { ended_at } else { None }),
         }
     }
 }

@@ -158,7 +158,9 @@ fn merge_key_verdicts(mut verdict: Verdict, key_verdicts: Vec<(Option<&Datum>, V
     }
 
     verdict.count("keys", keys);
-    if let Some(reason) = reason.filter(|_| worst == Judgement::Unknown) {
+    if worst == Judgement::Unknown
+        && let Some(reason) = reason
+    {
         verdict.count(reason.name(), 1);
     }
 

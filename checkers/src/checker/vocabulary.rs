@@ -187,9 +187,10 @@ impl Mismatch<'_> {
     fn record(&self) -> &Record {
         match self.problem {
             Problem::Function | Problem::Argument(_) => self.operation.invocation,
-            Problem::Result(_) | Problem::Conflict(_) => {
-                self.operation.completion.filter(|_| self.operation.is_ok()).unwrap_or(self.operation.invocation)
-            }
+            Problem::Result(_) | Problem::Conflict(_) => match self.operation.completion {
+                Some(completion) if self.operation.is_ok() => completion,
+                _ => self.operation.invocation,
+            },
         }
     }
 

@@ -83,9 +83,10 @@ pub fn check(case: &Case, options: &CheckOptions, prevented: &[u64]) -> Verdict 
         let is_fault_free = FAULT_FREE_PHASES.contains(&name);
         let minimum = if is_fault_free { Some(bounds.success_share_calm_min) } else { bounds.success_share_faults_min };
         let is_small = share.total_count() < bounds.operations_min;
-        let Some(minimum) = minimum.filter(|_| !is_small || (!is_fault_free && !case.faults.is_empty())) else {
+        if is_small && (is_fault_free || case.faults.is_empty()) {
             continue;
-        };
+        }
+        let Some(minimum) = minimum else { continue };
 
         // A small phase is a violation only if enough further operations could not have saved it.
         let missing = bounds.operations_min.saturating_sub(share.total_count());
@@ -122,7 +123,9 @@ pub fn check(case: &Case, options: &CheckOptions, prevented: &[u64]) -> Verdict 
         );
         return verdict.unknown(Reason::TooLittle, message);
     }
-    if let Some(name) = undecided.filter(|_| verdict.violations == 0) {
+    if verdict.violations == 0
+        && let Some(name) = undecided
+    {
         let minimum = counted(bounds.operations_min, "operation");
         let message =
             format!("Phase {name} has not shown its required success rate, because it has fewer than {minimum}.");
@@ -153,13 +156,13 @@ fn collect_operations(case: &Case) -> Vec<Operation<'_>> {
         completed: op.completed,
         outcome: op.outcome,
     });
-    let recording = case.recording.as_ref().filter(|_| case.history.operations.is_empty());
+    let recording = if case.history.operations.is_empty() { case.recording.as_ref() } else { None };
     let recorded = recording.and_then(|recording| recording.operations().ok()).unwrap_or_default().all;
     let recorded = recorded.into_iter().map(|op| Operation {
         f: op.f(),
         node: op.invocation.node.as_deref(),
         invoked: op.invoked_at().unwrap_or(0),
-        acknowledged: op.ended_at().filter(|_| op.is_ok()),
+        acknowledged: if op.is_ok() { op.ended_at() } else { None },
         completed: op.ended_at(),
         outcome: op.outcome,
     });

@@ -79,7 +79,7 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
     }
     let has_plain_values = !options.siblings && state.entries.iter().all(|entry| entry.content.is_none());
     let reads_from =
-        agreed_at(case, state).filter(|_| has_siblings || (has_plain_values && !case.history.has_collections));
+        if has_siblings || (has_plain_values && !case.history.has_collections) { agreed_at(case, state) } else { None };
 
     let histories = by_key(&case.history);
     let keys = final_keys(case, &histories);

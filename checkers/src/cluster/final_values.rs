@@ -143,7 +143,7 @@ fn check_key(operations: &[RecordedOperation<'_>], real_time: bool, must_agree: 
         verdict.unknown(Reason::TooLittle, "No write was acknowledged, so none could have been lost.")
     } else if attempts.is_empty() {
         verdict.unknown(Reason::NotObserved, "There are no final reads. Mark them with a field `final` that is true.")
-    } else if let Some(read) = unanswered.or(attempts.first().filter(|_| reads.is_empty())) {
+    } else if let Some(read) = unanswered.or(if reads.is_empty() { attempts.first() } else { None }) {
         let who = per_key::operation_label(read);
         verdict.unknown(Reason::NotObserved, format!("The final read by {who} did not succeed after the last change."))
     } else if must_agree && readers.len() < 2 {

@@ -109,7 +109,7 @@ fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> SortedMap<&'h 
             };
             let is_unknown = key.unanswered.contains(&client);
             let context = previous.filter(|read| read.f == Function::Read && scan.is_none() && is_remembered(read));
-            let context = context.filter(|_| !is_unknown);
+            let context = if is_unknown { None } else { context };
             key.written_by = key.written_by.max(scan.and_then(|scan| scan.completed));
             if is_unknown || (operation.f == Function::Delete && context.is_none()) {
                 key.written_by = key.written_by.max(Some(ended));

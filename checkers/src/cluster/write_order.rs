@@ -84,7 +84,7 @@ impl<'a> WriteOrder<'a> {
             return Some(vec![Source { change, visible_at, observer, version }]);
         }
 
-        let tombstone = stamp.filter(|_| self.has_all_tombstones);
+        let tombstone = if self.has_all_tombstones { stamp } else { None };
         let indeterminate = tombstone.map(|stamp| self.newest_indeterminate_delete(key, stamp));
         let deletes = key.deletes.iter().map(|delete| key.operation(*delete)).map(|change| Source {
             change,

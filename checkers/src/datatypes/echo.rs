@@ -34,7 +34,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 
 /// Returns the payload of a valid reply in Maelstrom's protocol.
 fn payload(reply: &Datum) -> Option<&Datum> {
-    reply.get("echo").filter(|_| reply.get("type").is_none_or(|kind| kind.as_name() == Some("echo_ok")))
+    if reply.get("type").is_none_or(|kind| kind.as_name() == Some("echo_ok")) { reply.get("echo") } else { None }
 }
 
 fn check_key(operations: &[RecordedOperation<'_>], is_run: bool, mut verdict: Verdict) -> Verdict {

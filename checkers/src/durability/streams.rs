@@ -95,7 +95,8 @@ pub(super) fn find_lost_events(operations: &[RecordedOperation<'_>], final_reads
             last_writes.insert(operation.key(), operation);
         } else if operation.f() == "delete" && operation.outcome != Outcome::Fail {
             let until = deleted_until.entry(operation.key()).or_insert(0);
-            *until = operation.ended.filter(|_| operation.is_ok()).unwrap_or(u32::MAX).max(*until);
+            let ended = if operation.is_ok() { operation.ended } else { None };
+            *until = ended.unwrap_or(u32::MAX).max(*until);
         }
     }
 

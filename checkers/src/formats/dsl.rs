@@ -232,6 +232,6 @@ fn operation(line: &str) -> Result<(Event, Option<Event>), String> {
         node: node.clone(),
         error: None,
     };
-    let invocation = event(EventType::Invoke, begin, value.filter(|_| f == Function::Write));
+    let invocation = event(EventType::Invoke, begin, if f == Function::Write { value } else { None });
     Ok((invocation, end.map(|end| event(kind, end, value))))
 }

@@ -201,7 +201,7 @@ impl Differences {
 
     fn end_warmup(&mut self, state: &State) {
         // Replicas could move to nodes that are not polled.
-        self.copies = count_copies(state).filter(|_| state.setup.polled == state.setup.all).unwrap_or(0);
+        self.copies = if state.setup.polled == state.setup.all { count_copies(state).unwrap_or(0) } else { 0 };
         self.is_warmed_up = true;
     }
 
@@ -220,10 +220,12 @@ impl Differences {
             rhythm.shortest_interval = rhythm.shortest_interval.min(interval);
         }
         let gap = interval.saturating_sub(rhythm.shortest_interval);
-        for (view, relapses) in self.relapses.iter_mut().filter(|_| gap >= RELAPSE_MIN) {
-            if matches!(view, Difference::View(owner, _) if *owner == node) {
-                relapses.watched_until = relapses.watched_until.map(|until| until + gap);
-                relapses.spans_gap = true;
+        if gap >= RELAPSE_MIN {
+            for (view, relapses) in &mut self.relapses {
+                if matches!(view, Difference::View(owner, _) if *owner == node) {
+                    relapses.watched_until = relapses.watched_until.map(|until| until + gap);
+                    relapses.spans_gap = true;
+                }
             }
         }
     }

@@ -146,7 +146,10 @@ fn check_agreed(
     replicas: &[(Node, &[u64])],
     conclusion: &mut Conclusion,
 ) {
-    let Some((_, agreed)) = replicas.first().filter(|_| key.duplicate.is_none()) else { return };
+    if key.duplicate.is_some() {
+        return;
+    }
+    let Some((_, agreed)) = replicas.first() else { return };
     match &comparison.wrong_siblings {
         Some(wrong) => {
             if let Some(WrongSibling { kind, sentence, operations, .. }) = wrong.get(&key.key) {

@@ -272,7 +272,10 @@ impl Polls for KeyPolls<'_> {
         // During and after a fault, a node may base a write on the stale copy of another replica.
         let first_fault = facts.outages.iter().map(|outage| outage.period.start).min().unwrap_or(0);
         let is_early = later.acknowledged().is_some_and(|end| state.usable(end, first_fault.max(end)) > INJECTION_TIME);
-        let (node, _) = receiver.filter(|_| !state.setup.has_faults || is_early)?;
+        if state.setup.has_faults && !is_early {
+            return None;
+        }
+        let (node, _) = receiver?;
         let has_acknowledged = earlier.node == later.node
             && earlier.acknowledged().is_some_and(|time| time < later.invoked)
             && (key.deletes.is_empty() || !facts.deletes_reveal_conflicts);

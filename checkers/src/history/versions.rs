@@ -78,7 +78,7 @@ impl ReportedVersions {
         for version in &reported {
             seen.remove(version);
         }
-        seen.last().copied().filter(|_| seen.len() + reported.len() >= deletes.len())
+        if seen.len() + reported.len() >= deletes.len() { seen.last().copied() } else { None }
     }
 
     /// Returns whether no operation has a version.

@@ -232,8 +232,9 @@ fn watch(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
 }
 
 fn decreasing_revision(operations: &[RecordedOperation<'_>]) -> Opportunity {
-    let revision =
-        |operation: &RecordedOperation<'_>| operation.result()?.as_int().filter(|_| operation.f() == "revision");
+    let revision = |operation: &RecordedOperation<'_>| {
+        if operation.f() == "revision" { operation.result()?.as_int() } else { None }
+    };
     let lowest = operations.iter().filter_map(revision).min();
     let requests = by_key(operations, |operation| revision(operation).is_some());
     let increases = by_key(operations, |operation| revision(operation) > lowest);

@@ -46,9 +46,9 @@ pub(crate) fn anomaly_panel(history: &TransactionHistory, finding: &Finding) -> 
         finding.edges.iter().map(|edge| truncate(format!("{}: {}", edge.label, edge.reason))).collect();
     let is_cycle = boxes.len() > 1 && reasons.len() == boxes.len();
     // The text below the boxes explains the closing edge, or the anomaly if it is not a cycle.
-    let (below, gap) = match reasons.last().filter(|_| is_cycle) {
-        Some(last) => (vec![last.clone()], GAP),
-        None => (finding.sentences.iter().skip(boxes.len()).cloned().map(truncate).collect(), GAP / 4.0),
+    let (below, gap) = match reasons.last() {
+        Some(last) if is_cycle => (vec![last.clone()], GAP),
+        _ => (finding.sentences.iter().skip(boxes.len()).cloned().map(truncate).collect(), GAP / 4.0),
     };
 
     let width_of =

@@ -114,10 +114,10 @@ impl<'c> RenderedOperations<'c> {
 
     /// Builds the view of register operations. Returns `None` if their values are not numbers.
     fn registers(case: &'c Case) -> Option<RenderedOperations<'c>> {
-        let history = case
-            .named_history()
-            .ok()
-            .filter(|_| case.registers.as_ref().is_none_or(|registers| registers.values.is_none()))?;
+        let history = case.named_history().ok()?;
+        if case.registers.as_ref().is_some_and(|registers| registers.values.is_some()) {
+            return None;
+        }
         let start = time_origin(case, &history);
         let moment = |time: u64| EventTime { order: time, time: Some(time.saturating_sub(start)) };
         let span = |operation: &Operation| Span {

@@ -118,7 +118,7 @@ fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Opt
     });
     let orders = explained.as_ref().map_or(&[][..], |(_, orders)| orders);
     // Limit a long history to one key, so that the shown operations explain each other.
-    let of_key = orders.iter().max_by_key(|key| key.order.len()).filter(|_| rendered.spans.len() > FIRST_MAX);
+    let of_key = if rendered.spans.len() > FIRST_MAX { orders.iter().max_by_key(|key| key.order.len()) } else { None };
     let of_key = of_key.map(|key| (&key.key, SortedSet::from_iter(&key.order)));
     let is_wanted = |at: &usize| of_key.as_ref().is_none_or(|(_, key)| key.contains(&rendered.spans[*at].index));
     let named: Vec<OpIndex> = verdicts.iter().flat_map(|verdict| verdict.operations.iter().copied()).collect();

@@ -260,9 +260,11 @@ fn check_linearizability(objects: &[Object], starts_empty: bool, options: &Check
     let parallelism = options.threads.clamp(1, objects.len().max(1) as u64);
     let part = Budget { memory_bytes_max: options.budget.memory_bytes_max / parallelism, ..options.budget.clone() };
     let mut results = parallel::map(objects, options.threads, |object| check(object, &part));
-    for (object, result) in objects.iter().zip(&mut results).filter(|_| parallelism > 1) {
-        if matches!(&result.0.0, ObjectResult::Unknown(why) if why.reason == Reason::Memory) {
-            *result = check(object, &options.budget);
+    if parallelism > 1 {
+        for (object, result) in objects.iter().zip(&mut results) {
+            if matches!(&result.0.0, ObjectResult::Unknown(why) if why.reason == Reason::Memory) {
+                *result = check(object, &options.budget);
+            }
         }
     }
 
@@ -448,7 +450,8 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
     };
     let tied_calls = tied_calls.as_ref();
     let evidence = count_observations(&CasRegister, calls) + count_observing_cas(calls);
-    let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !any_nil).map(|zero| zero as u32);
+    let zero =
+        if any_nil { None } else { values.iter().position(|value| *value == Datum::Int(0)).map(|zero| zero as u32) };
     let assumed = |initial: u32| (initial > 0).then_some(INITIAL_ZERO_ASSUMPTION);
 
     let initial_values = std::iter::once(0).chain(zero);

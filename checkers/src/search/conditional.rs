@@ -248,9 +248,10 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
     let mut writes: SortedMap<&Datum, usize> = SortedMap::new();
     for operation in operations {
         let expected = if let Some(Condition::Value(value)) = condition(operation) { Some(value) } else { None };
-        let read = operation.result().filter(|_| is_read(operation));
-        let written = stored(operation).filter(|_| operation.outcome != Outcome::Fail);
-        for value in [read, expected, written.filter(|_| has_versions && operation.is_ok())].into_iter().flatten() {
+        let read = if is_read(operation) { operation.result() } else { None };
+        let written = if operation.outcome == Outcome::Fail { None } else { stored(operation) };
+        let versioned = if has_versions && operation.is_ok() { written } else { None };
+        for value in [read, expected, versioned].into_iter().flatten() {
             let next = numbers.len() as u32;
             numbers.entry(value).or_insert(next);
         }
@@ -262,12 +263,12 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
         }
     }
     let number = |value: &Datum| numbers.get(value).copied().unwrap_or(numbers.len() as u32);
-    let zero = numbers.get(&Datum::Int(0)).copied().filter(|_| may_start_at_zero);
+    let zero = if may_start_at_zero { numbers.get(&Datum::Int(0)).copied() } else { None };
 
     // If only one write can have stored a value, a read of it shows that write's version and effect.
     let witness = |write: &RecordedOperation<'_>| {
         let value = stored(write).filter(|value| !value.is_nil() && Some(number(value)) != zero)?;
-        first_reads.get(value).copied().filter(|_| writes.get(value) == Some(&1))
+        if writes.get(value) == Some(&1) { first_reads.get(value).copied() } else { None }
     };
     let version_of = |write: &RecordedOperation<'_>| version(write).or_else(|| version(witness(write)?));
     let unversioned = operations.iter().filter(|it| it.outcome != Outcome::Fail && version_of(it).is_none());
@@ -282,11 +283,12 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
         let call = match (stored(operation), condition) {
             (_, Some(condition)) if operation.outcome == Outcome::Fail => ConditionalCall::Refused(condition),
             (Some(value), _) => {
-                let version = version_of(operation).filter(|_| has_versions);
+                let version = if has_versions { version_of(operation) } else { None };
                 ConditionalCall::Write { condition, value: number(value), version }
             }
             (None, _) => {
-                let version = version(operation).filter(|_| has_versions && unversioned.contains(operation.value()));
+                let version =
+                    if has_versions && unversioned.contains(operation.value()) { version(operation) } else { None };
                 ConditionalCall::Read { value: number(operation.value()), version }
             }
         };

@@ -299,7 +299,7 @@ pub(crate) fn explore<M: SequentialModel>(
 
     let mut search = Search::new(&mut space, usage, frontier, &effects, limits, hints);
     let ended = search.run();
-    let found = search.frontier.first().filter(|_| hints.records_order && ended == Ended::Linearizable);
+    let found = if hints.records_order && ended == Ended::Linearizable { search.frontier.first() } else { None };
     let order = found.map(|config| {
         let mut state = initial[0].clone();
         let mut apply = |call: u32| {

@@ -54,7 +54,7 @@ pub(crate) fn check_recording(checker: &str, recording: &Recording, options: &Ch
             object.labels.iter().map(|label| clients[&(label.index, label.process.clone())]).collect();
         match &object.calls {
             Calls::Register { calls, values, .. } => {
-                let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !starts_empty);
+                let zero = if starts_empty { None } else { values.iter().position(|value| *value == Datum::Int(0)) };
                 let (result, initial) = check_register(calls, &sessions, values.len(), zero, &options.budget);
 
                 let is_changed = calls.iter().any(|call| stored(call.call).is_some());
@@ -115,7 +115,8 @@ fn check_register(
 
     let search = |initial| (Search::new(calls, sessions, values, initial).run(budget), initial);
     let from_nil = search(0);
-    match zero.filter(|_| from_nil.0 != ObjectResult::Holds).map(search) {
+    let from_zero = if from_nil.0 != ObjectResult::Holds { zero.map(search) } else { None };
+    match from_zero {
         Some(from_zero)
             if from_zero.0 == ObjectResult::Holds || matches!(from_nil.0, ObjectResult::Violated { .. }) =>
         {
@@ -218,7 +219,7 @@ impl<'c> Search<'c> {
     fn next(&self, chain: usize) -> Option<usize> {
         let Chain { calls, after } = &self.chains[chain];
         let is_ready = after.is_none_or(|(session, count)| self.cursors[session] >= count);
-        calls.get(self.cursors[chain] as usize).copied().filter(|_| is_ready)
+        if is_ready { calls.get(self.cursors[chain] as usize).copied() } else { None }
     }
 
     /// Returns the chains whose next call is worth executing, the most promising one last.

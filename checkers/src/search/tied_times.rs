@@ -115,7 +115,8 @@ where
 {
     let linearize = |calls: &[Called<M::Call>]| explore(model, initial, calls, limits, SearchHints::default()).ended;
     let ended = linearize(calls);
-    let Some(tied_calls) = tied_calls.filter(|_| ended == Ended::Linearizable) else { return TiedResult::Ended(ended) };
+    let tied_calls = if ended == Ended::Linearizable { tied_calls } else { None };
+    let Some(tied_calls) = tied_calls else { return TiedResult::Ended(ended) };
     match linearize(&tied_calls.separated_calls(calls)) {
         Ended::Impossible(_) => {}
         ended => return TiedResult::Ended(ended),

@@ -23,7 +23,8 @@ pub(super) fn check(model: &Checker, case: &Case, prepared: &PreparedCase<'_>, o
     }
 
     let has_registers = !case.history.operations.is_empty() || case.registers.is_some();
-    let checker = match (model.name, case.recording.as_ref().filter(|_| !has_registers)) {
+    let unconverted = if has_registers { None } else { case.recording.as_ref() };
+    let checker = match (model.name, unconverted) {
         ("acknowledged-writes", Some(_)) => &final_values::DURABLE,
         ("convergence", Some(_)) => &final_values::CONVERGED,
         ("linearizable", Some(recording))

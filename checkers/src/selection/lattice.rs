@@ -170,7 +170,7 @@ impl Lattice {
             // A result that was inferred from another model may have lost its basis.
             let has_lost_basis = standing.follows_from.is_some_and(|source| find(source).is_some());
             let own = standing.verdict.clone().or_else(|| has_lost_basis.then(|| Verdict::new(standing.model)));
-            let own = own.filter(|_| has_lost_basis || standing.judgement == Judgement::Holds);
+            let own = if has_lost_basis || standing.judgement == Judgement::Holds { own } else { None };
             if let Some(verdict) = find(standing.model).cloned().or(own) {
                 *standing = Standing::checked(standing.model, verdict);
             }

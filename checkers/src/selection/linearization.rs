@@ -111,7 +111,7 @@ fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
             Calls::Register { calls, values, tied_calls, .. } => {
                 let separated = tied_calls.as_ref().map(|tied_calls| tied_calls.separated_calls(calls));
                 // If no read returned nil, the register may have started at 0.
-                let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !any_nil);
+                let zero = if any_nil { None } else { values.iter().position(|value| *value == Datum::Int(0)) };
                 register_order(separated.as_ref().unwrap_or(calls), zero.map(|zero| zero as u32), budget)?
             }
         };
@@ -134,7 +134,8 @@ fn register_order(calls: &[Called<RegisterCall>], zero: Option<u32>, budget: &Bu
         Some(order) => (0, Order { order, omitted: Vec::new() }),
         None => (0, search_order(&CasRegister, &0, calls, budget)?),
     };
-    if let Some(zero) = zero.filter(|_| !order.omitted.is_empty())
+    if !order.omitted.is_empty()
+        && let Some(zero) = zero
         && let Some(other) = search_order(&CasRegister, &zero, calls, budget)
         && other.omitted.len() < order.omitted.len()
     {

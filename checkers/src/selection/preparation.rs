@@ -110,7 +110,8 @@ pub(crate) fn as_registers<'r>(recording: &'r Recording, options: &CheckOptions)
 impl<'c> PreparedCase<'c> {
     pub(crate) fn of(case: &'c Case) -> PreparedCase<'c> {
         let is_imported = case.history.operations.is_empty() && case.registers.is_none();
-        PreparedCase { case, recording: case.recording.as_ref().filter(|_| is_imported), first: OnceCell::new() }
+        let recording = if is_imported { case.recording.as_ref() } else { None };
+        PreparedCase { case, recording, first: OnceCell::new() }
     }
 
     /// Returns the case as the first model that was checked saw it.
@@ -128,7 +129,8 @@ impl<'c> PreparedCase<'c> {
     /// Checks the operations that fit the model, and then accounts for those that do not.
     fn check_reading(&self, checker: &Checker, options: &CheckOptions) -> Verdict {
         let is_run = self.case.is_run();
-        let Some((recording, vocabulary)) = self.recording.zip(vocabularies::of(checker)).filter(|_| !is_run) else {
+        let input = if is_run { None } else { self.recording.zip(vocabularies::of(checker)) };
+        let Some((recording, vocabulary)) = input else {
             return self.check_case(checker, self.case, options);
         };
         let first = self.first.get_or_init(|| Prepared::new(recording, vocabulary));
@@ -136,12 +138,14 @@ impl<'c> PreparedCase<'c> {
         let Prepared { unfit, filtered, transactions: converted, .. } = other.as_ref().unwrap_or(first);
         let case = filtered.as_ref().unwrap_or(self.case);
         let level = Level::ALL.into_iter().find(|level| level.name() == checker.name);
-        let verdict = match level.filter(|_| case.transactions.is_none()) {
-            Some(level) => uncertain_order::check_model_with(checker, case, options, &|| {
-                let history = converted.get_or_init(|| transactions(case).map(Cow::into_owned));
-                check_transactions(level, history.as_ref(), options)
-            }),
-            None => self.check_case(checker, case, options),
+        let verdict = match level {
+            Some(level) if case.transactions.is_none() => {
+                uncertain_order::check_model_with(checker, case, options, &|| {
+                    let history = converted.get_or_init(|| transactions(case).map(Cow::into_owned));
+                    check_transactions(level, history.as_ref(), options)
+                })
+            }
+            _ => self.check_case(checker, case, options),
         };
         unrecognized::account_for_mismatches(verdict, checker, (recording, vocabulary), unfit, options)
     }
@@ -161,7 +165,8 @@ impl<'c> PreparedCase<'c> {
             return uncertain_order::check_model(checker, case, options);
         }
         let mut verdict = super::nil_reads::check_model(checker, case, options);
-        let Some(recording) = case.recording.as_ref().filter(|_| self.recording.is_some()) else { return verdict };
+        let recording = if self.recording.is_some() { case.recording.as_ref() } else { None };
+        let Some(recording) = recording else { return verdict };
         let is_linearizable = checker.name == linearizable::CHECKER.name;
         if is_linearizable {
             verdict = upgrade_vacuous(verdict, recording);

@@ -41,10 +41,9 @@ pub fn shared_verdict<E>(
 /// Makes a verdict unknown if it depends on a plausible reading that cannot be built.
 fn apply_caveat(verdict: Verdict, recording: &Recording) -> Verdict {
     let is_violated = verdict.judgement == Judgement::Violated;
-    let caveat = recording.reading.caveat.as_ref().filter(|_| is_violated || recording.reading.is_undecided);
-    let Some(caveat) = caveat.or(recording.reading.unchecked.as_ref().filter(|_| !is_violated)) else {
-        return verdict;
-    };
+    let caveat = if is_violated || recording.reading.is_undecided { recording.reading.caveat.as_ref() } else { None };
+    let unchecked = if is_violated { None } else { recording.reading.unchecked.as_ref() };
+    let Some(caveat) = caveat.or(unchecked) else { return verdict };
 
     let mut unknown = Verdict::new(&verdict.checker).unknown(Reason::Ambiguous, caveat.clone());
     if is_violated {

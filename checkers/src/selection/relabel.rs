@@ -120,7 +120,10 @@ impl<'c> Relabeler<'c> {
         if !self.history.operations.is_empty() {
             let operation = usize::try_from(code).ok().and_then(|code| self.history.operations.get(code));
             let needs_rewrite = matches!(self.times, TimeMeaning::Widened);
-            return operation.filter(|_| needs_rewrite).map_or(process, |operation| operation.process).to_string();
+            return match operation {
+                Some(operation) if needs_rewrite => operation.process.to_string(),
+                _ => process.to_string(),
+            };
         }
         let found = self.operations().iter().find(|operation| operation.client() == process);
         found.map_or_else(|| process.to_string(), |operation| operation.process().to_string())

@@ -189,7 +189,10 @@ fn registers_by_session(case: &Case, semantics: &Semantics) -> Registers {
 /// Renumbers the processes of a recording, for the models that take a process for a session. Returns
 /// `None` if every process already is a session.
 fn with_a_process_per_session(case: &Case, semantics: &Semantics) -> Option<Case> {
-    let original = case.recording.as_ref().filter(|_| !semantics.sessions.is_empty())?;
+    if semantics.sessions.is_empty() {
+        return None;
+    }
+    let original = case.recording.as_ref()?;
     let mut numbers = SortedMap::new();
     for operation in original.operations().ok()?.all {
         let Some(session) = semantics.sessions.get(&operation.index()) else { continue };

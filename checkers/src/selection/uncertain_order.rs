@@ -69,7 +69,9 @@ pub(crate) fn check_model_with(
 ) -> Verdict {
     let recording = case.recording.as_ref();
     let is_recorded = case.history.operations.is_empty() && case.registers.is_none() && case.transactions.is_none();
-    if let Some(recording) = recording.filter(|_| is_recorded && checker.order == TimeOrder::Sessions)
+    if is_recorded
+        && checker.order == TimeOrder::Sessions
+        && let Some(recording) = recording
         && let Some(verdict) = check_with_missing_processes(checker, case, recording, options)
     {
         return verdict;

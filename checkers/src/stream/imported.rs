@@ -84,7 +84,7 @@ pub(crate) fn survey(
     })?;
 
     // The models were selected from a sample, which may end before the first read.
-    if let Some(line) = collection_read.filter(|_| !writes_collections) {
+    if !writes_collections && let Some(line) = collection_read {
         let why = format!("Line {line}: this read returns a collection, so the writes may add elements to a set.");
         return Err(Declined::NeedsMemory(why));
     }
@@ -261,7 +261,7 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for ImportedEvents<F> {
                 (Function::Read, EventType::Ok) if is_deleted(&record.value) => false,
                 (Function::Read, EventType::Ok) => {
                     // A read of the initial 0 becomes a read of an absent key.
-                    let zeros = survey.zeros().filter(|_| record.value == Datum::Int(0));
+                    let zeros = if record.value == Datum::Int(0) { survey.zeros() } else { None };
                     zeros.is_none_or(|zeros| zeros.get(key.as_str()).is_some_and(|written| *written <= place.position))
                 }
                 _ => false,

@@ -432,7 +432,9 @@ fn check_events<E: Events, S: AsRef<str>>(
     let mut verdicts_by_part: Vec<Vec<Verdict>> = models.iter().map(|_| Vec::new()).collect();
     let groups = if fits_in_memory { Some(vec![0; summary.keys.len()]) } else { groups(&summary, memory_max) };
     let wanted = if fits_in_memory { undecided(&verdicts, &can_judge) } else { undecided(&verdicts, &is_local) };
-    if let Some(groups) = groups.filter(|_| !wanted.is_empty()) {
+    if !wanted.is_empty()
+        && let Some(groups) = groups
+    {
         for group in 0..groups.iter().max().map_or(1, |last| last + 1) {
             let in_group = |key: usize| groups[key] == group;
             let size = |key: usize| if in_group(key) { summary.operations[key] } else { 0 };

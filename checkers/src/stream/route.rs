@@ -292,8 +292,9 @@ impl<'a> Reader<'a> {
         }
         let compact = check_compact(&mut || Ok((file.open)()), file.bytes, &settings, request.models, options)?;
 
-        let explained = compact.verdicts.iter().filter(|_| request.wants_linearizations);
-        let linearizations = explained.map(|verdict| compact.linearizations(&verdict.checker, &options())).collect();
+        let explained = if request.wants_linearizations { &compact.verdicts[..] } else { &[] };
+        let linearizations =
+            explained.iter().map(|verdict| compact.linearizations(&verdict.checker, &options())).collect();
         Some(Routed {
             records: compact.records,
             description: compact.description,

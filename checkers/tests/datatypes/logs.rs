@@ -328,9 +328,10 @@ impl<'a> Rules<'a> {
                 let own = occurrences_in(operation);
                 within.extend(own.windows(2).filter_map(|pair| delta(&pair[0], &pair[1])));
 
-                let Some(first) = own.first().filter(|_| !is_send || operation.kind != EventType::Fail) else {
+                if is_send && operation.kind == EventType::Fail {
                     continue;
-                };
+                }
+                let Some(first) = own.first() else { continue };
                 // Search back to the last successful use of the key, or to where the client lost
                 // its position.
                 for before in self.all[..at].iter().rev().filter(|before| before.process == operation.process) {
@@ -338,9 +339,11 @@ impl<'a> Rules<'a> {
                         Some(keys) => before.kind != EventType::Fail && !keys.contains(&key),
                         None => !is_send && before.kind == EventType::Info,
                     };
-                    let last = occurrences_in(before).last().copied().filter(|_| before.kind == EventType::Ok);
+                    let last = if before.kind == EventType::Ok { occurrences_in(before).last().copied() } else { None };
                     if loses || last.is_some() {
-                        between.extend(last.filter(|_| !loses).and_then(|last| delta(&last, first)));
+                        if !loses {
+                            between.extend(last.and_then(|last| delta(&last, first)));
+                        }
                         break;
                     }
                 }

@@ -96,7 +96,9 @@ fn has_order(generated: &Generated) -> bool {
     for watch in &generated.watches {
         let log = logs.entry(watch.process).or_default();
         log.extend(&watch.log);
-        ends.extend(log.last().filter(|_| watch.is_final).map(|last| (*last, watch.began)));
+        if watch.is_final {
+            ends.extend(log.last().map(|last| (*last, watch.began)));
+        }
     }
     let fits = |order: &[usize]| {
         let in_time = |at: usize| {

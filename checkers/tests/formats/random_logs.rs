@@ -64,7 +64,13 @@ fn valid_history(random: &mut Random) -> Vec<Operation> {
         let is_write = if is_last { number < count + 2 } else { random.one_in(2) };
         let key = if is_last { 0 } else { random.below(3) };
         let timed_out = !is_last && random.one_in(6);
-        let value = if is_write { Some(number + 1) } else { registers[key].filter(|_| !timed_out) };
+        let value = if is_write {
+            Some(number + 1)
+        } else if timed_out {
+            None
+        } else {
+            registers[key]
+        };
         if is_write && (!timed_out || random.one_in(2)) {
             registers[key] = value;
         }

@@ -230,7 +230,9 @@ impl Simulation {
 
             let is_ok = *outcome == "ok";
             let value = if is_ok { &call.result } else { &call.argument };
-            fields.extend(call.version.filter(|_| is_ok).map(|version| format!(" :version {}", version + 10)));
+            if is_ok {
+                fields.extend(call.version.map(|version| format!(" :version {}", version + 10)));
+            }
             events.push((ended_ms, format!(":type :{outcome} {fields} :value {value}")));
         }
         events.order_by_key(|(time_ms, _)| *time_ms);

@@ -47,7 +47,8 @@ impl<'h> Reference<'h> {
         let ops: Vec<&Operation> = history.operations.iter().filter(counts).collect();
         let mut from = Vec::new();
         for op in &ops {
-            let Some(value) = op.value.filter(|_| op.f == Function::Read) else {
+            let value = if op.f == Function::Read { op.value } else { None };
+            let Some(value) = value else {
                 from.push(None);
                 continue;
             };

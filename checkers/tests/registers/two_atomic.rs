@@ -99,7 +99,7 @@ fn history(shape: Shape, steps: &[Step]) -> History {
             node: None,
             error: None,
         };
-        events.push((begin, false, at, event(begin, EventType::Invoke, value.filter(|_| is_write))));
+        events.push((begin, false, at, event(begin, EventType::Invoke, if is_write { value } else { None })));
         events.push((end, true, at, event(end, kind, value)));
     }
 

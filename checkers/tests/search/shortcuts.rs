@@ -54,7 +54,8 @@ fn step(state: &State, op: &Op, with_versions: bool) -> Option<State> {
         Action::CompareAndSet(..) => return None,
     };
     let is_read = matches!(op.action, Action::Read(_));
-    let version = match op.version.filter(|_| with_versions) {
+    let reported = if with_versions { op.version } else { None };
+    let version = match reported {
         Some(version) if version >= state.version + u64::from(!is_read) => version,
         Some(_) => return None,
         None => state.version + u64::from(!is_read),

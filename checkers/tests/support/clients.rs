@@ -53,7 +53,7 @@ impl Clients {
             node: None,
             error: None,
         };
-        let begun = event(EventType::Invoke, begin, step.value.filter(|_| step.f == Function::Write));
+        let begun = event(EventType::Invoke, begin, if step.f == Function::Write { step.value } else { None });
         let ended = event(step.kind, end, step.value);
         self.events.extend([(begin, begun), (end, ended)]);
         if step.kind == EventType::Info || step.client >= SINGLE {

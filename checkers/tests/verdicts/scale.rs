@@ -116,7 +116,7 @@ fn is_decided_within_a_linear_budget(operations: u64, keys: u64, clients: u64, d
     let mut older: std::collections::BTreeMap<String, u64> = std::collections::BTreeMap::new();
     let mut reads = 0;
     for operation in &mut case.history.operations {
-        let first = |operation: &Operation| operation.value.filter(|_| operation.f == Function::Write);
+        let first = |operation: &Operation| if operation.f == Function::Write { operation.value } else { None };
         if let Some(value) = first(operation) {
             older.entry(operation.key.clone()).or_insert(value);
         } else if operation.f == Function::Read {
@@ -209,7 +209,7 @@ fn under_faults(operations: u64, stale: Option<u64>) -> Case {
             }
             Some((Function::Read, key, _)) => {
                 let mut newest = versions[key].iter().rev().filter(|version| version.is_some());
-                let older = newest.nth(1).copied().flatten().filter(|_| versions[key].last() != Some(&None));
+                let older = if versions[key].last() == Some(&None) { None } else { newest.nth(1).copied().flatten() };
                 reads += u64::from(older.is_some());
                 let is_stale = older.is_some() && stale == Some(reads);
                 let read = if is_stale { older } else { versions[key].last().copied().flatten() };

@@ -181,7 +181,7 @@ impl std::str::FromStr for Context {
     fn from_str(text: &str) -> Result<Context, String> {
         let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
         let bytes: Option<Vec<u8>> =
-            text.as_bytes().chunks(2).map(|pair| byte(pair).filter(|_| pair.len() == 2)).collect();
+            text.as_bytes().chunks(2).map(|pair| if pair.len() == 2 { byte(pair) } else { None }).collect();
         bytes
             .map(Context)
             .ok_or_else(|| "expected an even number of hexadecimal digits, as printed by `get`".to_owned())
@@ -310,7 +310,8 @@ impl KvCommand {
                         let line = format!("{key}\t{}\t{}\n", entry.stamp.0, value.unwrap_or_default());
                         out.extend_from_slice(line.as_bytes());
                     }
-                    after = entries.into_iter().next_back().filter(|_| more).map(|entry| Cursor::Local(entry.key));
+                    after =
+                        if more { entries.into_iter().next_back().map(|entry| Cursor::Local(entry.key)) } else { None };
                 }
                 ClientResponse::Rows { rows, next } => {
                     for row in &rows {
@@ -320,7 +321,7 @@ impl KvCommand {
                     }
                     let printed = u32::try_from(rows.len()).unwrap_or(u32::MAX);
                     rows_left = rows_left.map(|remaining| remaining.saturating_sub(printed));
-                    after = next.filter(|_| rows_left != Some(0)).map(Cursor::Rows);
+                    after = if rows_left == Some(0) { None } else { next.map(Cursor::Rows) };
                 }
                 ClientResponse::SiblingRows { rows, next } => {
                     for row in &rows {
@@ -333,7 +334,7 @@ impl KvCommand {
                     }
                     let printed = u32::try_from(rows.len()).unwrap_or(u32::MAX);
                     rows_left = rows_left.map(|remaining| remaining.saturating_sub(printed));
-                    after = next.filter(|_| rows_left != Some(0)).map(Cursor::Rows);
+                    after = if rows_left == Some(0) { None } else { next.map(Cursor::Rows) };
                 }
                 ClientResponse::Published { id } => {
                     let line = format!("{} {:016x} {}\n", id.origin, id.incarnation, id.sequence);
@@ -349,14 +350,17 @@ impl KvCommand {
                 }
                 ClientResponse::Members { members, more } => {
                     print_members(&members, &mut out);
-                    after = members.last().filter(|_| more).map(|last| Cursor::Member(last.member.node));
+                    after = if more { members.last().map(|last| Cursor::Member(last.member.node)) } else { None };
                 }
                 ClientResponse::Options { options, more } => {
                     let wanted = self.option_name();
                     print_options(options.iter().filter(|row| wanted.is_none_or(|name| *name == row.name)), &mut out);
                     let found = wanted.is_some() && !out.is_empty();
-                    after =
-                        options.into_iter().next_back().filter(|_| more && !found).map(|row| Cursor::Option(row.name));
+                    after = if more && !found {
+                        options.into_iter().next_back().map(|row| Cursor::Option(row.name))
+                    } else {
+                        None
+                    };
                     if wanted.is_some() && !found && after.is_none() {
                         code = ExitCode::from(1);
                     }

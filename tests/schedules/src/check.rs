@@ -135,7 +135,9 @@ impl KeyCheck<'_> {
             for earlier in reads.iter().filter(is_newer) {
                 let anomaly = Some(Anomaly::Older(read.call.id.0));
                 self.require("monotonic-quorum-reads", || anomaly)?;
-                self.require("monotonic-reads", || anomaly.filter(|_| earlier.call.node == read.call.node))?;
+                if earlier.call.node == read.call.node {
+                    self.require("monotonic-reads", || anomaly)?;
+                }
             }
         }
         Ok(())
@@ -224,7 +226,10 @@ impl KeyCheck<'_> {
             }
             has_later_delete |= write.is_delete;
 
-            let Some(stamp) = self.acknowledged(write, began).filter(|_| includes(write)) else { continue };
+            let Some(stamp) = self.acknowledged(write, began) else { continue };
+            if !includes(write) {
+                continue;
+            }
             let is_present = match self.conflict {
                 // A scan does not return tombstones.
                 Conflict::Lww => state.stamp.map_or(has_later_delete, |read| read >= stamp),

@@ -77,7 +77,8 @@ impl History {
     }
 
     pub(crate) fn write(&mut self, world: &mut World, setup: &Setup, node: NodeId, key: usize, change: Change) {
-        let (replaces, context) = self.latest_context(world, key).filter(|_| change != Change::Add).unwrap_or_default();
+        let latest = if change == Change::Add { None } else { self.latest_context(world, key) };
+        let (replaces, context) = latest.unwrap_or_default();
         let is_delete = change == Change::Delete;
         // A delete without a context would remove unknown values.
         if is_delete && replaces.is_empty() && setup.cluster.config().conflict == Conflict::Dcc {
@@ -112,7 +113,10 @@ impl History {
     pub(crate) fn observations(&self, world: &World, key: usize) -> Vec<Observation> {
         let name = key_name(key);
         let observe = |&(call, read): &(Call, Option<usize>)| {
-            let (ended, response) = world.response(call.id).filter(|_| read.is_none_or(|read| read == key))?;
+            if read.is_some_and(|read| read != key) {
+                return None;
+            }
+            let (ended, response) = world.response(call.id)?;
             let state = match response {
                 ClientResponse::Read { value, stamp } => Some(State::new(value, *stamp)),
                 ClientResponse::Siblings { values, .. } => Some(State::new(values, None)),

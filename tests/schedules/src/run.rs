@@ -223,7 +223,10 @@ impl Run<'_> {
             let merged = stored_state(replicas_of(&self.world, *key), *key);
             replicas_of(&self.world, *key).any(|replica| stored_state([replica].into_iter(), *key) != merged)
         };
-        self.history.keys().filter(|_| must_converge).find(differs).map(|key| format!("the replicas of k{key} differ"))
+        if !must_converge {
+            return None;
+        }
+        self.history.keys().find(differs).map(|key| format!("the replicas of k{key} differ"))
     }
 
     fn obstacle_at(&self, node: NodeId, replica: &Replica) -> Option<String> {

@@ -51,7 +51,10 @@ fn generate(_: &DataSpec, operations: &mut [GeneratedOperation], seed: u64) {
         for operation in burst.iter_mut().filter(|operation| written(&operation.action).is_some()) {
             let key = operation.action.key().to_owned();
             let current = likely.get(&key).copied();
-            let from = current.filter(|_| random.random_ratio(5, 6)).unwrap_or_else(|| random.random_range(0..VALUES));
+            let from = match current {
+                Some(current) if random.random_ratio(5, 6) => current,
+                _ => random.random_range(0..VALUES),
+            };
             let to = (from + random.random_range(1..VALUES)) % VALUES;
 
             // A third of the changes are unconditional writes, so that a register cannot get stuck.

@@ -179,7 +179,7 @@ fn operation(data: DataType, action: &Action, _keys: u32) -> DataOperation {
 
 fn final_read(data: DataType, key: &str) -> Option<Action> {
     let is_echo = matches!(data, DataType::Maelstrom(spec) if spec.workload == MaelstromWorkload::Echo);
-    read_key(data, key).filter(|_| !is_echo)
+    if is_echo { None } else { read_key(data, key) }
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ pub(super) const WORKLOAD: Definition = Definition {
     allows_call: no_calls,
     operation,
     // One more ID from each node shows a generator that the last fault has reset.
-    final_read: |data, key| read_key(data, key).filter(|_| data == DataType::UniqueIds),
+    final_read: |data, key| if data == DataType::UniqueIds { read_key(data, key) } else { None },
     probe: |key, _| DataOperation::keyed("generate", key, Datum::Nil),
 };
 

@@ -202,7 +202,7 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &SortedSet
     for record in &recording.records {
         match record.f.as_ref() {
             "crash" | "kill" => {
-                let own = record.node.clone().filter(|_| record.value.is_nil()).map(Datum::Str);
+                let own = if record.value.is_nil() { record.node.clone().map(Datum::Str) } else { None };
                 let nodes = record.value.items().unwrap_or(std::slice::from_ref(own.as_ref().unwrap_or(&record.value)));
                 for node in nodes {
                     last.remove(&name(node));
@@ -259,7 +259,9 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &SortedSet
     let closed = components
         .iter()
         .filter(|component| !component.iter().any(|at| last[nodes[*at]].possible_peers().any(may_link)));
-    if let Some(smallest) = closed.min_by_key(|component| component.len()).filter(|_| components.len() > 1) {
+    if components.len() > 1
+        && let Some(smallest) = closed.min_by_key(|component| component.len())
+    {
         let named: Vec<Datum> = smallest.iter().map(|at| Datum::Symbol(nodes[*at].as_str().into())).collect();
         let message = format!(
             "The active views form {} disconnected components: {} cannot be reached from the other nodes.",

@@ -65,7 +65,10 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 
 /// Returns the revision in the field of a successful operation. Clients log 0 if they have none.
 fn field(operation: &RecordedOperation<'_>) -> Option<i64> {
-    let revision = operation.completion.filter(|_| operation.is_ok())?.version?;
+    if !operation.is_ok() {
+        return None;
+    }
+    let revision = operation.completion?.version?;
     i64::try_from(revision).ok().filter(|revision| *revision > 0)
 }
 
@@ -91,7 +94,7 @@ fn with_store_revisions(mut operations: Vec<RecordedOperation<'_>>) -> Vec<Recor
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let mut revisions = Vec::new();
     for operation in operations.iter().filter(|operation| operation.is_ok()) {
-        let requested = operation.result().filter(|_| operation.f() == "revision").and_then(Datum::as_int);
+        let requested = if operation.f() == "revision" { operation.result().and_then(Datum::as_int) } else { None };
         let Some(revision) = requested.or_else(|| field(operation)) else {
             let who = capitalized(&operation_label(operation));
             let value = operation.value();

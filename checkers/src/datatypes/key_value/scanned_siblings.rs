@@ -71,7 +71,9 @@ impl<'o, 'r> Replacements<'o, 'r> {
             let position = Some(operation.began);
             if operation.f() == "scan" {
                 scans.latest = position;
-                scans.unanswered = position.filter(|_| operation.outcome == Outcome::Info).or(scans.unanswered);
+                if operation.outcome == Outcome::Info {
+                    scans.unanswered = position;
+                }
                 for (key, value) in super::scans::parse_rows(operation).unwrap_or_default() {
                     let values = siblings_of(value).iter().filter_map(Datum::as_int);
                     contexts.entry((client, key)).or_default().seen.extend(values);
@@ -114,10 +116,14 @@ impl<'o, 'r> Replacements<'o, 'r> {
         for value in seen {
             self.possible.entry((key, value)).or_insert(change.began);
         }
-        for value in read.filter(|_| change.is_ok()).map(values_read).unwrap_or_default() {
-            let first = self.certain.entry((key, value)).or_insert(change);
-            if change.ended < first.ended {
-                *first = change;
+        if change.is_ok()
+            && let Some(read) = read
+        {
+            for value in values_read(read) {
+                let first = self.certain.entry((key, value)).or_insert(change);
+                if change.ended < first.ended {
+                    *first = change;
+                }
             }
         }
     }

@@ -127,7 +127,7 @@ pub(crate) fn check(case: &Case, options: &CheckOptions, semantics: &Semantics) 
     let mut absent = 0_u64;
     let mut scans_at_limit = 0_u64;
     let mut violations = Vec::new();
-    let replacements = Replacements::find(&operations, semantics).filter(|_| options.siblings);
+    let replacements = if options.siblings { Replacements::find(&operations, semantics) } else { None };
     let mut has_deleted_row = false;
     for scan in scans {
         let (Some(prefix), Some(rows)) = (scan.key().and_then(Datum::as_name), parse_rows(scan)) else {
@@ -178,7 +178,9 @@ pub(crate) fn check(case: &Case, options: &CheckOptions, semantics: &Semantics) 
                     }));
                 }
             }
-            if let Some(replacements) = replacements.as_ref().filter(|_| violations.len() == earlier) {
+            if violations.len() == earlier
+                && let Some(replacements) = replacements.as_ref()
+            {
                 violations.extend(check_siblings(scan, key, values.unwrap_or_default(), changes, replacements));
             }
         }

@@ -139,7 +139,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
             .unknown(Reason::Ambiguous, "A client wrote nil, which a watch cannot distinguish from a delete.");
     }
 
-    if let Some(delete) = deletes.first().filter(|_| !reports_deletes)
+    if !reports_deletes
+        && let Some(delete) = deletes.first()
         && let Some(event) = find_unmatched_event(operations)
     {
         return verdict.unknown(Reason::NotApplicable, describe_unmatched_event(delete, event));
@@ -303,7 +304,10 @@ fn number_writes<'o, 'r>(
             );
             return Err(reason);
         }
-        let ended = write.ended.filter(|_| write.is_ok()).unwrap_or(NEVER);
+        let ended = match write.ended {
+            Some(ended) if write.is_ok() => ended,
+            _ => NEVER,
+        };
         all.push(Change::new(write.argument(), Some(write), write.began, ended));
     }
     Ok((all, numbers))

@@ -288,7 +288,10 @@ impl OwnerHolds {
             let op = &all[*by];
             // Some permits were released immediately, but were still held for an instant.
             let is_short = rules.blocked_permits(held) < rules.blocked_permits(before + op.permits);
-            if let Some(end) = op.ended().filter(|_| op.acquires && is_short) {
+            if op.acquires
+                && is_short
+                && let Some(end) = op.ended()
+            {
                 let blocked_permits = rules.blocked_permits(op.permits);
                 self.brief_holds.push(BriefHold { after: op.began(), before: end, blocked_permits, by: *by });
             }

@@ -223,10 +223,10 @@ pub(super) fn key_by_lock(recording: &Recording, value_role: ValueRole) -> Cow<'
     let lock = |record: &Record| {
         let is_request = record.kind == EventType::Invoke || !has_invocations;
         let in_map = find_field(&record.value, &LOCK_FIELDS);
-        in_map
-            .or_else(|| as_plain_value(&record.value).filter(|_| value_role == ValueRole::Locks))
-            .filter(|_| is_request)
-            .cloned()
+        if !is_request {
+            return None;
+        }
+        in_map.or_else(|| if value_role == ValueRole::Locks { as_plain_value(&record.value) } else { None }).cloned()
     };
     let is_request = |record: &&Record| record.key.is_none() && acquires(&record.f).is_some();
     if !recording.client_records().filter(is_request).any(|record| lock(record).is_some()) {
@@ -290,21 +290,22 @@ pub(crate) fn is_refused(operation: &RecordedOperation<'_>) -> bool {
 fn owner<'r>(operation: &RecordedOperation<'r>, value_role: ValueRole) -> Option<&'r Datum> {
     let in_map = operation.completion.and_then(|record| find_field(&record.value, &OWNER_FIELDS));
     let in_map = in_map.or_else(|| find_field(operation.argument(), &OWNER_FIELDS));
-    in_map.or_else(|| as_plain_value(operation.argument()).filter(|_| value_role == ValueRole::Owners))
+    in_map.or_else(|| if value_role == ValueRole::Owners { as_plain_value(operation.argument()) } else { None })
 }
 
 /// Returns the number of permits that an operation acquires or releases. The default is 1.
 fn permits(operation: &RecordedOperation<'_>, value_role: ValueRole) -> u64 {
     let in_map =
         find_field(operation.argument(), &PERMIT_FIELDS).or_else(|| find_field(operation.result()?, &PERMIT_FIELDS));
-    let permits = in_map.or_else(|| as_plain_value(operation.argument()).filter(|_| value_role == ValueRole::Permits));
+    let permits =
+        in_map.or_else(|| if value_role == ValueRole::Permits { as_plain_value(operation.argument()) } else { None });
     permits.and_then(Datum::as_int).and_then(|permits| u64::try_from(permits).ok()).unwrap_or(1)
 }
 
 /// Returns an integer result that differs from the argument.
 fn number(operation: &RecordedOperation<'_>) -> Option<i64> {
     let result = operation.result()?;
-    result.as_int().filter(|_| operation.argument() != result)
+    if operation.argument() == result { None } else { result.as_int() }
 }
 
 /// Whether all integer results that differ from their arguments are 0 or 1, and therefore mean
@@ -342,7 +343,8 @@ fn token(operation: &RecordedOperation<'_>, are_booleans: bool) -> Option<i64> {
     let result = operation.result()?;
     match find_field(result, &TOKEN_FIELDS) {
         Some(token) => token.as_int().filter(|token| *token > 0 || find_field(result, &["fence"]).is_none()),
-        None => number(operation).filter(|_| !are_booleans),
+        None if are_booleans => None,
+        None => number(operation),
     }
 }
 

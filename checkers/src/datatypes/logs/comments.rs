@@ -136,7 +136,8 @@ fn group_writes_by_element<'o, 'r>(
         if element.write.outcome == Outcome::Fail && write.outcome != Outcome::Fail {
             element.write = write;
         }
-        if let Some(ended) = write.ended.filter(|_| write.is_ok())
+        if write.is_ok()
+            && let Some(ended) = write.ended
             && element.acknowledged.is_none_or(|(first, _)| ended < first)
         {
             element.acknowledged = Some((ended, write));

@@ -498,7 +498,10 @@ impl Log<'_> {
 
         let missed_by = |message: u32| {
             let reader = *final_rewinds_by_key.get(&self.messages.key_of(message))?;
-            let sender = senders[message as usize].filter(|_| !self.order.statuses[message as usize].polled)?;
+            if self.order.statuses[message as usize].polled {
+                return None;
+            }
+            let sender = senders[message as usize]?;
             let operation = |step: usize| &self.messages.steps[step].operation;
             (operation(sender).ended < Some(operation(reader).began)).then_some((sender, reader))
         };

@@ -353,7 +353,8 @@ impl Messages {
 
     /// Parses a poll's result: messages by key, or the messages of one log.
     fn parse_poll_result(&mut self, key: Option<u32>, result: &Datum) -> Result<(), String> {
-        let by_key = result.entries().filter(|_| result.get("offset").is_none_or(|offset| offset.as_int().is_none()));
+        let by_key =
+            if result.get("offset").is_none_or(|offset| offset.as_int().is_none()) { result.entries() } else { None };
         if let Some(entries) = by_key {
             for (log_key, messages) in entries {
                 let key = self.key(Some(log_key));

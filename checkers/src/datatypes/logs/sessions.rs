@@ -150,7 +150,7 @@ fn advance_cursors(
     first_and_last_slots: &SortedMap<u32, (Option<Slot>, Option<Slot>)>,
 ) {
     for (key, (first, last)) in first_and_last_slots {
-        let before = cursors.get(key).filter(|_| !step.rebalanced.contains(key));
+        let before = if step.rebalanced.contains(key) { None } else { cursors.get(key) };
         if let Some((before, slot)) = before {
             jumps.compare((*before, step_index), Some(slot), first.as_ref());
         }

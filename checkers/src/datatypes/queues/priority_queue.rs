@@ -164,12 +164,18 @@ impl ElementFormat {
     }
 
     fn priority(self, element: &Datum) -> &Datum {
-        split_priority(element).filter(|_| self.has_priorities).map_or(element, |(priority, _)| priority)
+        match split_priority(element) {
+            Some((priority, _)) if self.has_priorities => priority,
+            _ => element,
+        }
     }
 
     /// Returns the part of an element that identifies it.
     fn name(self, element: &Datum) -> &Datum {
-        split_priority(element).filter(|_| self.returns_value).map_or(element, |(_, value)| value)
+        match split_priority(element) {
+            Some((_, value)) if self.returns_value => value,
+            _ => element,
+        }
     }
 
     /// Returns the rank of each element's priority. Rank 0 is removed first.
@@ -302,7 +308,9 @@ fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Viola
                 let is_definite = cover.first_gap(begin(operation), end(operation)).is_none();
                 violations.push(Violation { lifetime: Some(*at), operation, is_definite });
             };
-            if let Some(removed) = removed.filter(|_| latest_removal_time.is_none()) {
+            if latest_removal_time.is_none()
+                && let Some(removed) = removed
+            {
                 violation(removed);
                 continue;
             }
@@ -351,7 +359,10 @@ fn explain(
     verdict.violations = violations.len() as u64;
 
     let Some(lifetime) = *lifetime else { return explain_not_empty(lifetimes, operation, "queue", verdict) };
-    let before = |at: usize| lifetimes[at].inside().filter(|_| ranks[at] < ranks[lifetime]).unwrap_or((0, 0));
+    let before = |at: usize| match lifetimes[at].inside() {
+        Some(inside) if ranks[at] < ranks[lifetime] => inside,
+        _ => (0, 0),
+    };
     let spans: Vec<(u64, u64)> = (0..lifetimes.len()).map(before).collect();
     explain_blockers(lifetimes, &spans, operation, &mut verdict);
 
@@ -424,7 +435,10 @@ impl Model for Queue {
             return queue.is_empty().then_some(queue);
         }
         let element = self.elements.get(self.form.name(result))?;
-        let at = queue.binary_search(element).ok().filter(|_| queue[0].0 == element.0)?;
+        let at = queue.binary_search(element).ok()?;
+        if queue[0].0 != element.0 {
+            return None;
+        }
         if kind == ElementOperation::Remove {
             queue.remove(at);
         }

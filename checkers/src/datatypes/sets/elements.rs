@@ -136,7 +136,7 @@ impl<'o, 'r> Element<'o, 'r> {
         self.adds.accumulate(self.settled_adds, last);
         self.settled_adds = last;
 
-        let removal = self.removals.acknowledged(read).filter(|_| are_reads_current);
+        let removal = if are_reads_current { self.removals.acknowledged(read) } else { None };
         if last == 0 || removal.is_some_and(|removal| self.adds.are_overwritten(last, removal)) {
             let (_, known_by) = &mut self.adds.by_start[last];
             *known_by = std::cmp::min_by_key(*known_by, read, |operation| end(operation));

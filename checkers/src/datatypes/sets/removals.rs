@@ -208,8 +208,8 @@ fn explain(
             .push(format!("{} added {element}{add_outcome}.", capitalized(&per_key::operation_label(add))));
     }
 
-    if let Some(removal) =
-        state.and_then(|state| state.forbidden_by(read)).filter(|_| violation == Violation::Resurrected)
+    if violation == Violation::Resurrected
+        && let Some(removal) = state.and_then(|state| state.forbidden_by(read))
     {
         verdict.involve(removal.index());
         let who = capitalized(&per_key::operation_label(removal));

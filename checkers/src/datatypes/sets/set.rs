@@ -70,7 +70,10 @@ pub(crate) static OPERATIONS: Vocabulary =
 pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflict> {
     let adds = || operations.iter().filter(|operation| is_add(operation));
     let items = |operation: &RecordedOperation<'r>| -> Option<&'r [Datum]> {
-        operation.result().filter(|_| is_read(operation.f()))?.items().filter(|items| !items.is_empty())
+        if !is_read(operation.f()) {
+            return None;
+        }
+        operation.result()?.items().filter(|items| !items.is_empty())
     };
     let reads = || operations.iter().enumerate().filter_map(|(at, operation)| Some((at, items(operation)?)));
     let (Some(_), Some((_, first))) = (adds().next(), reads().next()) else { return Vec::new() };

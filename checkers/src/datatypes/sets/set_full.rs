@@ -53,8 +53,10 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let format =
-        case.recording.as_ref().and_then(|recording| recording.format.filter(|_| !recording.reading.is_textual));
+    let format = match &case.recording {
+        Some(recording) if !recording.reading.is_textual => recording.format,
+        _ => None,
+    };
     let requirements = Requirements::new(format, options);
     per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
         check_history(&SetHistory::of(operations.iter(), case.is_run()), verdict, requirements)
@@ -152,7 +154,7 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
         let after_known = state.known.is_some_and(|(known, _)| absent > Some(known));
         if present.is_some() && present > absent {
             stable += 1;
-            let missed = state.last_absent.filter(|_| after_known);
+            let missed = if after_known { state.last_absent } else { None };
             stable_latencies.extend(state.latency(missed));
             stale.extend(missed.map(|_| at));
         } else if after_known {

@@ -50,7 +50,7 @@ pub(super) fn write(record: &Record, hints: Option<Datum>, layout: Layout, line:
 
     let numbers = [
         ("index", layout.needs_indices.then_some(record.index)),
-        ("time", record.time.filter(|_| layout.needs_times)),
+        ("time", if layout.needs_times { record.time } else { None }),
         ("version", record.version),
     ];
     for (name, number) in numbers {

@@ -143,9 +143,13 @@ pub(crate) fn read_records(
 
     let has_indices = !streamed.numbered.is_empty();
     let mut notes = streamed.notes;
-    notes.extend(pass.grouping.note().filter(|_| !pass.order.is_timed() && !has_indices));
+    if !pass.order.is_timed() && !has_indices {
+        notes.extend(pass.grouping.note());
+    }
     notes.extend(split_notes(pass.pairs, pass.results_without_pair));
-    notes.extend(pass.detector.doubt().filter(|_| detects_keys));
+    if detects_keys {
+        notes.extend(pass.detector.doubt());
+    }
     let format = streamed.format;
     let records = u64::from(pass.position);
     let is_plain = pass.is_plain;

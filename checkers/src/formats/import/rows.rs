@@ -250,7 +250,8 @@ impl Rows {
             }
         }
 
-        let mut log_rows = files.iter().filter(|_| is_textual).flat_map(|(_, file)| &file.sampled);
+        let log_files = if is_textual { &files[..] } else { &[] };
+        let mut log_rows = log_files.iter().flat_map(|(_, file)| &file.sampled);
         let unrelated = Unrelated::new(&settings.map, &fields, &mut log_rows);
         for row in files.iter().flat_map(|(_, file)| &file.sampled).filter(|row| unrelated.matches(row, &fields)) {
             sample.unrelated_fields.extend(row.cells.iter().map(|cell| cell.field));

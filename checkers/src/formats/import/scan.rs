@@ -249,7 +249,9 @@ impl Scan {
             }
         }
 
-        if let Some(line) = logfmt_line.filter(|_| self.records == records_before) {
+        if self.records == records_before
+            && let Some(line) = logfmt_line
+        {
             let problem =
                 "this operation is in logfmt, but the start of the file is not\nhelp: remove the lines above it";
             return Err(ImportError::Malformed { line, column: 1, problem: problem.to_owned() });

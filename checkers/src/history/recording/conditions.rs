@@ -83,11 +83,17 @@ impl Refusal {
     }
 
     pub(crate) fn of(operation: &RecordedOperation<'_>) -> Option<Refusal> {
-        Refusal::stated(operation.completion.filter(|_| operation.outcome == Outcome::Fail)?)
+        if operation.outcome != Outcome::Fail {
+            return None;
+        }
+        Refusal::stated(operation.completion?)
     }
 
     fn stated(completion: &Record) -> Option<Refusal> {
-        let error = completion.error.as_deref().filter(|_| completion.kind == EventType::Fail)?;
+        if completion.kind != EventType::Fail {
+            return None;
+        }
+        let error = completion.error.as_deref()?;
         let code = error.as_list().and_then(<[Datum]>::first).unwrap_or(error).as_name()?.split(':').next()?;
         let is_change = matches!(&*completion.f, "cas" | "compare-and-set" | "write" | "w" | "put" | "delete" | "d");
         [Refusal::Mismatch, Refusal::Absent].into_iter().find(|refusal| is_change && refusal.code() == code)

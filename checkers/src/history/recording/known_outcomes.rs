@@ -154,7 +154,9 @@ impl Recording {
                     "op {number} took effect, because line {end} of the history acknowledges it\nhelp: remove this line"
                 ));
             }
-            if let Some(invocation_position) = positions_by_index.get(number).filter(|_| !operation.is_ok()) {
+            if !operation.is_ok()
+                && let Some(invocation_position) = positions_by_index.get(number)
+            {
                 positions.insert(*invocation_position, took_effect);
             }
         }

@@ -123,7 +123,7 @@ impl<'r> RecordedOperation<'r> {
 
     /// Returns the value of the completion if the operation succeeded.
     pub fn result(&self) -> Option<&'r Datum> {
-        self.completion.filter(|_| self.outcome == Outcome::Ok).map(|record| &record.value)
+        if self.outcome == Outcome::Ok { self.completion.map(|record| &record.value) } else { None }
     }
 
     /// Returns the result if the operation succeeded, and otherwise the argument.

@@ -175,7 +175,7 @@ impl Processes {
         }
 
         // The value in a read's invocation is not a result, so ignore it.
-        let value = value.filter(|_| f == Function::Write);
+        let value = if f == Function::Write { value } else { None };
         let begun = PendingOperation { index: OpIndex(event.index), invoked: time, value, key, token, f };
         let at = self.free.pop().unwrap_or_else(|| {
             self.open.push(None);

@@ -150,9 +150,11 @@ pub(crate) fn prove_by_zones(registers: &Registers, is_run: bool, options: &Chec
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let verdict = check_values(case, options);
-    match case.recording.as_ref().filter(|_| case.registers.is_none() && options.real_time_writes) {
-        Some(recording) => conditional::confirm(verdict, recording, Order::RealTime, options),
-        None => verdict,
+    match case.recording.as_ref() {
+        Some(recording) if case.registers.is_none() && options.real_time_writes => {
+            conditional::confirm(verdict, recording, Order::RealTime, options)
+        }
+        _ => verdict,
     }
 }
 

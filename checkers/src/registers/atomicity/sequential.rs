@@ -46,7 +46,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let verdict = check_guarantee(CHECKER.name, GUARANTEE, case, &options);
 
     let needs_search = matches!(verdict.reason(), Some(Reason::NotApplicable | Reason::Ambiguous));
-    let recording = case.recording.as_ref().filter(|_| needs_search && case.history.operations.is_empty());
+    let recording = if needs_search && case.history.operations.is_empty() { case.recording.as_ref() } else { None };
     let searched = recording.and_then(|recording| sessions::check_recording(CHECKER.name, recording, &options));
     let verdict = searched.unwrap_or(verdict);
     match &case.recording {

@@ -161,7 +161,11 @@ pub(crate) fn check(
         history.operations.iter().map(|operation| Step { operation, values: None }).collect();
     steps.extend(reads.map(|operation| Step { operation, values: Some(values_read(operation)) }));
     steps.order_by_key(|Step { operation, values }| {
-        (operation.completed.filter(|_| values.is_some()).unwrap_or(operation.invoked), operation.index)
+        let time = match operation.completed {
+            Some(completed) if values.is_some() => completed,
+            _ => operation.invoked,
+        };
+        (time, operation.index)
     });
     let all: Vec<&Step<'_>> = steps.iter().collect();
     let mut keys: SortedMap<&str, Vec<&Step<'_>>> = SortedMap::new();
@@ -245,7 +249,7 @@ impl<'h> Replay<'h> {
         let id = semantics.session(step.operation);
         let mut session = self.sessions.remove(&id).unwrap_or_default();
         let is_unanswered = operation.f == Function::Read && operation.outcome == Outcome::Info && operation.key == key;
-        if let Some(contexts) = self.client_contexts.as_mut().filter(|_| is_unanswered) {
+        if is_unanswered && let Some(contexts) = self.client_contexts.as_mut() {
             contexts.note_unanswered_read(operation);
             session.context = None;
         }
@@ -357,7 +361,7 @@ impl<'h> Replay<'h> {
             Err(write) => {
                 let Operation { index, value, .. } = *self.changes[write].0;
                 let is_back = context.returned.contains(write);
-                let witness = self.inferred.survived.get(&index).map(|(_, read)| *read).filter(|_| !is_back);
+                let witness = if is_back { None } else { self.inferred.survived.get(&index).map(|(_, read)| *read) };
                 let fact = match witness {
                     _ if is_back => "had been replaced or deleted".to_owned(),
                     Some(other) => format!(
@@ -397,7 +401,7 @@ impl<'h> Replay<'h> {
 
         let mut absent = missing.clone();
         let writes: Vec<usize> = missing.ones().rev().filter(|change| self.is_write(*change)).collect();
-        let placeholder = self.placeholder.filter(|_| !writes.is_empty());
+        let placeholder = if writes.is_empty() { None } else { self.placeholder };
         if let Some(placeholder) = placeholder {
             self.placeholder = Some(placeholder + 1);
             self.blind.grow_and_insert(placeholder);

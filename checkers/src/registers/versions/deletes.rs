@@ -240,7 +240,9 @@ impl<'g> OrderedGraph<'g> {
             }
             if self.graph.binds(visit.operation) {
                 *session_floor = (*session_floor).max(position);
-                if let Some(end) = op.completed.filter(|_| self.guarantee.real_time) {
+                if self.guarantee.real_time
+                    && let Some(end) = op.completed
+                {
                     let newest = ends.entry(end).or_insert(0);
                     *newest = position.max(*newest);
                 }

@@ -417,7 +417,7 @@ impl<'k> VersionGraph<'k> {
         let members = self.visits.iter().map(|visit| {
             let operation = self.history.operation(visit.operation);
             let is_read = operation.f == Function::Read;
-            let end = operation.completed.filter(|_| required.binds(is_read));
+            let end = if required.binds(is_read) { operation.completed } else { None };
             let exit = if required.is_bound(is_read) { operation.invoked } else { NEVER_EXITS };
             Member { node: visit.node, enter: end.unwrap_or(NEVER_ENTERS), exit }
         });

@@ -90,7 +90,9 @@ fn session_pairs(key: &KeyHistory<'_>, checked: SessionGuarantee, semantics: &Se
         if operation.f == Function::Read {
             let Some(change) = operation.value.and_then(|value| write_of(key, value)) else { continue };
             let access = Access { operation: position, change };
-            let earlier = [recent.read.filter(|_| read_after_read), recent.write.filter(|_| own_writes)];
+            let read = if read_after_read { recent.read } else { None };
+            let write = if own_writes { recent.write } else { None };
+            let earlier = [read, write];
             pairs.extend(earlier.into_iter().flatten().map(|earlier| (earlier, access)));
             recent.read = Some(access);
             recent.reads_since_write.push(access);
@@ -98,7 +100,9 @@ fn session_pairs(key: &KeyHistory<'_>, checked: SessionGuarantee, semantics: &Se
         }
 
         let access = Access { operation: position, change: position };
-        pairs.extend(recent.write.filter(|_| write_after_write).map(|earlier| (earlier, access)));
+        if write_after_write {
+            pairs.extend(recent.write.map(|earlier| (earlier, access)));
+        }
         let reads = match operation.acknowledged() {
             Some(_) => {
                 recent.write = Some(access);
@@ -106,7 +110,9 @@ fn session_pairs(key: &KeyHistory<'_>, checked: SessionGuarantee, semantics: &Se
             }
             None => recent.read.into_iter().collect(),
         };
-        pairs.extend(reads.into_iter().filter(|_| write_after_read).map(|earlier| (earlier, access)));
+        if write_after_read {
+            pairs.extend(reads.into_iter().map(|earlier| (earlier, access)));
+        }
     }
     pairs
 }

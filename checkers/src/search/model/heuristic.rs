@@ -50,9 +50,12 @@ pub(super) fn turns<M: SequentialModel<Call = Call>>(
     for (place, put) in (1..).zip(order) {
         let (call, taken) = puts[put as usize];
         // In a stack, only elements that are present at the same time constrain each other.
-        let since = taken.filter(|_| is_stack).map_or(u64::MAX, |taken| calls[taken].began);
+        let since = match taken {
+            Some(taken) if is_stack => calls[taken].began,
+            _ => u64::MAX,
+        };
         turns[call] = Some(Turn { place, since, until: 0 });
-        if let Some(taken) = taken.filter(|_| is_stack) {
+        if is_stack && let Some(taken) = taken {
             // Expect the pop before a later push that would bury its element.
             turns[taken] = Some(Turn { place: 0, since: 0, until: calls[call].ended.unwrap_or(u64::MAX) });
         }

@@ -162,7 +162,10 @@ struct Appended<'c, 's> {
 impl Appended<'_, '_> {
     /// Returns the time by which a call must have taken effect, or `u64::MAX` if it need not.
     fn ended(&self, call: usize) -> u64 {
-        self.calls[call].ended.filter(|_| !self.calls[call].optional).unwrap_or(u64::MAX)
+        match self.calls[call].ended {
+            Some(ended) if !self.calls[call].optional => ended,
+            _ => u64::MAX,
+        }
     }
 
     /// Decides an object that has no puts, using the order in the longest read.

@@ -50,7 +50,8 @@ impl Request<'_> {
     /// Calls `check` for each requested model, or for each default model if none was requested.
     fn check_each(&self, defaults: &[&str], check: impl Fn(&Checker) -> Option<Verdict>) -> Option<Vec<Verdict>> {
         let requested = self.models.iter().map(String::as_str);
-        let names = requested.chain(defaults.iter().copied().filter(|_| self.models.is_empty()));
+        let defaults = if self.models.is_empty() { defaults } else { &[] };
+        let names = requested.chain(defaults.iter().copied());
         names.map(|name| Some(note_alias(check(find(name)?)?, name))).collect()
     }
 }
@@ -196,7 +197,9 @@ impl Collector for RegisterCollector {
             "write" if !operation.argument().is_nil() => Function::Write,
             _ => return false,
         };
-        if let Some(result) = operation.result().filter(|_| f == Function::Read) {
+        if f == Function::Read
+            && let Some(result) = operation.result()
+        {
             self.has_nil_read |= result.is_nil();
             self.has_zero_read |= result.as_int() == Some(0);
         }

@@ -119,7 +119,10 @@ pub fn check_compact<'r>(
     // Unused capacity takes only address space, whereas a vector that grows leaves copies behind.
     let reserved = operations.min(bytes_max / LIMIT_BYTES_PER_RESERVATION).min(RESERVATIONS_MAX) as usize;
     if sample.is_textual {
-        let mut reader = open().ok().filter(|_| sample.has_plain_rows)?;
+        let mut reader = open().ok()?;
+        if !sample.has_plain_rows {
+            return None;
+        }
         return rows::check(&mut reader, &sample.recording, reserved, settings, request);
     }
     let mut collector = collectors::select(&sample.recording, usize::try_from(operations).ok()?, request)?;

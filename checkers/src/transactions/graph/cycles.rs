@@ -99,7 +99,8 @@ pub(crate) fn classify(cycle: &[Step]) -> Anomaly {
 pub(crate) fn rotated(mut cycle: Vec<Step>) -> Vec<Step> {
     let only = |kinds: u8| {
         let mut places = cycle.iter().enumerate().filter(|(_, step)| step.base() & kinds != 0).map(|(at, _)| at);
-        places.next().filter(|_| places.next().is_none())
+        let first = places.next()?;
+        if places.next().is_some() { None } else { Some(first) }
     };
     let first = || cycle.iter().enumerate().min_by_key(|(_, step)| step.from).map_or(0, |(at, _)| at);
     let from = only(RW).map(|at| at + 1).or_else(|| only(TIME | SESSION)).unwrap_or_else(first);

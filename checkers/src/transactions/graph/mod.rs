@@ -270,7 +270,10 @@ impl<'a> Tarjan<'a> {
 
         for arc in &self.graph.outgoing(node)[*next as usize..] {
             *next += 1;
-            let Some(phase) = self.rule.step(phase, arc.kind).filter(|_| arc.kind & self.mask != 0) else { continue };
+            if arc.kind & self.mask == 0 {
+                continue;
+            }
+            let Some(phase) = self.rule.step(phase, arc.kind) else { continue };
             let to = arc.to * self.phases + phase;
             if self.low[to as usize] == DONE {
                 continue;

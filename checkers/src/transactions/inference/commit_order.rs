@@ -86,7 +86,7 @@ fn commits(history: &TransactionHistory, observed: &Observed) -> Vec<Vec<Commit>
 
 /// Returns how many writers in `order` are visible to a transaction that read from `from`.
 pub(crate) fn seen(history: &TransactionHistory, order: &[u32], from: u32) -> usize {
-    let version = history.version(TransactionId(from)).filter(|_| from != INITIAL);
+    let version = if from == INITIAL { None } else { history.version(TransactionId(from)) };
     version
         .map_or(0, |version| order.partition_point(|writer| history.version(TransactionId(*writer)) <= Some(version)))
 }
@@ -120,7 +120,8 @@ fn check_lists(history: &TransactionHistory, lists: &Lists, findings: &mut Findi
         // Elements that are missing from the longest list were appended after it, in an unknown
         // order.
         let is_disputed = lists.disputed.contains(&key);
-        let unseen = lists.unseen[key as usize].iter().filter(|_| !is_disputed).map(|id| (*id, false));
+        let unseen = if is_disputed { &[] } else { &lists.unseen[key as usize][..] };
+        let unseen = unseen.iter().map(|id| (*id, false));
         for (id, is_shown) in order.iter().map(|id| (*id, true)).chain(unseen) {
             let Some(commit) = history.version(TransactionId(id)).map(|version| (version, id)) else { continue };
             let Some((_, before)) = last.filter(|last| last.0 > commit.0) else {
@@ -151,7 +152,7 @@ fn check_reads(
         let Some(version) = history.version(id) else { continue };
         let reads = observed.reads.of(id.0);
         let writes = observed.writes.of(id.0);
-        let version_of = |from: u32| history.version(TransactionId(from)).filter(|_| from != INITIAL);
+        let version_of = |from: u32| if from == INITIAL { None } else { history.version(TransactionId(from)) };
         // The number of a transaction that read several keys may refer to any of them.
         let reads_single_key = reads.iter().all(|read| read.key == reads[0].key);
         let is_certain =
@@ -195,7 +196,7 @@ fn check_reads(
 /// Reports writers of a key whose commit numbers contradict session or real-time order.
 fn check_session_and_time_order(history: &TransactionHistory, key: Key, commits: &[Commit], findings: &mut Findings) {
     let transaction = |id: u32| history.transaction(TransactionId(id));
-    let completed = |id: u32| transaction(id).completed.filter(|_| transaction(id).outcome == Outcome::Ok);
+    let completed = |id: u32| if transaction(id).outcome == Outcome::Ok { transaction(id).completed } else { None };
 
     // The loop visits the commits from the highest number down. Among those visited so far, this is
     // the one that completed first, with its completion time.

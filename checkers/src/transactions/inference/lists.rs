@@ -187,7 +187,7 @@ let element = history.value_text(*element);
             let outcome = history.transaction(TransactionId(writer.transaction)).outcome;
             if outcome != Outcome::Fail {
                 writer.is_seen = true;
-                if let Some((aborted, value)) = aborted.filter(|_| !is_reported) {
+                if !is_reported && let Some((aborted, value)) = aborted {
                     is_reported = true;
                     let writer = TransactionId(writer.transaction);
                     findings.add(Anomaly::DirtyUpdate, &[aborted, writer, reader], || {

@@ -549,7 +549,7 @@ fn read_list(
         }
     }
 
-    if let Some(Seen::List(before, len)) = scratch.seen.get(id.0, key.0).filter(|_| !is_forbidden_miss) {
+    if !is_forbidden_miss && let Some(Seen::List(before, len)) = scratch.seen.get(id.0, key.0) {
         let before = before.map_or(&[][..], |list| &history.list(list)[..len as usize]);
         if *before != elements[..external] {
             observed.anomalous_reads.push((Anomaly::UnrepeatableRead, id.0, key.0));

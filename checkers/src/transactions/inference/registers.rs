@@ -158,7 +158,7 @@ pub(crate) fn derive(
 fn is_before(history: &TransactionHistory, scope: Scope, first: u32, other: u32) -> bool {
     let first = history.transaction(TransactionId(first));
     let other = history.transaction(TransactionId(other));
-    let ended = first.completed.filter(|_| first.outcome == Outcome::Ok);
+    let ended = if first.outcome == Outcome::Ok { first.completed } else { None };
     match scope {
         Scope::Plain => false,
         _ if ended.is_some() && first.session == other.session => true,

@@ -232,7 +232,10 @@ fn groups(history: &TransactionHistory, scope: Scope) -> Vec<Vec<u32>> {
     for (id, transaction) in history.iter() {
         let counts =
             transaction.outcome == Outcome::Ok || (transaction.outcome == Outcome::Info && writes(history, id.0));
-        let Some(first) = history.operations(id).first().filter(|_| counts) else { continue };
+        if !counts {
+            continue;
+        }
+        let Some(first) = history.operations(id).first() else { continue };
         let first = first.key().0 as usize;
         let session = (scope == Scope::Session).then(|| history.key_count() + transaction.session as usize);
         for node in history.operations(id).iter().map(|operation| operation.key().0 as usize).chain(session) {
@@ -357,7 +360,10 @@ impl<'h> Search<'h> {
     /// Returns the completion time of a committed transaction, or `u64::MAX` if there is none.
     fn end(&self, id: u32) -> u64 {
         let transaction = self.history.transaction(TransactionId(id));
-        transaction.completed.filter(|_| transaction.outcome == Outcome::Ok).unwrap_or(u64::MAX)
+        match transaction.completed {
+            Some(ended) if transaction.outcome == Outcome::Ok => ended,
+            _ => u64::MAX,
+        }
     }
 
     /// Moves a transaction between the waiting and the executed transactions, in either direction.
@@ -381,8 +387,10 @@ impl<'h> Search<'h> {
     fn candidates(&self, state: &mut State, step_budget: &mut StepBudget<'_>) -> Vec<u32> {
         // In real time, the next transaction must have started before the first waiting one
         // completed.
-        let deadline =
-            self.required.first().filter(|_| self.scope == Scope::RealTime).map_or(u64::MAX, |(end, _)| *end);
+        let deadline = match self.required.first() {
+            Some((end, _)) if self.scope == Scope::RealTime => *end,
+            _ => u64::MAX,
+        };
         let mut candidates = Vec::new();
         for &id in
             self.waiting.iter().take_while(|id| self.history.transaction(TransactionId(**id)).invoked <= deadline)

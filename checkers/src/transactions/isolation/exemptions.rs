@@ -147,7 +147,7 @@ fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
     let history = level_checker.history;
     let observed = &level_checker.observed;
     let transaction = |id: u32| history.transaction(TransactionId(id));
-    let ended = |id: u32| transaction(id).completed.filter(|_| transaction(id).outcome == Outcome::Ok);
+    let ended = |id: u32| if transaction(id).outcome == Outcome::Ok { transaction(id).completed } else { None };
     let mut writers: Vec<Vec<u32>> = vec![Vec::new(); history.key_count()];
     for (id, _) in history.iter() {
         for key in observed.writes.of(id.0).iter() {

@@ -85,11 +85,13 @@ impl<'a> Proof<'a> {
 
         // Add the rw edges of the registers whose writers are ordered by commit numbers.
         let is_numbered = |key: u32| observed.is_ordered[key as usize] && !observed.is_list[key as usize];
-        for (id, _) in history.iter().filter(|_| history.has_versions()) {
-            for read in observed.reads.of(id.0).iter().filter(|read| is_numbered(read.key)) {
-                let seen = commit_order::seen(history, &lists.writers[read.key as usize], read.from) as u32;
-                let to = first_nodes[read.key as usize] + seen;
-                chains.edges.push(Edge { from: id.0, to, kind: RW, origin: read.key });
+        if history.has_versions() {
+            for (id, _) in history.iter() {
+                for read in observed.reads.of(id.0).iter().filter(|read| is_numbered(read.key)) {
+                    let seen = commit_order::seen(history, &lists.writers[read.key as usize], read.from) as u32;
+                    let to = first_nodes[read.key as usize] + seen;
+                    chains.edges.push(Edge { from: id.0, to, kind: RW, origin: read.key });
+                }
             }
         }
 

@@ -168,8 +168,8 @@ impl SentTraffic {
             [(format!("sent_{name}_messages"), messages), (format!("sent_{name}_bytes"), bytes)]
         });
         // If the extra slot is in use, there are too many peers, and no link is reported.
-        let links = self.links.iter().filter(|_| self.links[SentTraffic::REPORTED_LINKS_MAX].0.is_none());
-        kinds.chain(links.filter_map(|(peer, bytes)| Some((format!("link_bytes_to_{}", (*peer)?), *bytes))))
+        let links = if self.links[SentTraffic::REPORTED_LINKS_MAX].0.is_none() { &self.links[..] } else { &[] };
+        kinds.chain(links.iter().filter_map(|(peer, bytes)| Some((format!("link_bytes_to_{}", (*peer)?), *bytes))))
     }
 }
 

@@ -57,7 +57,10 @@ impl RequiredAcks {
     /// Returns the acknowledgements that the write needs from each zone.
     pub(super) fn zones(self, cx: &Context<'_>) -> ZoneQuorum {
         let is_ignored = planted!(cx.node.planted, RemoteAckCounts) && self.zone_level == Some(ZoneLevel::LocalQuorum);
-        self.zone_level.filter(|_| !is_ignored).map(|level| ZoneQuorum::of(cx, Level::Zoned(level))).unwrap_or_default()
+        match self.zone_level {
+            Some(level) if !is_ignored => ZoneQuorum::of(cx, Level::Zoned(level)),
+            _ => ZoneQuorum::default(),
+        }
     }
 }
 

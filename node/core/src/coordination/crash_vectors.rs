@@ -84,7 +84,7 @@ pub(super) fn send_answer<P: Policy>(
     if !planted!(cx.node.planted, ForgottenAckCounts) {
         let ring = cx.membership.ring();
         // The coordinator notices a new process of a replica itself, so it needs no entry of its own.
-        let entry = |node: &NodeId| Some((*node, cx.membership.process(*node).filter(|_| *node != to)?.id));
+        let entry = |node: &NodeId| if *node == to { None } else { Some((*node, cx.membership.process(*node)?.id)) };
         let peers = match key {
             Some(key) => ring.replicas(key).iter().filter_map(entry).collect(),
             None => ring.neighbours(cx.node.identity).iter().filter_map(entry).collect(),

@@ -294,7 +294,9 @@ impl Membership {
         let mut members = self.topology.members().clone();
         let own = members.get_mut(&self.identity).expect("a node is in its own map");
         own.phase = next;
-        if let Some(replaced) = own.replaces.filter(|_| next == Phase::Entering) {
+        if let Some(replaced) = own.replaces
+            && next == Phase::Entering
+        {
             let gone = RingMember { phase: Phase::Left, ..RingMember::founder() };
             members.entry(replaced).or_insert(gone).phase = Phase::Left;
         }

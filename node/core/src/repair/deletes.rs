@@ -32,7 +32,10 @@ impl Repair {
 
     /// Discards the results of earlier views, which did not cover the ranges that this node has just gained.
     pub(crate) fn forget_learned_deletes(&mut self, cx: &mut Context<'_>) {
-        let Some(vector) = self.vector.as_mut().filter(|_| learns_deletes(cx)) else { return };
+        if !learns_deletes(cx) {
+            return;
+        }
+        let Some(vector) = self.vector.as_mut() else { return };
         for peer in cx.membership.sources() {
             vector.exchanges.learn_again(peer);
         }

@@ -147,7 +147,9 @@ impl Repair {
 
     /// Handles a link that came up or went down. A node that is catching up uses a new link at once.
     pub(crate) fn on_link(&mut self, cx: &mut Context<'_>, peer: NodeId, state: Link) {
-        if let Some(vector) = self.vector.as_mut().filter(|_| state == Link::Up) {
+        if state == Link::Up
+            && let Some(vector) = self.vector.as_mut()
+        {
             vector.retirement.on_contact(cx, peer);
         }
         if state == Link::Up && cx.membership.catching_up_from().contains(&peer) {

@@ -208,7 +208,10 @@ impl Repair {
     /// Continues the retirement of actors. Runs once per heartbeat interval.
     pub(crate) fn retire_actors(&mut self, cx: &mut Context<'_>, hints: &HintQueues) {
         let is_member = cx.membership.topology().is_member(cx.node.identity);
-        let Some(vector) = self.vector.as_mut().filter(|_| is_member) else { return };
+        if !is_member {
+            return;
+        }
+        let Some(vector) = self.vector.as_mut() else { return };
         let peers = vector.retirement.advance(cx, hints);
         vector.retirement.gossip(cx);
         for peer in peers {

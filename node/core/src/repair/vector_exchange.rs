@@ -129,11 +129,10 @@ impl Repair {
     /// Starts the exchanges that settle a store after a ring change, if only Merkle trees have a schedule.
     pub(crate) fn settle_without_schedule(&mut self, cx: &mut Context<'_>) {
         let has_only_trees = cx.node.config.exchange_interval_ms == 0 && cx.node.config.merkle_interval_ms > 0;
-        let Some(vector) =
-            self.vector.as_mut().filter(|_| has_only_trees && !planted!(cx.node.planted, SettlesOnlyOnSchedule))
-        else {
+        if !has_only_trees || planted!(cx.node.planted, SettlesOnlyOnSchedule) {
             return;
-        };
+        }
+        let Some(vector) = self.vector.as_mut() else { return };
         if cx.storage.causal().is_settled() || !cx.storage.causal().keepers().is_empty() {
             return;
         }

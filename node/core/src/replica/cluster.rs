@@ -36,8 +36,8 @@ impl Cluster {
         let ring = Arc::new(Ring::new(&config.members, config.vnodes, config.replication));
         let topology = Topology::of_founders(&config.members, ring.clone());
         let fingerprint = ring_fingerprint(&config);
-        let members = config.members.iter().filter(|_| config.dissemination.is_some());
-        let metadata = MetadataMap::configured(members.map(|node| Member::configured(*node, config.vnodes)));
+        let members = if config.dissemination.is_some() { &config.members[..] } else { &[] };
+        let metadata = MetadataMap::configured(members.iter().map(|node| Member::configured(*node, config.vnodes)));
         Ok(Cluster { config: Arc::new(config), ring, topology, fingerprint, metadata })
     }
 

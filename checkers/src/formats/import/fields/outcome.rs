@@ -288,6 +288,6 @@ pub(crate) fn of_error_result(value: &Datum) -> Option<Signal> {
     if prefixes.iter().any(|prefix| text.starts_with(prefix)) {
         return of_error(value);
     }
-    let message = || of_message(text).filter(|_| text.contains(' '));
+    let message = || if text.contains(' ') { of_message(text) } else { None };
     of_word(text).or_else(message).filter(|signal| !signal.is_success() && *signal != Signal::Invoked)
 }

@@ -160,7 +160,10 @@ impl Reply {
     /// Returns the reply in an event of Jepsen, whose type is certain. Its error counts only if it
     /// plainly states why a write was refused.
     fn of_event(operation: &RecordedOperation<'_>) -> Option<Reply> {
-        let completion = operation.completion.filter(|_| !operation.is_ok())?;
+        if operation.is_ok() {
+            return None;
+        }
+        let completion = operation.completion?;
         let error = completion.error.as_deref()?;
         let text = text_of(error.as_list().and_then(<[Datum]>::first).unwrap_or(error));
         let pattern = generalize(&text, operation);
@@ -182,22 +185,24 @@ fn generalize(text: &str, operation: &RecordedOperation<'_>) -> String {
     let mut pattern: String = text.chars().take(SUMMARY_CHARS_MAX).collect();
     let data = [(operation.key(), KEY), (Some(operation.argument()), VALUE)];
 
-    for (datum, placeholder) in data.into_iter().filter(|_| text.contains(' ')) {
-        let items = datum.map_or(&[][..], |datum| datum.items().unwrap_or(std::slice::from_ref(datum)));
-        for name in items.iter().filter(|item| !item.is_nil()).take(4).map(text_of) {
-            // A key such as `key` or a value such as 404 must not hide a part of the message itself.
-            if matches!(name.as_str(), "" | "key" | "value")
-                || name.parse().ok().and_then(outcome::of_http_status).is_some()
-            {
-                continue;
-            }
-            let is_word = |at: &usize| {
-                !pattern[..*at].ends_with(char::is_alphanumeric)
-                    && !pattern[at + name.len()..].starts_with(char::is_alphanumeric)
-            };
-            let places: Vec<usize> = pattern.rmatch_indices(&name).map(|(at, _)| at).filter(is_word).collect();
-            for at in places {
-                pattern.replace_range(at..at + name.len(), placeholder);
+    if text.contains(' ') {
+        for (datum, placeholder) in data {
+            let items = datum.map_or(&[][..], |datum| datum.items().unwrap_or(std::slice::from_ref(datum)));
+            for name in items.iter().filter(|item| !item.is_nil()).take(4).map(text_of) {
+                // A key such as `key` or a value such as 404 must not hide a part of the message itself.
+                if matches!(name.as_str(), "" | "key" | "value")
+                    || name.parse().ok().and_then(outcome::of_http_status).is_some()
+                {
+                    continue;
+                }
+                let is_word = |at: &usize| {
+                    !pattern[..*at].ends_with(char::is_alphanumeric)
+                        && !pattern[at + name.len()..].starts_with(char::is_alphanumeric)
+                };
+                let places: Vec<usize> = pattern.rmatch_indices(&name).map(|(at, _)| at).filter(is_word).collect();
+                for at in places {
+                    pattern.replace_range(at..at + name.len(), placeholder);
+                }
             }
         }
     }

@@ -201,7 +201,10 @@ impl Scale {
                 ))
             }
             (Scale::Numbers(default, basis), stamp) => {
-                let unit = unit.filter(|_| basis != Basis::User).unwrap_or(default);
+                let unit = match unit {
+                    Some(unit) if basis != Basis::User => unit,
+                    _ => default,
+                };
                 in_unit(stamp, unit).ok_or_else(|| {
                     format!("{value} is too large for a time in {unit}\nhelp: give the right unit with --time-unit")
                 })

@@ -27,7 +27,8 @@ pub(super) fn stored<'r>(operation: &RecordedOperation<'r>) -> Option<&'r Datum>
 /// Returns the result of a successful read.
 #[inline]
 pub(super) fn observed<'r>(operation: &RecordedOperation<'r>) -> Option<&'r Datum> {
-    operation.result().filter(|_| register_name(operation) == Some("get"))
+    let result = operation.result()?;
+    if register_name(operation) == Some("get") { Some(result) } else { None }
 }
 
 /// Replaces results such as `<NA>` with nil, unless a client wrote them.

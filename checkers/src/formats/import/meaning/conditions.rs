@@ -18,7 +18,7 @@ pub(super) fn attach<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits
 
     let expected = |operation: &RecordedOperation<'r>| {
         let is_change = register_name(operation).is_some_and(|f| f != "get");
-        Mark::ExpectedVersion.of(operation).or(Mark::Expected.of(operation)).filter(|_| is_change)
+        if is_change { Mark::ExpectedVersion.of(operation).or(Mark::Expected.of(operation)) } else { None }
     };
     let is_refused = |it: &RecordedOperation<'_>| Reply::of(it).is_some_and(|reply| reply.cause.is_refusal());
     // Programs fill the field with 0 or with the new value for functions that do not use it.

@@ -70,7 +70,8 @@ fn delete_before_late_read<'r>(operations: &[RecordedOperation<'r>], edits: &mut
     let mut deadlines: SortedMap<&Datum, u64> = SortedMap::new();
     for write in operations.iter().filter(|write| write.outcome != Outcome::Fail) {
         let Some(value) = stored(write) else { continue };
-        let latest = Lifetime::of(write).zip(write.ended_at().filter(|_| write.is_ok())).map(|(lifetime, ended)| {
+        let ended = if write.is_ok() { write.ended_at() } else { None };
+        let latest = Lifetime::of(write).zip(ended).map(|(lifetime, ended)| {
             lifetime
                 .longest
                 .saturating_add(if lifetime.is_absolute { 0 } else { ended })
@@ -109,7 +110,7 @@ fn expire_register<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'
     let mut overwritten = vec![u32::MAX; operations.len() + 1];
     for (at, operation) in operations.iter().enumerate().rev() {
         let reads_other = observed(operation).is_some_and(|value| !value.is_nil() && !expiring_values.contains(value));
-        let end = operation.ended.filter(|_| reads_other || stored(operation).is_some());
+        let end = if reads_other || stored(operation).is_some() { operation.ended } else { None };
         overwritten[at] = overwritten[at + 1].min(end.unwrap_or(u32::MAX));
     }
     let current_until = |write: &RecordedOperation<'_>| {

@@ -168,7 +168,8 @@ fn excess_of_reads(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
     for change in operations.iter().filter(|it| !functions::is_read(it.f()) && it.outcome != Outcome::Fail) {
         match i128::from(counter::change(change.f(), change.argument())?) {
             amount @ 0.. => increments.push((change.began, amount)),
-            amount => decrements.extend(change.ended.filter(|_| change.is_ok()).map(|ended| (ended, amount))),
+            amount if change.is_ok() => decrements.extend(change.ended.map(|ended| (ended, amount))),
+            _ => {}
         }
     }
     for sums in [&mut increments, &mut decrements] {

@@ -27,7 +27,8 @@ pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &
     let recording = edits.recording;
     let records = &edits.recording.records;
     let is_ordered = recording.has_times() && records.is_sorted_by_key(|record| record.time);
-    let Some(holds) = holds(operations).filter(|_| is_ordered && recording.has_sessions()) else {
+    let holds = if is_ordered && recording.has_sessions() { holds(operations) } else { None };
+    let Some(holds) = holds else {
         return doubt_after_expiry(operations, edits);
     };
     let mut sessions: SortedMap<&Process, Vec<usize>> = SortedMap::new();
@@ -36,7 +37,10 @@ pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &
     }
 
     for Hold { acquire, deadlines, release } in holds {
-        let Some(granted) = acquire.completion.filter(|_| acquire.is_ok()) else { continue };
+        if !acquire.is_ok() {
+            continue;
+        }
+        let Some(granted) = acquire.completion else { continue };
         let until = release.map_or(records.len() - 1, |release| edits.position(release.invocation));
         let [earliest, mut at] = deadlines.map(|end| records.partition_point(|record| record.time < Some(end)));
         if earliest < at && earliest <= until {

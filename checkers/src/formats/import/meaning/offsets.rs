@@ -20,7 +20,10 @@ pub(super) fn attach<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits
     for poll in polls {
         let Some((result, completion)) = poll.result().zip(poll.completion) else { continue };
         let is_one = result.as_list().is_none() || sent.contains_key(&(poll.key(), result));
-        let values = result.as_list().filter(|_| !is_one).unwrap_or(std::slice::from_ref(result));
+        let values = match result.as_list() {
+            Some(values) if !is_one => values,
+            _ => std::slice::from_ref(result),
+        };
         let has_offsets =
             !is_one && values.iter().any(|value| value.as_list().is_some() || value.get("offset").is_some());
         let is_by_key = result.entries().is_some() && Mark::Offset.of(poll).is_none();
@@ -47,14 +50,19 @@ pub(super) fn attach<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits
     }
 
     for send in sends {
-        if let Some((offset, completion)) = Mark::Offset.of(send).zip(send.completion).filter(|_| send.is_ok()) {
+        if send.is_ok()
+            && let Some((offset, completion)) = Mark::Offset.of(send).zip(send.completion)
+        {
             edits.record(completion).value = Datum::Map(vec![(Datum::keyword("offset"), offset.clone())]);
         }
 
         // A producer learns the partition from the acknowledgment, if it gets one.
         let is_unknown = |part: &Datum| matches!(part, Datum::Nil | Datum::Int(-1));
         if send.key().is_none_or(|key| key.as_list().unwrap_or(std::slice::from_ref(key)).iter().any(is_unknown)) {
-            let acknowledged = send.completion.filter(|_| send.is_ok()).and_then(|record| record.key.as_ref());
+            let acknowledged = match send.completion {
+                Some(record) if send.is_ok() => record.key.as_ref(),
+                _ => None,
+            };
             if let Some(key) = acknowledged.or(polled_keys.get(send.argument()).copied().flatten()) {
                 edits.record(send.invocation).key = Some(key.clone());
             }

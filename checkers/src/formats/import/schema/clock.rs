@@ -90,8 +90,8 @@ impl Clock {
                     cell.value
                 )
             };
-            if let Some(problem) = cell::rounded(&cell.value).filter(|_| slots.row.is_text).or(is_instant.then(coarse))
-            {
+            let rounded = if slots.row.is_text { cell::rounded(&cell.value) } else { None };
+            if let Some(problem) = rounded.or(is_instant.then(coarse)) {
                 return syntax_error(cell.at, problem);
             }
         }
@@ -157,9 +157,9 @@ impl Clock {
         match own_scale {
             Some(Scale::TimesOfDay) => return None,
             Some(own @ (Scale::Dates { .. } | Scale::Numbers(_, Basis::UnixTime))) if names_point || may_be_point => {
-                return own.nanoseconds(value, unit).ok().filter(|_| !is_guessed).map(point);
+                return if is_guessed { None } else { own.nanoseconds(value, unit).ok().map(point) };
             }
-            _ if names_point => return scale.nanoseconds(value, unit.filter(|_| !is_guessed)).ok().map(point),
+            _ if names_point => return scale.nanoseconds(value, if is_guessed { None } else { unit }).ok().map(point),
             _ => {}
         }
 

@@ -87,9 +87,11 @@ impl Columns {
         self.bytes += (values.bytes() - bytes_before + size_of::<(u32, u32)>()) as u64;
         self.is_row_started = true;
 
-        for (name, value) in value.entries().filter(|_| depth < DEPTH_MAX).unwrap_or_default() {
-            if let Some(entry) = self.column_of_entry(column, name) {
-                self.push(entry, value, depth + 1);
+        if depth < DEPTH_MAX {
+            for (name, value) in value.entries().unwrap_or_default() {
+                if let Some(entry) = self.column_of_entry(column, name) {
+                    self.push(entry, value, depth + 1);
+                }
             }
         }
     }
@@ -99,7 +101,10 @@ impl Columns {
         if let Some(column) = entries.get(name) {
             return Some(*column);
         }
-        let text = name.as_name().filter(|_| entries.len() < ENTRIES_MAX && self.all.len() < FIELDS_MAX)?;
+        if entries.len() >= ENTRIES_MAX || self.all.len() >= FIELDS_MAX {
+            return None;
+        }
+        let text = name.as_name()?;
         let column = self.create(Field::new(&format!("{}.{text}", field.name), text, None));
         self.all[parent].entries.insert(name.clone(), column);
         Some(column)

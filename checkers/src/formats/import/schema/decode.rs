@@ -76,7 +76,9 @@ impl Decoder {
             slots.signal = Some(Signal::NotFound);
         }
         // If the flag is never true for this function, false is only its default value.
-        if let Some(cell) = slots.declined.filter(|_| functions::is_cas(&f) || self.conventions.confirms(&f)) {
+        if let Some(cell) = slots.declined
+            && (functions::is_cas(&f) || self.conventions.confirms(&f))
+        {
             let is_refused = slots.is_conditional && slots.signal.is_none_or(Signal::is_success);
             let (signal, cause) =
                 if is_refused { (Signal::Failed, Cause::Unchanged) } else { (Signal::Error, Cause::Unstated) };

@@ -59,8 +59,8 @@ pub(super) fn apply_effect(slots: &mut Slots<'_>, f: &str, fields: &Fields, conv
         || functions::is_insert(f)
         || functions::is_update(f)
         || (slots.is_conditional && functions::is_write(f));
-    let reply = slots.cell(Role::Result).filter(|_| replies_with_count);
-    let existence = slots.existence.filter(|_| is_delete).map(|cell| &slots.row.cells[usize::from(cell)]);
+    let reply = if replies_with_count { slots.cell(Role::Result) } else { None };
+    let existence = if is_delete { slots.existence.map(|cell| &slots.row.cells[usize::from(cell)]) } else { None };
     let candidates = [slots.cell(Role::Applied), existence, reply];
     let found = candidates.into_iter().flatten().find_map(|cell| Some((cell.field, outcome::effect(&cell.value)?)));
     let Some((field, has_effect)) = found else { return };

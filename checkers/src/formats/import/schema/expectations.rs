@@ -39,7 +39,7 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
     let free: Vec<usize> = (0..mapping.uses.len()).filter(is_free).collect();
     // A version inside a request, as in Porcupine's `Input.Version`, may be a condition too.
     let sent = mapping.fields(Role::Version).find(|field| !map.has(Role::Version) && fields.is_in_request(*field));
-    let expected = mapping.fields(Role::Expected).next().filter(|_| !map.has(Role::Expected));
+    let expected = if map.has(Role::Expected) { None } else { mapping.fields(Role::Expected).next() };
     if !mapping.synonyms.is_enabled || (free.is_empty() && sent.or(expected).is_none()) {
         return;
     }
@@ -49,10 +49,10 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
     let (mut candidates, in_reads): (Vec<usize>, Vec<usize>) = free.into_iter().partition(is_only_in_writes);
     candidates.truncate(CANDIDATES_MAX);
     let has_conditions = mapping.has(Role::ExpectedVersion);
-    let of_writes = candidates.iter().copied().filter(|_| has_conditions);
+    let of_writes = if has_conditions { &candidates[..] } else { &[] };
     let versions: Vec<usize> = mapping
         .fields(Role::Version)
-        .chain(in_reads.into_iter().chain(of_writes).filter(|it| rows.identifies_values(*it)))
+        .chain(in_reads.into_iter().chain(of_writes.iter().copied()).filter(|it| rows.identifies_values(*it)))
         .take(CANDIDATES_MAX)
         .collect();
     let source = |field: usize, fits: fn(Overlap) -> bool| {
@@ -72,10 +72,14 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
     };
 
     let mut roles = Vec::new();
-    if let Some((field, version)) = named.or_else(guessed).filter(|_| is_open(Role::ExpectedVersion)) {
+    if is_open(Role::ExpectedVersion)
+        && let Some((field, version)) = named.or_else(guessed)
+    {
         roles.push((field, Role::ExpectedVersion));
         roles.extend(is_open(Role::Version).then_some((version, Role::Version)));
-    } else if let Some(field) = mapping.fields(Role::ExpectedVersion).next().filter(|_| is_open(Role::Version)) {
+    } else if is_open(Role::Version)
+        && let Some(field) = mapping.fields(Role::ExpectedVersion).next()
+    {
         roles.extend(
             source(field, |overlap| overlap.found * 2 > overlap.all).map(|(_, version)| (version, Role::Version)),
         );
@@ -160,7 +164,7 @@ impl<'s> Rows<'s> {
 
         let mut overlap = Overlap::default();
         for (row, cell) in self.writes.iter().filter_map(|row| Some((row, filled(row, field)?))) {
-            let source = seen.get(&(self.key(row), cell)).filter(|_| !matches!(cell, Datum::Bool(_)));
+            let source = if matches!(cell, Datum::Bool(_)) { None } else { seen.get(&(self.key(row), cell)) };
             overlap.all += 1;
             overlap.found += usize::from(source.is_some());
             overlap.own += usize::from(source == Some(&value(row)));

@@ -25,7 +25,8 @@ pub(crate) fn bind(mapping: &mut Mapping, sample: &Sample, map: &FieldMap) {
         sample.rows.iter().filter(move |row| row.get(field).is_some_and(|list| members::names(list).next().is_some()))
     };
     let is_free = |field: &usize| mapping.uses[*field] == Use::Leftover && sample.profile(*field).varies;
-    let free = (0..mapping.uses.len()).filter(is_free).filter(|_| !mapping.has(Role::Node) && !map.has(Role::Node));
+    let needs_reporter = !mapping.has(Role::Node) && !map.has(Role::Node);
+    let free = (0..mapping.uses.len()).filter(|field| needs_reporter && is_free(field));
     let reporters: Vec<usize> = mapping.fields(Role::Node).chain(mapping.fields(Role::Process)).chain(free).collect();
     let with_reporter = |field: usize| {
         let listed: SortedSet<String> = sample.values(field).flat_map(members::names).collect();
@@ -65,7 +66,11 @@ pub(crate) fn bind(mapping: &mut Mapping, sample: &Sample, map: &FieldMap) {
             || matches!(mapping.uses[field], Use::Bound(it) if it.style == Style::EventType)
     });
     let time = mapping.fields(Role::Time).chain(mapping.fields(Role::Start)).next();
-    if let Some(time) = time.filter(|_| !has_events && !mapping.has(Role::End) && !mapping.has(Role::Duration)) {
+    if let Some(time) = time
+        && !has_events
+        && !mapping.has(Role::End)
+        && !mapping.has(Role::Duration)
+    {
         mapping.bind(time, Role::Start);
         mapping.layout = Layout::Operations;
         mapping.has_instants = true;

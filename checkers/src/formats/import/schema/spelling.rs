@@ -83,7 +83,7 @@ impl Spelling {
             .iter()
             .take(COMPARED_MAX)
             .flat_map(|read| self.written.iter().map(move |written| (read, written)));
-        let unrelated = pairs.clone().next().filter(|_| self.read.len() >= UNRELATED_MIN);
+        let unrelated = if self.read.len() >= UNRELATED_MIN { pairs.clone().next() } else { None };
         let similar = pairs.find(|((read, _), (written, _))| encodes(read, written) || encodes(written, read));
         let Some(((read, read_line), (written, written_line))) = similar.or(unrelated) else { return Ok(()) };
 

@@ -49,7 +49,10 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
         let distinct: SortedSet<_> = steps.iter().map(|row| (key.map(|key| row.get(key)), row.get(*field))).collect();
         distinct.len() * 2 >= numbers(*field).count()
     };
-    if let Some(field) = candidates.find(varies).filter(|_| !mapping.has(Role::Result) && !map.has(Role::Result)) {
+    if let Some(field) = candidates.find(varies)
+        && !mapping.has(Role::Result)
+        && !map.has(Role::Result)
+    {
         mapping.is_total_guessed = mapping.uses[field] == Use::Leftover;
         mapping.bind(field, Role::Result);
     }

@@ -603,7 +603,10 @@ fn number(text: &str) -> Option<Datum> {
     }
     let decimal = text.strip_suffix('M').unwrap_or(text);
     let valid = decimal.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'+' | b'-' | b'.' | b'e' | b'E'));
-    let number = decimal.parse::<f64>().ok().filter(|_| valid)?;
+    if !valid {
+        return None;
+    }
+    let number = decimal.parse::<f64>().ok()?;
     Some(if decimal.len() < text.len() { Datum::Exact(text.into()) } else { Datum::Float(number) })
 }
 

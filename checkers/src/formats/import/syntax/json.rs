@@ -271,9 +271,9 @@ fn number(cursor: &mut Cursor<'_>, start: usize) -> Parsed<Datum> {
     }
     let text = String::from_utf8_lossy(token);
     let is_valid = digits.last().is_some_and(u8::is_ascii_digit) && !leading_zero;
-    match numbers::number(&text).filter(|_| is_valid) {
-        Some(number) => Ok(number),
-        None => syntax_error(start, format!("`{text}` is not a JSON number\nhelp: put quotes around it")),
+    match numbers::number(&text) {
+        Some(number) if is_valid => Ok(number),
+        _ => syntax_error(start, format!("`{text}` is not a JSON number\nhelp: put quotes around it")),
     }
 }
 

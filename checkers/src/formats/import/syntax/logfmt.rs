@@ -235,7 +235,7 @@ fn add_prefix(prefix: &str, pairs: &[Pair<'_>], fields: &mut Fields, row: &mut R
 
     let time = time::leading_words(&words).map(|count| words.drain(..count).collect::<Vec<_>>().join(" "));
     let is_time = |pair: &Pair<'_>| suggested_role(&normalize(pair.name)).is_some_and(|(role, _)| role == Role::Time);
-    let time = time.filter(|_| !pairs.iter().any(is_time));
+    let time = if time.is_some() && pairs.iter().any(is_time) { None } else { time };
     let level = words.iter().position(|word| outcome::severity(&Datum::text(word)).is_some());
     let level = level.map(|at| words.remove(at).to_owned());
     let message = (!words.is_empty()).then(|| words.join(" "));

@@ -188,7 +188,7 @@ impl Transactions {
 
         let place = (session, transaction);
         let last = self.last.filter(|(last, _)| *last == place).map(|(_, number)| number);
-        let existing = last.or_else(|| self.numbers_by_id.get(&place).copied()).filter(|_| transaction >= 0);
+        let existing = if transaction >= 0 { last.or_else(|| self.numbers_by_id.get(&place).copied()) } else { None };
         let record = existing.unwrap_or_else(|| {
             let kind = if transaction < 0 { EventType::Fail } else { EventType::Ok };
             let new = self.begin(kind, process, number);

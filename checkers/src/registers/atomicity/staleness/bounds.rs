@@ -53,7 +53,9 @@ impl Bounds {
         if let Some(least) = delta {
             if delta::confirm(&measured, least, options) == Judgement::Holds {
                 measured.verdict.evidence.insert("delta_ms".to_owned(), least as f64 / 1e6);
-            } else if let Some(limit) = self.age_ms.filter(|_| !self.is_too_old(least)) {
+            } else if let Some(limit) = self.age_ms
+                && !self.is_too_old(least)
+            {
                 within_limit = delta::confirm(&measured, (limit * 1e6).round() as u64, options);
             }
         }
@@ -67,7 +69,10 @@ impl Bounds {
         let exceeded = self.exceeded(&measured, delta);
         if !exceeded.is_empty() {
             let has_old_read = measured.oldest().is_some_and(|sample| self.is_too_old(sample.age));
-            if let Some(key) = key.filter(|_| !has_old_read && delta.is_some_and(|delta| self.is_too_old(delta))) {
+            if let Some(key) = key
+                && !has_old_read
+                && delta.is_some_and(|delta| self.is_too_old(delta))
+            {
                 measured.verdict.explanation.push(format!(
                     "Key {key}: reads disagreed about the order of its writes for too long. The model `linearizable` \
                      shows such reads."
@@ -89,7 +94,8 @@ impl Bounds {
             let options = CheckOptions { real_time_writes: true, orders: None, ..options.clone() };
             !measured.has_siblings && (linearizable::CHECKER.check)(case, &options).judgement == Judgement::Holds
         };
-        match duplicates.filter(|_| self.age_ms.is_some()).or_else(|| self.doubt(&measured)) {
+        let duplicates = if self.age_ms.is_some() { duplicates } else { None };
+        match duplicates.or_else(|| self.doubt(&measured)) {
             Some(reason) if !is_linearizable() => measured.verdict.unknown(Reason::Ambiguous, reason),
             _ => measured.finish(),
         }
@@ -126,7 +132,10 @@ impl Bounds {
             ));
         }
 
-        let limit = self.age_ms.filter(|_| self.needs_sample && !self.is_too_old(measured.age_observable))?;
+        let limit = self.age_ms?;
+        if !self.needs_sample || self.is_too_old(measured.age_observable) {
+            return None;
+        }
         Some(format!(
             "No read of the workload began more than {limit} ms after a write to its key, so none could have \
              exceeded the bound. Lengthen the phases, `key_life` or `writes_per_key`."

@@ -47,7 +47,10 @@ impl Staleness {
     /// Reads the figures from the evidence of a verdict. Returns `None` if the verdict is of another
     /// model, or if no read was measured.
     pub fn of(verdict: &Verdict) -> Option<Staleness> {
-        let age_us_max = *verdict.evidence.get(AGE_MAX).filter(|_| verdict.checker == CHECKER.name)? as u64;
+        if verdict.checker != CHECKER.name {
+            return None;
+        }
+        let age_us_max = *verdict.evidence.get(AGE_MAX)? as u64;
         let mut figures = Staleness { age_us_max, ..Staleness::default() };
         for (name, count) in &verdict.evidence {
             if let Some(counter) = figures.counter(name) {

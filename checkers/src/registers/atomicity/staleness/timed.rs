@@ -61,12 +61,13 @@ fn from_recording(case: &Case, recording: &Recording) -> Result<(Registers, Vec<
     let mut values = Interner::default();
     let mut sessions = Sessions::default();
     let mut ops = Vec::with_capacity(operations.all.len());
-    let mut clients = ByProcess::default();
+    let mut clients: ByProcess<'_, Option<_>> = ByProcess::default();
     for operation in &operations.all {
         // The order within a process is certain, even under a bound that gives each operation its own client.
-        let client = clients.of(operation.process()).filter(|_| recording.reading.known.is_empty());
-        let client =
-            client.map_or(operation.client(), |first: &mut Option<_>| *first.get_or_insert(operation.client()));
+        let client = match clients.of(operation.process()) {
+            Some(first) if recording.reading.known.is_empty() => *first.get_or_insert(operation.client()),
+            _ => operation.client(),
+        };
         let (f, value) = function_and_value(operation)?;
         let value = value.filter(|value| !value.is_nil() && **value != initial);
         let invoked = operation.invoked_at().ok_or_else(no_timestamps)?;
@@ -94,7 +95,10 @@ fn from_recording(case: &Case, recording: &Recording) -> Result<(Registers, Vec<
 
     let has_exact_order = !recording.reading.tied && recording.reading.clock_error == 0;
     let span = |(op, recorded): (&RegisterOp, &RecordedOperation<'_>)| {
-        let ended = recorded.ended.filter(|_| op.completed != OPEN).map_or(OPEN, u64::from);
+        let ended = match recorded.ended {
+            Some(ended) if op.completed != OPEN => u64::from(ended),
+            _ => OPEN,
+        };
         if has_exact_order { Span { began: recorded.began.into(), ended } } else { Span::of(op) }
     };
     let spans = registers.ops.iter().zip(&operations.all).map(span).collect();

@@ -134,7 +134,7 @@ impl<V: Joinable> ScanPages<V> {
                 }
                 let more = more && !planted!(self.planted, NoShortReadProtection);
                 // `KeyBound::behind` returns the first position after the key.
-                let last = entries.last().filter(|_| more).map(|(key, _)| KeyBound::behind(key));
+                let last = if more { entries.last().map(|(key, _)| KeyBound::behind(key)) } else { None };
                 pages.covered = last.map_or(Covered::All, Covered::Below);
                 // Drop the entries of a late page that other replicas have already decided.
                 pages.entries.extend(entries.into_iter().filter(|(key, _)| !self.decided.covers(key)));

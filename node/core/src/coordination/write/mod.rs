@@ -456,7 +456,8 @@ fn check_reachable(
     options: WriteOptions,
     needed: RequiredAcks,
 ) -> StartResult {
-    let fallbacks = reach.fallbacks.iter().filter(|_| needed.primaries == 0).map(|fallback| fallback.node);
+    let fallbacks = if needed.primaries == 0 { &reach.fallbacks[..] } else { &[] };
+    let fallbacks = fallbacks.iter().map(|fallback| fallback.node);
     let reachable = reach.usable.iter().copied().chain(fallbacks);
     needed.zones(cx).check_reachable(cx, reachable, CoverageProbe::WriteUnavailable)?;
     let hint_suffices = needed.any && cx.node.config.hints == Hints::Coordinator;

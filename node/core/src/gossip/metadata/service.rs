@@ -245,7 +245,10 @@ impl Gossip {
 
     /// Publishes the failure detector's events from the current input.
     pub(crate) fn publish_failures(&mut self, cx: &mut Context<'_>) {
-        let Some(service) = self.metadata.as_mut().filter(|_| !cx.node.output.events.is_empty()) else { return };
+        if cx.node.output.events.is_empty() {
+            return;
+        }
+        let Some(service) = self.metadata.as_mut() else { return };
         let mut down = Vec::new();
         let mut up = Vec::new();
         for event in &cx.node.output.events {

@@ -379,7 +379,9 @@ impl FailureDetector {
         let planted = self.planted;
         let phi = self.phi_threshold.is_some();
         let is_reported = link == Link::Up || self.swim.is_none();
-        if let Some(swim) = self.swim.as_mut().filter(|_| link == Link::Up) {
+        if link == Link::Up
+            && let Some(swim) = self.swim.as_mut()
+        {
             swim.end_probe(peer);
         }
         let Some(state) = self.watch_peer(peer) else { return };

@@ -258,7 +258,9 @@ impl FailureDetector {
 
         // A peer may return while its link to this node is still broken.
         targets.extend(turn.filter(|id| self.peers.get(id).is_some_and(Peer::is_down)));
-        if let Some(swim) = self.swim.as_mut().filter(|_| !targets.is_empty()) {
+        if !targets.is_empty()
+            && let Some(swim) = self.swim.as_mut()
+        {
             let helpers = swim.choose_helpers(&self.peers, &targets);
             while targets.len() > TARGETS_MAX {
                 take_random(&mut targets, &mut swim.rng);
@@ -349,9 +351,12 @@ impl FailureDetector {
         let SwimMessage { step, incarnation, updates } = message;
         let is_too_long = updates.len() > UPDATES_MAX
             || matches!(&step, ProbeStep::PingRequest(targets) if targets.len() > TARGETS_MAX);
-        let Some(swim) = self.swim.as_mut().filter(|_| !is_too_long) else {
-            cx.counters.note_invalid();
-            return Vec::new();
+        let swim = match &mut self.swim {
+            Some(swim) if !is_too_long => swim,
+            _ => {
+                cx.counters.note_invalid();
+                return Vec::new();
+            }
         };
         if !self.peers.contains_key(&from) {
             return Vec::new();

@@ -232,7 +232,7 @@ impl<C: Copy + Eq> Links<C> {
     /// After every [`Wanted::Keep`] and every finished dial, the driver must repeat this until it
     /// returns `None`.
     pub fn next_dial(&self) -> Option<NodeId> {
-        self.waiting.front().copied().filter(|_| self.dials < DIALS_MAX)
+        if self.dials < DIALS_MAX { self.waiting.front().copied() } else { None }
     }
 
     /// Records that the next dial has started. The driver must end it with exactly one call to

@@ -271,7 +271,7 @@ impl AntiEntropy {
     pub fn request_session(&mut self, now: Time, peer: NodeId, host: &mut impl SyncHost) {
         if self.shared.contains_key(&peer) {
             // A request that is still waiting keeps its place in the queue.
-            let waiting_since = self.requested.get(&peer).filter(|_| !self.sessions.contains_key(&peer));
+            let waiting_since = if self.sessions.contains_key(&peer) { None } else { self.requested.get(&peer) };
             self.requested.insert(peer, waiting_since.map_or(now, |since| now.min(*since)));
             self.start_requested(now, host);
         } else {

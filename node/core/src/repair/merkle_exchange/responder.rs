@@ -178,7 +178,8 @@ fn compare_pages<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> Lea
                 want = false;
             }
             let key = my_item.as_ref().map(|item| item.key).or(their_entry.map(|(_, entry)| &entry.key));
-            if let Some(key) = key.filter(|_| push)
+            if push
+                && let Some(key) = key
                 && let Some(version) = host.outgoing(key)
             {
                 pushed_bytes += version_size(key, &version);

@@ -308,7 +308,7 @@ impl Topology {
         zones: Arc<ZoneReplication>,
         planted: Planted,
     ) -> Topology {
-        let last = members.keys().next_back().filter(|_| !zones.is_empty());
+        let last = if zones.is_empty() { None } else { members.keys().next_back() };
         let ids = last.into_iter().flat_map(|last| 0..=last.0);
         let node_zones: Arc<[usize]> = ids.map(|id| zones.zone_of(token_id(&members, NodeId(id)))).collect();
         let replaced: BTreeSet<NodeId> = members
@@ -353,8 +353,9 @@ impl Topology {
                     _ => matches!(phase, Phase::Normal | Phase::Leaving),
                 })
             };
-            let concurrent = stepping.iter().filter(|_| stepping.len() > 1 && !planted!(planted, InterimOwnerDrops));
-            let interim = Vec::from_iter(concurrent.filter_map(|(node, _)| after_step(**node)));
+            let concurrent =
+                if stepping.len() > 1 && !planted!(planted, InterimOwnerDrops) { &stepping[..] } else { &[] };
+            let interim = Vec::from_iter(concurrent.iter().filter_map(|(node, _)| after_step(**node)));
 
             let rings = Vec::from_iter([&*natural, &target, &former].into_iter().chain(&interim));
             let ends = sorted_distinct(rings.iter().flat_map(|ring| ring.ends.iter().copied()));

@@ -56,7 +56,7 @@ fn any_map() -> impl Strategy<Value = MemberMap> {
         let mut map: MemberMap = founding_members();
         for (index, (phase, replaces, address)) in members.into_iter().enumerate() {
             let node = NodeId(3 + index as u16); // some of the founders, too
-            let replaces = replaces.map(NodeId).filter(|_| node.0 > FOUNDERS);
+            let replaces = if node.0 > FOUNDERS { replaces.map(NodeId) } else { None };
             map.insert(node, RingMember { phase, replaces, address, moves: index as u32 % 2 });
         }
         map

@@ -124,7 +124,9 @@ impl NodeClock {
 
     /// Accounts for the dots of another clock's entry.
     pub fn join_entry(&mut self, actor: ActorId, other: &NodeClock) {
-        if let Some(theirs) = other.0.get(&actor).filter(|_| !actor.is_below(self.floor())) {
+        if let Some(theirs) = other.0.get(&actor)
+            && !actor.is_below(self.floor())
+        {
             self.raise(actor, theirs.base);
             let mine = self.0.entry(actor).or_default();
             for (index, word) in &theirs.words {

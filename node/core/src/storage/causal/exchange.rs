@@ -354,7 +354,9 @@ impl Exchanges {
 
                 // A restored backup lacks dots that the peer has pruned from its log.
                 let is_verified = self.verified.contains(&from) || planted!(store.planted, LogGoneUnnoticed);
-                if let Some(compared) = running.compared.filter(|_| !is_verified) {
+                if let Some(compared) = running.compared
+                    && !is_verified
+                {
                     self.to_compare.insert(from, (compared, RangeClocks::default()));
                     self.vouched.remove(&from);
                     return Some(self.end_exchange(now, from, ExchangeOutcome::Compare, store));
@@ -541,7 +543,9 @@ impl CausalStore {
         durable: &mut WriteBatch,
     ) -> Option<()> {
         for mut update in updates {
-            if let Some(theirs) = stripped_by.filter(|_| !planted!(self.planted, StripWithoutFill)) {
+            if let Some(theirs) = stripped_by
+                && !planted!(self.planted, StripWithoutFill)
+            {
                 update.container.fill(theirs, self.authors(&update.key));
             }
             self.counters.updates_received += 1;

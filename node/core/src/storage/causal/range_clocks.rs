@@ -57,7 +57,11 @@ impl RangeClocks {
                 .filter_map(move |clocks| clocks.vector_at(token))
                 .flat_map(|token_vector| token_vector.iter())
         };
-        let piece = |first| (first, joined(Token(first)).filter(|_| tokens.contains(Token(first))).collect());
+        let piece = |first| {
+            let vector =
+                if tokens.contains(Token(first)) { joined(Token(first)).collect() } else { VersionVector::default() };
+            (first, vector)
+        };
         let mut pieces: Vec<(u64, VersionVector)> = edges.into_iter().map(piece).collect();
         pieces.dedup_by(|a, b| a.1 == b.1);
         RangeClocks(pieces.into_iter().skip_while(|(_, vector)| vector.is_empty()).collect())

@@ -390,7 +390,7 @@ impl CausalStore {
         let begin = self.strip_after.take().map_or(Bound::Unbounded, Bound::Excluded);
         let keys: Vec<Key> =
             self.unstripped.range::<Key, _>((begin, Bound::Unbounded)).take(STEP).map(IndexKey::key).cloned().collect();
-        self.strip_after = keys.last().filter(|_| keys.len() == STEP).cloned();
+        self.strip_after = if keys.len() == STEP { keys.last().cloned() } else { None };
         for key in keys {
             let token = Token::of_key(&key);
             let mentioned = self.stored_at(token, &key).map(|container| container.vector().clone()).unwrap_or_default();
@@ -414,7 +414,7 @@ impl CausalStore {
                 (dot, all)
             })
             .collect();
-        self.prune_after = dots.last().map(|(dot, _)| *dot).filter(|_| dots.len() == STEP);
+        self.prune_after = if dots.len() == STEP { dots.last().map(|(dot, _)| *dot) } else { None };
         let pruned: Vec<Dot> = dots.into_iter().filter(|(_, all)| *all).map(|(dot, _)| dot).collect();
         self.counters.dots_pruned += pruned.len() as u64;
         self.remove_from_log(&pruned, durable);

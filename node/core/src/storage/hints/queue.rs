@@ -386,7 +386,7 @@ impl HintQueues {
         };
 
         'step: for (owner, queue) in self.queues.iter().filter(|(owner, _)| **owner >= first) {
-            let after = after.as_ref().filter(|_| *owner == first);
+            let after = if *owner == first { after.as_ref() } else { None };
             let bound = after.map_or(core::ops::Bound::Unbounded, core::ops::Bound::Excluded);
             for (key, held) in queue.held.range::<Key, _>((bound, core::ops::Bound::Unbounded)) {
                 examined += 1;
@@ -399,7 +399,7 @@ impl HintQueues {
                 }
             }
         }
-        self.sweep_after = last.filter(|_| examined == SWEEP_RECORDS);
+        self.sweep_after = if examined == SWEEP_RECORDS { last } else { None };
 
         let mut fallback_copies = 0;
         for (owner, key, content) in expired {

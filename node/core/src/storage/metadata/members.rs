@@ -169,7 +169,7 @@ impl MemberRecord {
         } else {
             greater_down
         };
-        let down = down.filter(|_| !greater.has_left());
+        let down = if greater.has_left() { None } else { down };
         MemberRecord::Known { member: greater, down }
     }
 }

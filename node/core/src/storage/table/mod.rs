@@ -472,7 +472,7 @@ impl<V: Record> Table<V> {
         leaf: u32,
         after: Option<&Key>,
     ) -> impl Iterator<Item = LeafItem<'a, V>> + use<'a, V> {
-        let owned = self.ranges.get(&range.0).filter(|_| leaf >> self.depth == 0);
+        let owned = if leaf >> self.depth == 0 { self.ranges.get(&range.0) } else { None };
         let items = owned.map(|range| {
             let (begin, end) = leaf_offsets(range.tokens, self.depth, leaf);
             self.span(range.tokens, begin, end, after)
@@ -505,9 +505,9 @@ impl<V: Record> Table<V> {
         let after = after.map(|key| (Token::of_key(key).0, key));
         let resumes_after_wrap =
             after.is_some_and(|(token, _)| u128::from(token) < after_wrap.1 && u128::from(token) >= after_wrap.0);
-        let before = self.piece(before_wrap, after.filter(|_| !resumes_after_wrap));
+        let before = self.piece(before_wrap, if resumes_after_wrap { None } else { after });
         let before = before.filter(move |_| !resumes_after_wrap);
-        before.chain(self.piece(after_wrap, after.filter(|_| resumes_after_wrap)))
+        before.chain(self.piece(after_wrap, if resumes_after_wrap { after } else { None }))
     }
 
     /// Returns the entries with tokens in `begin..end`, after `after` if it is given.

@@ -35,7 +35,10 @@ impl Tags {
         let mut inconsistent = 0;
         for (at, tag) in tagged.filter(|(at, _)| log.operations[*at as usize].is_ok()) {
             let entry = &log.entries[at as usize];
-            let Some(writer) = log.writer(entry.key, entry.value).filter(|_| !entry.value.is_nil()) else { continue };
+            if entry.value.is_nil() {
+                continue;
+            }
+            let Some(writer) = log.writer(entry.key, entry.value) else { continue };
             let number = tags.numbers.number(&tag);
             let owner = *tags.owners.get_or_insert(entry.key, number.into(), at);
             let first_tag = *of_values.get_or_insert(entry.key, writer.changes.into(), number);

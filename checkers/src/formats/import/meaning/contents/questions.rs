@@ -119,7 +119,9 @@ pub(in super::super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits:
         }
     }
 
-    if let Some(first) = marked.first().filter(|_| !are_marks_explained || !stated.final_reads.is_empty()) {
+    if (!are_marks_explained || !stated.final_reads.is_empty())
+        && let Some(first) = marked.first()
+    {
         let plausible = [FinalReads::Last, FinalReads::All];
         let line = operations[*first].invocation.line;
         if edits.choices.settle("final_reads", |all| &mut all.final_reads, &plausible, line) == FinalReads::All {

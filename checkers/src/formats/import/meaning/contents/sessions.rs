@@ -29,7 +29,10 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
     let moves =
         |cell: &&Cell<'_, '_>| *owners[cell.number as usize].get_or_insert(cell.entry.process) != cell.entry.process;
     let follows_process = || cells.depend_on(&|entry| entry.process);
-    let divides = || cells.all.first().filter(|_| rivals_processes(log, cells) && !follows_process());
+    let divides = || {
+        let first = cells.all.first()?;
+        if rivals_processes(log, cells) && !follows_process() { Some(first) } else { None }
+    };
     let moved: Vec<_> = cells.all.iter().filter(moves).collect();
     let line = moved.first().copied().or_else(divides)?.entry.operation.invocation.line;
     if cells.field.is_thread() || !cells.are_names() {

@@ -58,9 +58,13 @@ impl Decoder {
                 }
                 let is_flag = || outcome::flag(&cell.value).is_some() && binding.style != Style::Grpc;
                 let text = || if is_flag() { flag_text(cell.field, &cell.value, fields) } else { text_of(&cell.value) };
-                let stated = self.stated_signal(&cell.value, text).filter(|_| {
-                    binding.style != Style::EventType || cell.value.as_name().and_then(outcome::event_type).is_none()
-                });
+                let is_event_type = || {
+                    binding.style == Style::EventType && cell.value.as_name().and_then(outcome::event_type).is_some()
+                };
+                let stated = match self.stated_signal(&cell.value, text) {
+                    Some(_) if is_event_type() => None,
+                    stated => stated,
+                };
                 let mut cause = None;
                 let reported = match (binding.role, binding.style) {
                     _ if stated.is_some() => stated,
@@ -147,7 +151,8 @@ impl Decoder {
             details,
             has_leftovers,
         };
-        match false_flag.filter(|_| signal.is_none_or(Signal::is_success)) {
+        let false_flag = if signal.is_none_or(Signal::is_success) { false_flag } else { None };
+        match false_flag {
             Some((Style::Answer, cell)) => slots.declined = Some(cell),
             // The flag could report an error, or the answer to a condition.
             Some((_, cell)) => {
@@ -232,7 +237,8 @@ impl Decoder {
                 _ if argument.is_nil() && functions::needs_value(f) => {
                     result.as_name().and_then(outcome::of_word).filter(|reported| *reported != Signal::Invoked)
                 }
-                _ => outcome::of_status(&result).filter(|_| result.as_name().is_some()),
+                _ if result.as_name().is_some() => outcome::of_status(&result),
+                _ => None,
             };
 
             // A conditional write may return the value that it found.
@@ -356,7 +362,8 @@ fn status(value: &Datum, binding: Binding, name: &str) -> Result<Option<Signal>,
     }
     let is_flag =
         matches!(binding.style, Style::Flag | Style::NegatedFlag | Style::Answer) || matches!(value, Datum::Bool(_));
-    let signal = match outcome::flag(value).filter(|_| is_flag) {
+    let flag = if is_flag { outcome::flag(value) } else { None };
+    let signal = match flag {
         Some(false) if binding.style == Style::NegatedFlag => return Ok(None),
         Some(true) if binding.style != Style::NegatedFlag => Some(Signal::Ok),
         Some(_) => Some(Signal::Error),

@@ -375,7 +375,7 @@ impl Broadcast for Plumtree {
             }
             DisseminationMessage::Plumtree(PlumtreeMessage::Graft { id }) => {
                 self.make_eager(from);
-                let id = id.filter(|_| !planted!(context.planted, GraftNotAnswered));
+                let id = if planted!(context.planted, GraftNotAnswered) { None } else { id };
                 if id.is_some_and(|id| !context.send_gossip(from, id)) {
                     context.counters.grafts_in_vain += 1;
                 }

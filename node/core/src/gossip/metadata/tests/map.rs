@@ -32,7 +32,7 @@ fn members() -> impl Strategy<Value = Record> {
     let known = known.prop_map(|(state, incarnation, vnodes, replaces, address, down)| {
         let replaces = replaces.map(NodeId);
         let address = vec![1; address];
-        let down = down.filter(|_| state != MemberState::Left).map(NodeId);
+        let down = if state == MemberState::Left { None } else { down.map(NodeId) };
         let member = Member { node: NodeId(7), state, incarnation, vnodes, replaces, address };
         Record::Member(MemberRecord::Known { member, down })
     });

@@ -27,7 +27,10 @@ pub(crate) fn answer_opening<V: Record>(
     counters: &mut RatelessCounters,
 ) -> Option<SyncMessage<V>> {
     let &SyncMessage::Nodes { question, ref nodes } = message else { return None };
-    let theirs = opening_fingerprint(nodes).filter(|_| table.symbol_capacity() > 0)?;
+    if table.symbol_capacity() == 0 {
+        return None;
+    }
+    let theirs = opening_fingerprint(nodes)?;
     let mine = table.summary(shared).fingerprint;
     Some(if mine == theirs {
         SyncMessage::NodesDiffer { question, differ: Vec::new() }
@@ -46,7 +49,10 @@ pub(crate) fn answer<H: SyncHost>(
     counters: &mut RatelessCounters,
 ) -> Option<SyncMessage<H::Stored>> {
     let capacity = host.table_ref().symbol_capacity();
-    let ranges = ranges_of(shared, group).filter(|_| capacity > 0)?;
+    if capacity == 0 {
+        return None;
+    }
+    let ranges = ranges_of(shared, group)?;
 
     let reply = match request {
         RatelessRequest::Sketch => sketch(ranges, host.table_ref(), counters),

@@ -56,7 +56,8 @@ impl Transfer {
         if entries.is_empty() && self.listed == 0 {
             return None;
         }
-        self.sent = by_insertion(entries.iter().filter(|_| H::JOINS).map(|(key, _)| key.clone()));
+        let joined = if H::JOINS { &entries[..] } else { &[] };
+        self.sent = by_insertion(joined.iter().map(|(key, _)| key.clone()));
         statistics.report.keys_sent += entries.len() as u64;
         statistics.sync.keys_sent += entries.len() as u64;
         *statistics.bytes_moved += entries.iter().map(|(key, record)| version_size(key, record) as u64).sum::<u64>();
@@ -64,7 +65,10 @@ impl Transfer {
         // A bucket has an age only if it contains exactly one record.
         let with_stamp = |&bucket: &u32| {
             let mut stamps = host.table_ref().bucket(ranges, bucket).map(|item| item.version.stamp());
-            (bucket, stamps.next().filter(|_| stamps.next().is_none()))
+            match (stamps.next(), stamps.next()) {
+                (Some(only), None) => (bucket, Some(only)),
+                _ => (bucket, None),
+            }
         };
         let listed: Vec<(u32, Option<u64>)> = self.buckets.iter().take(self.listed).map(with_stamp).collect();
         let newest = listed.iter().filter_map(|(_, stamp)| *stamp).max().unwrap_or(0);

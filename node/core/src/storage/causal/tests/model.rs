@@ -219,7 +219,8 @@ impl Model {
             return;
         }
         let of_key = self.reads.iter().filter(|(read_key, ..)| read_key == key);
-        let read = of_key.choose(&mut self.rng).filter(|_| with_context).cloned();
+        let chosen = of_key.choose(&mut self.rng);
+        let read = if with_context { chosen.cloned() } else { None };
         let (_, context, seen) = read.unwrap_or((key.clone(), Vec::new(), BTreeSet::new()));
         let context = CausalContext::decode(&context, key).unwrap();
         let index = self.writes.len();

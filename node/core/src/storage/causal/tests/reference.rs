@@ -202,7 +202,7 @@ impl Pair {
                     pair.contexts.push((vector, pair.naive.entry(node).or_default().seen.clone()));
                 }
                 Step::Write(node, context, delete) => {
-                    let context = context.filter(|_| !pair.contexts.is_empty());
+                    let context = if pair.contexts.is_empty() { None } else { context };
                     let (vector, seen) = context.map(|i| i.get(&pair.contexts).clone()).unwrap_or_default();
                     let counter = pair.counters.entry(node).or_default();
                     *counter += 1;

@@ -301,7 +301,8 @@ impl HyParView {
                 let lost = self.lost.iter().copied();
                 // Preferred peers that do not respond are usually still starting, so they get a few rounds.
                 let may_join = self.preferred.is_empty() || self.replenish_ms > 2 * self.config.replenish_interval_ms;
-                let contacts: Vec<NodeId> = self.contacts.iter().copied().chain(lost).filter(|_| may_join).collect();
+                let contacts: Vec<NodeId> =
+                    if may_join { self.contacts.iter().copied().chain(lost).collect() } else { Vec::new() };
                 let fresh: Vec<NodeId> = contacts.iter().copied().filter(|peer| !self.tried.contains(peer)).collect();
                 if let Some(contact) = random::pick(&mut self.rng, &fresh) {
                     self.tried.insert(contact);
