@@ -41,7 +41,7 @@ fn edit(cluster: &Cluster, id: u16, from: &str, to: &str) {
 }
 
 /// Starts a node with an edited configuration, expects it to exit with `message`, and undoes the edit.
-fn expect_refusal(cluster: &mut Cluster, id: u16, (from, to): (&str, &str), message: &str) {
+fn expect_refusal(cluster: &mut Cluster, id: u16, from: &str, to: &str, message: &str) {
     edit(cluster, id, from, to);
     let logged = cluster.log(id).len();
     cluster.start(id);
@@ -86,22 +86,22 @@ async fn a_refused_start_leaves_the_store_usable() {
         cluster.kill(id);
     }
 
-    expect_refusal(&mut cluster, 1, ("vnodes: 4", "vnodes: 9"), "set `vnodes: 4`");
-    expect_refusal(&mut cluster, 1, ("replication: 2", "replication: 1"), "set `replication: 2`");
-    expect_refusal(&mut cluster, 1, ("  n2:", "  n3:"), "other initial members");
-    expect_refusal(&mut cluster, 1, ("data-n1", "data-n2"), "the store belongs to n2");
+    expect_refusal(&mut cluster, 1, "vnodes: 4", "vnodes: 9", "set `vnodes: 4`");
+    expect_refusal(&mut cluster, 1, "replication: 2", "replication: 1", "set `replication: 2`");
+    expect_refusal(&mut cluster, 1, "  n2:", "  n3:", "other initial members");
+    expect_refusal(&mut cluster, 1, "data-n1", "data-n2", "the store belongs to n2");
     for file in ["store.redb", "store.journal-1"] {
         let directory = format!("without-{file}");
         copy_directory(&cluster.path("data-n1"), &cluster.path(&directory));
         fs::remove_file(cluster.path(&directory).join(file)).unwrap();
-        expect_refusal(&mut cluster, 1, ("data-n1", &directory), "is missing");
+        expect_refusal(&mut cluster, 1, "data-n1", &directory, "is missing");
     }
 
     let directory = cluster.path("");
     let other = Authority::generate("other").unwrap();
     other.node(NodeId(1)).unwrap().write(&directory, "other").unwrap();
     edit(&cluster, 1, "n1.pem, key: n1.key", "other.pem, key: other.key");
-    expect_refusal(&mut cluster, 1, ("cluster: demo", "cluster: other"), "a cluster with another name");
+    expect_refusal(&mut cluster, 1, "cluster: demo", "cluster: other", "a cluster with another name");
     edit(&cluster, 1, "other.pem, key: other.key", "n1.pem, key: n1.key");
 
     assert_eq!(get(&cluster.serve().await.1[0], "k", Level::All).await.as_deref(), Some("v"));
@@ -113,7 +113,7 @@ async fn a_member_refuses_another_join_section() {
     let joined = cluster.add("");
     cluster.serve().await;
     cluster.kill(joined);
-    expect_refusal(&mut cluster, joined, ("join: {", "join: { replaces: n1,"), "already has another place");
+    expect_refusal(&mut cluster, joined, "join: {", "join: { replaces: n1,", "already has another place");
 }
 
 #[tokio::test]

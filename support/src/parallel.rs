@@ -118,7 +118,8 @@ impl<T> Drop for Pipeline<T> {
     }
 }
 
-fn run<T>((mut item, done): Job<T>, work: fn(&mut T)) {
+fn run<T>(job: Job<T>, work: fn(&mut T)) {
+    let (mut item, done) = job;
     work(&mut item);
     // The receiver is gone only if the caller has panicked.
     let _ = done.send(item);

@@ -109,7 +109,7 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
         return check_siblings(case, state, facts, verdict);
     }
 
-    check_keys(case, (options, facts), &final_reads_by_key, writes, deletes, verdict)
+    check_keys(case, options, facts, &final_reads_by_key, writes, deletes, verdict)
 }
 
 /// Completes the verdict for a final state with siblings.
@@ -134,7 +134,8 @@ fn check_siblings(case: &Case, state: &FinalState, facts: &Facts<'_>, mut verdic
 /// Looks for lost changes under last-write-wins. `writes` and `deletes` count the acknowledged ones.
 fn check_keys(
     case: &Case,
-    (options, facts): (&CheckOptions, &Facts<'_>),
+    options: &CheckOptions,
+    facts: &Facts<'_>,
     final_reads_by_key: &SortedMap<&str, Vec<&Operation>>,
     writes: u64,
     deletes: u64,

@@ -106,7 +106,7 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
             wrong.extend(found.or_else(|| {
                 let agreed = key.entries.first().map(|entry| values(entry)).unwrap_or_default();
                 let history = key.history.filter(|history| !history.writes.is_empty())?;
-                let (read, sentence) = find_differing_read(history, (reads_from?, &agreed), true, |_| false)?;
+                let (read, sentence) = find_differing_read(history, reads_from?, &agreed, true, |_| false)?;
                 Some((READ_DIFFERS, vec![sentence], vec![read]))
             }));
         }

@@ -194,7 +194,8 @@ pub(crate) fn final_reads_start(case: &Case) -> Option<u64> {
 /// returned its value or the value `was_stored`.
 pub(crate) fn find_differing_read(
     key: &KeyHistory<'_>,
-    (from, agreed): (u64, &[u64]),
+    from: u64,
+    agreed: &[u64],
     lists_siblings: bool,
     was_stored: impl Fn(u64) -> bool,
 ) -> Option<(OpIndex, String)> {

@@ -125,7 +125,8 @@ impl<'a> Key<'a> {
     }
 
     /// Returns a write that committed before the read and is definitely newer than its value.
-    fn newer_write(&self, (read, value): Access<'a>) -> Option<Access<'a>> {
+    fn newer_write(&self, access: Access<'a>) -> Option<Access<'a>> {
+        let (read, value) = access;
         let precedes_read = |(write, _): &Access<'_>| is_acknowledged_before(write, read);
         match (value.is_nil(), self.writes.iter().filter(|(_, written)| *written == value).count()) {
             (true, 0) => self.writes.iter().copied().find(precedes_read),

@@ -52,9 +52,10 @@ impl Process<'_> {
 
 /// Returns the messages that other nodes published after the latest restart of a node.
 fn published_after_restart<'a>(
-    (node, state): (Node, &NodeState),
+    member: (Node, &NodeState),
     publishes: &Publishes<'a>,
 ) -> impl Iterator<Item = (u64, &'a Change)> {
+    let (node, state) = member;
     let name = node.to_string();
     let restarted = state.restarted.unwrap_or(u64::MAX);
     let all = publishes.iter().map(|(message, publish)| (*message, *publish));

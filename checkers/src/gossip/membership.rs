@@ -152,7 +152,8 @@ struct Measurement {
 
 impl Measurement {
     /// Returns whether the active faults justify a suspicion between two nodes.
-    fn is_disturbed(&self, (node, peer): Pair) -> bool {
+    fn is_disturbed(&self, pair: Pair) -> bool {
+        let (node, peer) = pair;
         let faults = &self.state.faults;
         let is_affected = |node: Node| !faults.is_up(node) || faults.restarting.contains(&node);
         let is_cut_off = self.failed.contains(&(node, peer)) || self.failed.contains(&(peer, node));
@@ -238,7 +239,7 @@ impl Measurement {
     }
 
     /// Updates the figures with an answer that has already been applied to the state.
-    fn measure_answer(&mut self, node: Node, (asked, time): (u64, u64), removed: &[Item]) {
+    fn measure_answer(&mut self, node: Node, asked: u64, time: u64, removed: &[Item]) {
         let Some(view) = self.state.polled.get(&node) else { return };
 
         // A peer left the view at some time after the previous poll began.
@@ -322,7 +323,7 @@ pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
             Update::Faults { time, .. } => measurement.apply_faults(*time, &update),
             Update::Answer { time, asked, node, removed, .. } => {
                 measurement.state.apply(&update);
-                measurement.measure_answer(*node, (*asked, *time), removed);
+                measurement.measure_answer(*node, *asked, *time, removed);
             }
             _ => measurement.state.apply(&update),
         }

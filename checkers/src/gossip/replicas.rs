@@ -163,7 +163,7 @@ fn check_agreed(
     let was_stored = |value| first_seen(state, key.key, value).is_some();
     let lists_siblings = comparison.wrong_siblings.is_some();
     if let Some((read, sentence)) =
-        changes.final_reads.and_then(|from| find_differing_read(key, (from, agreed), lists_siblings, was_stored))
+        changes.final_reads.and_then(|from| find_differing_read(key, from, agreed, lists_siblings, was_stored))
     {
         conclusion.pending.add(READ_DIFFERS, Some(read), || sentence);
     }

@@ -97,7 +97,7 @@ impl NodeState {
         self.contents.contains_key(&Item::Number(number))
     }
 
-    fn apply_answer(&mut self, (asked, time): (u64, u64), added: &[Item], removed: &[Item]) {
+    fn apply_answer(&mut self, asked: u64, time: u64, added: &[Item], removed: &[Item]) {
         for item in removed {
             match self.contents.get_mut(item) {
                 Some(count @ 2..) => *count -= 1,
@@ -115,7 +115,7 @@ impl NodeState {
         if !added.is_empty() || !removed.is_empty() {
             self.changed = time;
         }
-        self.timelines.add_answer((asked, time), added.iter().chain(removed), &self.contents, self.restarted);
+        self.timelines.add_answer(asked, time, added.iter().chain(removed), &self.contents, self.restarted);
         self.returns.extend(self.serving_since.is_none().then_some(time));
         self.serving_since.get_or_insert(time);
         self.answers += 1;
@@ -206,7 +206,7 @@ impl State {
                 self.healed = *time;
             }
             Update::Answer { time, asked, node, added, removed } => {
-                self.polled.entry(*node).and_modify(|state| state.apply_answer((*asked, *time), added, removed));
+                self.polled.entry(*node).and_modify(|state| state.apply_answer(*asked, *time, added, removed));
             }
             Update::Silent { node, reason, .. } | Update::Invalid { node, reason, .. } => {
                 self.polled.entry(*node).and_modify(|state| state.error = Some(reason.clone()));

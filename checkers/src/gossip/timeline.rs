@@ -74,7 +74,8 @@ impl Timelines {
     /// Records an answer that `changed` some items, which resulted in `contents`.
     pub(crate) fn add_answer<'a>(
         &mut self,
-        (asked, seen): (u64, u64),
+        asked: u64,
+        seen: u64,
         changed: impl Iterator<Item = &'a Item>,
         contents: &BTreeMap<Item, u32>,
         restarted: Option<u64>,

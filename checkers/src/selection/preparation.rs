@@ -147,7 +147,7 @@ impl<'c> PreparedCase<'c> {
             }
             _ => self.check_case(checker, case, options),
         };
-        unrecognized::account_for_mismatches(verdict, checker, (recording, vocabulary), unfit, options)
+        unrecognized::account_for_mismatches(verdict, checker, recording, vocabulary, unfit, options)
     }
 
     /// Runs the model. For a register model, also applies the rules for nil reads and for

@@ -93,7 +93,7 @@ impl<E> Comparison<'_, E> {
                     let changed = with_answer(&answers, group, answer);
                     let (verdict, remaining) = self.check(&changed)?;
                     if !agree(&shared, &verdict) {
-                        return self.explain((answers, &options), group, answer, [shared, verdict]);
+                        return self.explain(answers, &options, group, answer, [shared, verdict]);
                     }
                     if !scope.only_passes
                         && shared.judgement != Judgement::Holds
@@ -128,7 +128,8 @@ impl<E> Comparison<'_, E> {
     /// Finds by bisection a question of the `group` that changes the verdict, and reports it.
     fn explain(
         &self,
-        (mut answers, options): (Answers, &str),
+        mut answers: Answers,
+        options: &str,
         mut group: &[Question],
         answer: usize,
         mut verdicts: [Verdict; 2],

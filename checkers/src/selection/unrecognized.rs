@@ -51,7 +51,8 @@ fn is_known_to_any_model(operation: &RecordedOperation<'_>) -> bool {
 pub(crate) fn account_for_mismatches(
     mut verdict: Verdict,
     checker: &Checker,
-    (recording, vocabulary): (&Recording, &Vocabulary),
+    recording: &Recording,
+    vocabulary: &Vocabulary,
     unfit: &[Mismatch<'_>],
     options: &CheckOptions,
 ) -> Verdict {

@@ -261,7 +261,8 @@ impl<'a> Rules<'a> {
         rules
     }
 
-    fn occurs(&self, is_send: bool, (key, value): (i64, i64), kinds: &[EventType]) -> bool {
+    fn occurs(&self, is_send: bool, message: (i64, i64), kinds: &[EventType]) -> bool {
+        let (key, value) = message;
         let is_match =
             |occurrence: &Occurrence| (occurrence.is_send, occurrence.key, occurrence.value) == (is_send, key, value);
         self.all.iter().any(|operation| kinds.contains(&operation.kind) && operation.occurrences.iter().any(is_match))
@@ -287,7 +288,8 @@ impl<'a> Rules<'a> {
             || (operation.kind == EventType::Info && operation.occurrences.iter().any(is_seen))
     }
 
-    fn offsets(&self, (key, value): (i64, i64)) -> Vec<i64> {
+    fn offsets(&self, message: (i64, i64)) -> Vec<i64> {
+        let (key, value) = message;
         let log = self.logs.get(&key).into_iter().flatten();
         log.filter(|(_, values)| values.contains(&value)).map(|(offset, _)| *offset).collect()
     }

@@ -142,7 +142,8 @@ fn has_order(
 }
 
 /// Asserts that the model agrees with the search, and returns whether an order exists.
-fn assert_agrees((case, text): &(Case, String), model: &str, has_order: bool) -> bool {
+fn assert_agrees(case_and_text: &(Case, String), model: &str, has_order: bool) -> bool {
+    let (case, text) = case_and_text;
     let verdict = judge(case, &[model], &CheckOptions::default()).unwrap().remove(0);
     let expected = if has_order { Judgement::Holds } else { Judgement::Violated };
     assert!(verdict.judgement == expected || has_nothing_to_judge(&verdict), "{model}: {verdict:#?}\n{text}");

@@ -82,7 +82,8 @@ impl Group {
 }
 
 /// Appends the encoding of a change to `to`.
-pub(crate) fn encode((key, value): Change<'_>, to: &mut Vec<u8>) {
+pub(crate) fn encode(change: Change<'_>, to: &mut Vec<u8>) {
+    let (key, value) = change;
     let length = |bytes: &[u8]| {
         u32::try_from(bytes.len()).ok().filter(|length| *length < DELETION).expect("the length is below 4 GiB")
     };

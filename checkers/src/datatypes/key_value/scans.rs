@@ -158,14 +158,14 @@ pub(crate) fn check(case: &Case, options: &CheckOptions, semantics: &Semantics) 
             let earlier = violations.len();
             match values {
                 Some(values) => {
-                    let check = |value| check_row_value(scan, key, value, changes, (ended, options.siblings));
+                    let check = |value| check_row_value(scan, key, value, changes, ended, options.siblings);
                     violations.extend(values.iter().find_map(check));
                 }
                 None => {
                     absent += u64::from(!changes.is_empty());
                     let is_removed = |value| match &replacements {
                         Some(replacements) => replacements.replacement(key, value, scan).is_some(),
-                        None => check_row_value(scan, key, value, changes, (ended, options.siblings))
+                        None => check_row_value(scan, key, value, changes, ended, options.siblings)
                             .is_some_and(|violation| violation.change.is_some()),
                     };
                     has_deleted_row =
@@ -320,7 +320,8 @@ fn check_row_value<'o, 'r>(
     key: &str,
     value: &Datum,
     changes: &[Change<'o, 'r>],
-    (ended, siblings): (u32, bool),
+    ended: u32,
+    siblings: bool,
 ) -> Option<Violation<'o, 'r>> {
     // If several writes have the value, the one that ended last is the last to be overwritten.
     let writes = changes.iter().filter(|change| change.value == Some(value) && change.operation.began < ended);

@@ -15,7 +15,8 @@ pub(super) struct Cover {
 
 impl Cover {
     /// Adds the span from one time to another.
-    pub(super) fn add(&mut self, (mut from, mut to): (u64, u64)) {
+    pub(super) fn add(&mut self, interval: (u64, u64)) {
+        let (mut from, mut to) = interval;
         if let Some((start, end)) = self.spans.range(..=from).next_back().filter(|(_, end)| **end >= from) {
             from = *start;
             to = to.max(*end);

@@ -71,13 +71,13 @@ impl CountTree {
     /// Adds `number` to every count in the inclusive range.
     pub(super) fn add(&mut self, first: usize, last: usize, number: i64) {
         if first <= last {
-            self.add_in_subtree(1, 0, self.nodes.len() / 2, (first, last + 1), number);
+            self.add_in_subtree(1, 0, self.nodes.len() / 2, first, last + 1, number);
         }
     }
 
     /// Adds `number` to the counts in `first..end`, in the subtree of `node`, which spans
     /// `from..to`.
-    fn add_in_subtree(&mut self, node: usize, from: usize, to: usize, (first, end): (usize, usize), number: i64) {
+    fn add_in_subtree(&mut self, node: usize, from: usize, to: usize, first: usize, end: usize, number: i64) {
         if end <= from || to <= first {
             return;
         }
@@ -87,14 +87,14 @@ impl CountTree {
             return;
         }
         let middle = from.midpoint(to);
-        self.add_in_subtree(2 * node, from, middle, (first, end), number);
-        self.add_in_subtree(2 * node + 1, middle, to, (first, end), number);
+        self.add_in_subtree(2 * node, from, middle, first, end, number);
+        self.add_in_subtree(2 * node + 1, middle, to, first, end, number);
         self.nodes[node].1 = self.nodes[node].0 + self.nodes[2 * node].1.min(self.nodes[2 * node + 1].1);
     }
 
     /// Returns a position in the inclusive range whose count is zero. No count may be negative.
     pub(super) fn find_zero(&self, first: usize, last: usize) -> Option<usize> {
-        if first > last { None } else { self.find_zero_in_subtree(1, 0, self.nodes.len() / 2, (first, last + 1), 0) }
+        if first > last { None } else { self.find_zero_in_subtree(1, 0, self.nodes.len() / 2, first, last + 1, 0) }
     }
 
     /// Finds a zero count in `first..end`, in the subtree of `node`, which spans `from..to`.
@@ -104,7 +104,8 @@ impl CountTree {
         node: usize,
         from: usize,
         to: usize,
-        (first, end): (usize, usize),
+        first: usize,
+        end: usize,
         ancestor_sum: i64,
     ) -> Option<usize> {
         if end <= from || to <= first || self.nodes[node].1 + ancestor_sum > 0 {
@@ -115,7 +116,7 @@ impl CountTree {
         }
         let middle = from.midpoint(to);
         let ancestor_sum = ancestor_sum + self.nodes[node].0;
-        let left = self.find_zero_in_subtree(2 * node, from, middle, (first, end), ancestor_sum);
-        left.or_else(|| self.find_zero_in_subtree(2 * node + 1, middle, to, (first, end), ancestor_sum))
+        let left = self.find_zero_in_subtree(2 * node, from, middle, first, end, ancestor_sum);
+        left.or_else(|| self.find_zero_in_subtree(2 * node + 1, middle, to, first, end, ancestor_sum))
     }
 }

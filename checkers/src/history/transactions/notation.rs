@@ -50,7 +50,7 @@ pub fn transactions(text: &str) -> Result<TransactionHistory, String> {
     events.order_by(Ord::cmp);
     for (at, from, to, code) in lines {
         let index = events.binary_search(&(from, at * 2)).expect("the event was added above") as u64;
-        line(&mut builder, index, (from, to), code).map_err(|problem| format!("line {}: {problem}", at + 1))?;
+        line(&mut builder, index, from, to, code).map_err(|problem| format!("line {}: {problem}", at + 1))?;
     }
     builder.finish().map_err(|error| error.to_string())
 }
@@ -73,7 +73,8 @@ fn times(code: &str) -> Result<(u64, Option<u64>), String> {
 fn line(
     builder: &mut TransactionHistoryBuilder,
     index: u64,
-    (from, to): (u64, Option<u64>),
+    from: u64,
+    to: Option<u64>,
     code: &str,
 ) -> Result<(), String> {
     let mut tokens = code.split_ascii_whitespace();

@@ -292,7 +292,8 @@ impl Appended<'_, '_> {
     }
 
     /// Returns a violation if the read contains data that no appends produce.
-    fn thin_air(&self, (read, text): IndexedRead<'_>, parsed: &Parsed) -> Option<Decided> {
+    fn thin_air(&self, indexed_read: IndexedRead<'_>, parsed: &Parsed) -> Option<Decided> {
+        let (read, text) = indexed_read;
         if parsed.split_counts[text.len()] > 0 {
             return None;
         }
@@ -349,7 +350,8 @@ impl Appended<'_, '_> {
 
     /// Returns a violation if the read lacks an append that was acknowledged before the read
     /// started. Only appends that started at or after `since` count.
-    fn lost_append(&self, (read, text): IndexedRead<'_>, since: u64) -> Option<Decided> {
+    fn lost_append(&self, indexed_read: IndexedRead<'_>, since: u64) -> Option<Decided> {
+        let (read, text) = indexed_read;
         if text.len() as u64 * self.parts.calls.len() as u64 > SCANNED_BYTES_MAX {
             return None;
         }

@@ -169,7 +169,8 @@ impl<'a, 'b> Search<'a, 'b> {
     /// the intermediate pairs.
     fn walk(
         &mut self,
-        (node, state): (u32, u32),
+        node: u32,
+        state: u32,
         is_goal: &dyn Fn(u32, u32) -> bool,
         step: &dyn Fn(u32, u8) -> Option<u32>,
         may_visit: &dyn Fn(u32, u32) -> bool,
@@ -249,7 +250,8 @@ pub(crate) fn find_any(graph: &Graph, components: &Components, class: Cycles) ->
     let transactions = components.members.iter().flatten().filter(|start| **start / phases < graph.transactions);
     let mut found = transactions.filter_map(|start| {
         let walk = search.walk(
-            (start / phases, start % phases),
+            start / phases,
+            start % phases,
             &|node, phase| node * phases + phase == *start,
             &|phase, kind| rule.step(phase, kind),
             &|node, phase| components.same_component(*start, node * phases + phase),
@@ -262,7 +264,7 @@ pub(crate) fn find_any(graph: &Graph, components: &Components, class: Cycles) ->
 /// Returns the shortest path from one transaction to another.
 pub(crate) fn path(graph: &Graph, mask: u8, from: u32, to: u32) -> Option<Vec<Step>> {
     let mut search = Search::new(graph, mask, 1, StepBudget::unlimited());
-    let walk = search.walk((from, 0), &|node, _| node == to, &|_, _| Some(0), &|_, _| true)?;
+    let walk = search.walk(from, 0, &|node, _| node == to, &|_, _| Some(0), &|_, _| true)?;
     Some(search.steps(&walk))
 }
 
@@ -291,7 +293,7 @@ pub(crate) fn one_rw(graph: &Graph, components: &Components, step_budget: StepBu
             if arc.kind & RW == 0 || !components.same_component(from, arc.to) || !may_close {
                 continue;
             }
-            let walk = search.walk((arc.to, 0), &|node, _| node == from, &|_, _| Some(0), &|node, _| {
+            let walk = search.walk(arc.to, 0, &|node, _| node == from, &|_, _| Some(0), &|node, _| {
                 depths[node as usize] < depths[from as usize]
             });
             if let Some(mut walk) = walk {
@@ -397,7 +399,7 @@ pub(crate) fn find_named(
                 };
                 let start = start | if kind == scope_edge { SEEN_SCOPE } else { 0 };
                 let goal = |node: u32, state: u32| node == from && is_done(state);
-                let walk = search.walk((arc.to, start), &goal, &step, &|node, _| components.same_component(from, node));
+                let walk = search.walk(arc.to, start, &goal, &step, &|node, _| components.same_component(from, node));
                 let cycle = walk.and_then(|mut walk| {
                     walk.insert(0, (from, at));
                     simple_cycle(search.steps(&walk), &|part| part.len() > 1 && classify(part) == anomaly)

@@ -505,10 +505,11 @@ fn read_list(
     observed: &mut Observed,
     findings: &mut Findings,
     scratch: &mut ReadScratch,
-    (id, at): (TransactionId, usize),
+    position: (TransactionId, usize),
     key: Key,
     list: Option<List>,
 ) {
+    let (id, at) = position;
     let elements = list.map_or(&[][..], |list| history.list(list));
     let mut external = elements.len();
     let mut is_missed = false;

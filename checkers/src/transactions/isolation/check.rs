@@ -167,7 +167,7 @@ impl<'a> LevelChecker<'a> {
             if self.observed.mixes_types {
                 return inconclusive(Inconclusive::new(Reason::Ambiguous, sentence));
             }
-            return without_reads(duplicate_writes::check_level(self.history, (level, scope), sentence, options));
+            return without_reads(duplicate_writes::check_level(self.history, level, scope, sentence, options));
         }
 
         let allowed = &options.transactions.allow;

@@ -47,7 +47,8 @@ pub(crate) enum Searched {
 /// Checks a level. `repetition` is a sentence that names a repeated value.
 pub(crate) fn check_level(
     history: &TransactionHistory,
-    (level, scope): (Level, Scope),
+    level: Level,
+    scope: Scope,
     repetition: &str,
     options: &CheckOptions,
 ) -> LevelVerdict {

@@ -135,7 +135,7 @@ impl<'a> Proof<'a> {
                     let max = length.min(best.as_ref().map_or(u32::MAX, |best| best.len() as u32));
                     for state in 0..if class == Cycles::OneRw { 1 } else { walks.states } {
                         let may_end = |end: u32| class == Cycles::OneRw || end <= state;
-                        let found = walks.shortest((*start, state), *start, max, &may_end, step_budget);
+                        let found = walks.shortest(*start, state, *start, max, &may_end, step_budget);
                         let found = found
                             .and_then(|walk| simple_cycle(walk, &|part| part.len() > 1 && is_in_class(class, part)));
                         best = more_readable(best, found);
@@ -212,7 +212,7 @@ impl<'a> Proof<'a> {
                 let mut walks = WalkSearch::new(&self.graph, class);
                 walks.mask = mask;
                 // The path is known to exist, and finding it takes linear time.
-                let mut cycle = walks.shortest((from, 0), to, steps, &|_| true, &mut StepBudget::unlimited())?;
+                let mut cycle = walks.shortest(from, 0, to, steps, &|_| true, &mut StepBudget::unlimited())?;
                 cycle.push(Step { from: to, to: from, kind: TIME, origin: 0 });
                 return simple_cycle(cycle, &|part| part.len() > 1 && is_in_class(class, part));
             }
@@ -349,7 +349,8 @@ impl<'a> WalkSearch<'a> {
     /// walk has at least two steps.
     fn shortest(
         &mut self,
-        (from, state): (u32, u32),
+        from: u32,
+        state: u32,
         to: u32,
         max: u32,
         may_end: &dyn Fn(u32) -> bool,

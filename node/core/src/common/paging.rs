@@ -7,7 +7,8 @@ use alloc::vec::Vec;
 /// items and at most `bytes_max` bytes, as measured by `bytes_of`.
 pub(crate) fn first_page<T>(
     items: impl Iterator<Item = T>,
-    (limit, bytes_max): (usize, usize),
+    limit: usize,
+    bytes_max: usize,
     bytes_of: impl Fn(&T) -> usize,
 ) -> (Vec<T>, bool) {
     let mut page = Vec::new();
@@ -49,7 +50,7 @@ mod tests {
     #[test]
     fn pages_are_filled_exactly_and_oversized_items_get_their_own() {
         assert_eq!(split(vec![9, 2, 3, 1, 9], 5, |bytes| *bytes), [&[9][..], &[2, 3], &[1], &[9]]);
-        let page = |items: &[usize], limit| first_page(items.iter().copied(), (limit, 5), |bytes| *bytes);
+        let page = |items: &[usize], limit| first_page(items.iter().copied(), limit, 5, |bytes| *bytes);
         assert_eq!([page(&[9, 1], 7), page(&[2, 3, 1], 7)], [(vec![9], true), (vec![2, 3], true)]);
         assert_eq!([page(&[1, 1], 1), page(&[1, 1], 2)], [(vec![1], true), (vec![1, 1], false)]);
     }

@@ -180,8 +180,9 @@ pub(super) fn scan_page<P: Policy>(cx: &mut Context<'_>, range: &KeyRange, limit
     let is_own =
         |key: &Key| !cx.membership.topology().is_changing() || cx.membership.ring().is_replica(cx.node.identity, key);
     let own = P::entries(cx, range).filter(|(key, _)| is_own(key)).map(|(key, record)| (key.clone(), record));
-    let bounds = (limit.min(ROWS_MAX) as usize, P::PAGE_BYTES);
-    let (entries, more) = first_page(own, bounds, |(key, record)| key.0.len() + record.payload_bytes() + 16);
+    let limit = limit.min(ROWS_MAX) as usize;
+    let (entries, more) =
+        first_page(own, limit, P::PAGE_BYTES, |(key, record)| key.0.len() + record.payload_bytes() + 16);
     ScanAnswer::Page { entries, more }
 }
 
@@ -189,9 +190,9 @@ pub(super) fn scan_page<P: Policy>(cx: &mut Context<'_>, range: &KeyRange, limit
 pub(crate) fn local_scan(cx: &mut Context<'_>, after: Option<&Key>, limit: usize) -> ClientResponse {
     let bytes = |entry: &LocalEntry| entry.key.0.len() + entry.value.as_ref().map_or(0, |value| value.0.len()) + 16;
     let (entries, more) = if cx.storage.is_dcc() {
-        first_page(causal_entries(cx.storage.causal(), after), (limit, LOCAL_SCAN_BYTES), bytes)
+        first_page(causal_entries(cx.storage.causal(), after), limit, LOCAL_SCAN_BYTES, bytes)
     } else {
-        first_page(cx.storage.lww().table.scan(after).map(lww_entry), (limit, LOCAL_SCAN_BYTES), bytes)
+        first_page(cx.storage.lww().table.scan(after).map(lww_entry), limit, LOCAL_SCAN_BYTES, bytes)
     };
     if more && entries.len() < limit {
         cx.node.counters.hit(CoverageProbe::ScanCut);
@@ -231,7 +232,8 @@ fn may_acknowledge(cx: &mut Context<'_>, key: &Key) -> bool {
     false
 }
 
-fn lww_entry((key, version): (&Key, &Version)) -> LocalEntry {
+fn lww_entry(entry: (&Key, &Version)) -> LocalEntry {
+    let (key, version) = entry;
     LocalEntry { key: key.clone(), stamp: version.stamp, value: version.value.clone() }
 }
 

@@ -248,7 +248,7 @@ mod tests {
         let mut after: Option<Key> = None;
         loop {
             let (entries, more) =
-                crate::common::paging::first_page(store.table.scan(after.as_ref()), (5, usize::MAX), |_| 0);
+                crate::common::paging::first_page(store.table.scan(after.as_ref()), 5, usize::MAX, |_| 0);
             assert!(entries.len() <= 5);
             seen.extend(entries.iter().map(|(_, version)| version.stamp.0));
             after = entries.last().map(|(key, _)| (*key).clone());

@@ -131,7 +131,7 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
         let line = group.operations[0].completion.map_or(0, |record| record.line);
         let meaning = edits.choices.choose(&format!("errors.{label}"), &meanings, line, is_monotonic);
         for operation in &group.operations {
-            apply(meaning, operation, (&group.reply.summary, read), edits);
+            apply(meaning, operation, &group.reply.summary, read, edits);
         }
     }
 }
@@ -173,7 +173,7 @@ fn plausible(group: &Group<'_>, evidence: &Evidence<'_>) -> Vec<ErrorMeaning> {
 }
 
 /// Gives an operation the meaning of its reply. `read` is the history's name for a read.
-fn apply(meaning: ErrorMeaning, operation: &RecordedOperation<'_>, (reply, read): (&str, &str), edits: &mut Edits<'_>) {
+fn apply(meaning: ErrorMeaning, operation: &RecordedOperation<'_>, reply: &str, read: &str, edits: &mut Edits<'_>) {
     let Some(completion) = operation.completion else { return };
     // MySQL counts no row for an update that stores the current value.
     let changes_nothing =

@@ -448,7 +448,8 @@ impl Decoder {
     }
 }
 
-fn process((value, at): (Datum, usize), fields: &mut Fields) -> Parsed<Process> {
+fn process(cell: (Datum, usize), fields: &mut Fields) -> Parsed<Process> {
+    let (value, at) = cell;
     Ok(match value {
         Datum::Int(number @ 0..) => Process::Client(number.cast_unsigned()),
         Datum::Int(number) => Process::Named(fields.names.get(&number.to_string())),

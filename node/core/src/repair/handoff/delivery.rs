@@ -98,7 +98,8 @@ impl HintedHandoff {
         cx: &mut NodeContext,
         owner: NodeId,
         key: &Key,
-        (content, kind): (HintContent, HintKind),
+        content: HintContent,
+        kind: HintKind,
         immediately: bool,
     ) -> HintOutcome {
         let wall = cx.now.wall;
@@ -279,9 +280,16 @@ mod tests {
 
         fn enqueue(&mut self, name: u8) {
             let version = Version { stamp: WallTime(1), value: Some(Value(Vec::new())) };
-            let hint = (HintContent::Version(version), HintKind::Hint);
+            let content = HintContent::Version(version);
             assert_eq!(
-                self.with(|handoff, cx| handoff.enqueue(cx, OWNER, &Key([name].into()), hint, false)),
+                self.with(|handoff, cx| handoff.enqueue(
+                    cx,
+                    OWNER,
+                    &Key([name].into()),
+                    content,
+                    HintKind::Hint,
+                    false
+                )),
                 HintOutcome::Kept
             );
         }

@@ -52,7 +52,7 @@ impl HintedHandoff {
         let identity = cx.identity;
         let immediately = membership.is_leaving();
         let heirs = heirs.into_iter().filter(|recipient| *recipient != identity);
-        let outcomes = heirs.map(|recipient| self.enqueue(cx, recipient, key, (content.clone(), kind), immediately));
+        let outcomes = heirs.map(|recipient| self.enqueue(cx, recipient, key, content.clone(), kind, immediately));
         // The hint counts as stored only if it was stored for every recipient.
         outcomes
             .reduce(|all, outcome| if all == HintOutcome::Kept { outcome } else { all })

@@ -315,8 +315,8 @@ impl AntiEntropy {
                 }
             }
             SyncMessage::RatelessRequest { question, group, request } => {
-                let request = (question, group, request);
-                match rateless::responder::answer(request, ranges, host, &mut self.counters, rateless) {
+                match rateless::responder::answer(question, group, request, ranges, host, &mut self.counters, rateless)
+                {
                     Some(answer) => host.send(from, answer),
                     None => {
                         rateless.malformed += 1;
@@ -329,7 +329,7 @@ impl AntiEntropy {
             | SyncMessage::ValuesAck { .. }
             | SyncMessage::RatelessReply { .. } => {
                 let applied = match self.sessions.get_mut(&from) {
-                    Some(session) => session.apply_answer(message, host, (&mut self.counters, rateless)),
+                    Some(session) => session.apply_answer(message, host, &mut self.counters, rateless),
                     None => Ok(false),
                 };
                 if let Err(defect) = applied {
@@ -528,8 +528,8 @@ impl AntiEntropy {
         let question = self.question_next;
         let unconfirmed = self.rateless.unconfirmed.get(&peer).copied().unwrap_or(0);
         let must_confirm = self.requested.contains_key(&peer) || unconfirmed >= UNCONFIRMED_SESSIONS_MAX;
-        let counters = (&mut self.counters, &mut self.rateless.counters);
-        let next = match session.next_rateless_question(question, must_confirm, host, counters) {
+        let rateless = &mut self.rateless.counters;
+        let next = match session.next_rateless_question(question, must_confirm, host, &mut self.counters, rateless) {
             Some(message) => Next::Ask(message),
             None => session.next_question(question, levels, host, &mut self.counters),
         };

@@ -136,7 +136,8 @@ impl Session {
         question: u64,
         must_confirm: bool,
         host: &H,
-        (sync, rateless): (&mut SyncCounters, &mut RatelessCounters),
+        sync: &mut SyncCounters,
+        rateless: &mut RatelessCounters,
     ) -> Option<SyncMessage<H::Stored>> {
         let statistics = &mut Statistics {
             report: &mut self.report,
@@ -208,7 +209,8 @@ impl Session {
         &mut self,
         message: SyncMessage<H::Stored>,
         host: &mut H,
-        (sync, rateless): (&mut SyncCounters, &mut RatelessCounters),
+        sync: &mut SyncCounters,
+        rateless: &mut RatelessCounters,
     ) -> Result<bool, Malformed> {
         let Some(phase) = &mut self.rateless else { return Ok(self.apply_merkle_answer(message, host, sync)) };
         let statistics = &mut Statistics {

@@ -513,9 +513,10 @@ impl<V: Record> Table<V> {
     /// Returns the entries with tokens in `begin..end`, after `after` if it is given.
     fn piece<'a>(
         &'a self,
-        (begin, end): (u128, u128),
+        span: (u128, u128),
         after: Option<(u64, &Key)>,
     ) -> impl Iterator<Item = (&'a SortKey, &'a Stored<V>)> + use<'a, V> {
+        let (begin, end) = span;
         // An end of 2^64 does not fit in a token, so use the inclusive last token.
         let bounds = (begin < end).then(|| (begin as u64, (end - 1) as u64));
         let items = bounds.map(|(first, last)| {

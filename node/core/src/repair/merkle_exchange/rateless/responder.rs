@@ -42,7 +42,9 @@ pub(crate) fn answer_opening<V: Record>(
 /// Answers a request from a peer that shares the sorted ranges `shared` with this node. Returns
 /// `None` if the request is invalid.
 pub(crate) fn answer<H: SyncHost>(
-    (question, group, request): (u64, RangeGroup, RatelessRequest<H::Stored>),
+    question: u64,
+    group: RangeGroup,
+    request: RatelessRequest<H::Stored>,
     shared: &[RangeId],
     host: &mut H,
     sync_counters: &mut SyncCounters,

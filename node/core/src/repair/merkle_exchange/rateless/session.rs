@@ -199,7 +199,7 @@ impl RatelessSession {
             }
             (Step::Open | Step::Sketch, RatelessReply::Sketch { keys, symbols, samples }) => match offset(host) {
                 0 => Ok(Step::Done),
-                offset => self.apply_sketch(offset, (keys, &symbols, &samples), host.table_ref(), statistics),
+                offset => self.apply_sketch(offset, keys, &symbols, &samples, host.table_ref(), statistics),
             },
             (Step::Fetch(fetch), RatelessReply::Symbols(symbols)) => match offset(host) {
                 0 => Ok(Step::Done),
@@ -213,7 +213,9 @@ impl RatelessSession {
     fn apply_sketch(
         &mut self,
         offset: u128,
-        (their_keys, symbols, samples): (u64, &[u8], &[u8]),
+        their_keys: u64,
+        symbols: &[u8],
+        samples: &[u8],
         table: &Table<impl Record>,
         statistics: &mut Statistics<'_>,
     ) -> Result<Step, Malformed> {
