@@ -1,5 +1,6 @@
 //! Tests of node processes without a network. A shell script acts as the node.
 
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 

@@ -3,18 +3,18 @@
 //! The kernel implements permission checks, file locks, pipes and sockets itself. It turns `msync`
 //! and writes with `O_SYNC` or `O_DSYNC` into write requests followed by a sync request.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use fuser::{
     FallocateFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags,
     KernelConfig, LockOwner, Mode, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory,
     ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, SecurityContext, SetAttr,
-    TimeOrNow, WriteFlags, XattrFlags,
+    WriteFlags, XattrFlags,
 };
 use hearsay_faults::Operation;
 use hearsay_support::SortedMap;
@@ -24,18 +24,14 @@ use nix::libc;
 use super::connection::TRANSFER_MAX;
 use super::interception::{Entry, Names, Operand};
 use super::mapped_pages::WRITEBACK_FLAGS;
-use super::pages::{PAGE, PAGE_BYTES, Pages};
+use super::metadata::{Listing, list, new_attributes, resolve_time, stat};
+use super::pages::{PAGE, Pages};
 use super::replies::{CACHE_TIME, fuse_error, reply_attributes, reply_data, reply_empty, reply_entry, reply_xattr};
 use super::state::{Shared, State};
-use super::tree::{Attributes, Directory, Ino, Kind, Tree};
+use super::tree::{Attributes, Directory, Ino, Kind};
 use super::volume::{Allocation, RenameMode, Result, SyncScope, Volume};
 
 const OPEN_FLAGS: FopenFlags = FopenFlags::FOPEN_NOFLUSH.union(FopenFlags::FOPEN_KEEP_CACHE);
-/// The unit of `st_blocks`, in bytes.
-const STAT_BLOCK: u64 = 512;
-
-/// The entries of a directory at the time when a process started to read it.
-type Listing = Vec<(Ino, FileType, OsString)>;
 
 /// The directories that are open.
 #[derive(Default)]
@@ -53,64 +49,6 @@ pub(super) struct DiskFilesystem {
     /// The bytes of each synchronous write whose sync is still to come, by file handle and thread.
     /// A FUSE sync request has no range, but the writing thread sends it as its next request.
     synchronous_writes: Mutex<SortedMap<(u64, u32), Range<u64>>>,
-}
-
-fn file_type(kind: &Kind) -> FileType {
-    match kind {
-        Kind::Directory(_) => FileType::Directory,
-        Kind::File(_) => FileType::RegularFile,
-        Kind::Symlink(_) => FileType::Symlink,
-        Kind::Fifo => FileType::NamedPipe,
-        Kind::Socket => FileType::Socket,
-    }
-}
-
-fn stat(tree: &Tree, ino: Ino) -> Result<FileAttr> {
-    let inode = tree.get(ino).ok_or(Errno::ENOENT)?;
-    let (size, nlink) = match &inode.kind {
-        Kind::Directory(_) if inode.links == 0 => (0, 0),
-        Kind::Directory(directory) => (PAGE_BYTES, 2 + directory.subdirectories),
-        Kind::File(pages) => (pages.length(), inode.links),
-        Kind::Symlink(target) => (target.as_os_str().len() as u64, inode.links),
-        Kind::Fifo | Kind::Socket => (0, inode.links),
-    };
-    Ok(FileAttr {
-        ino: INodeNo(ino),
-        size,
-        blocks: tree.allocated(ino) * (PAGE_BYTES / STAT_BLOCK),
-        atime: inode.attributes.accessed,
-        mtime: inode.attributes.modified,
-        ctime: inode.changed,
-        crtime: UNIX_EPOCH,
-        kind: file_type(&inode.kind),
-        perm: inode.attributes.permissions,
-        nlink,
-        uid: inode.attributes.uid,
-        gid: inode.attributes.gid,
-        rdev: 0,
-        blksize: PAGE as u32,
-        flags: 0,
-    })
-}
-
-fn list(tree: &Tree, ino: Ino) -> Result<Listing> {
-    let directory = tree.directory(ino).ok_or(Errno::ENOTDIR)?;
-    let dots = [(ino, FileType::Directory, ".".into()), (directory.parent, FileType::Directory, "..".into())];
-    let entries = directory.entries.iter();
-    let entries = entries.filter_map(|(name, &entry)| Some((entry, file_type(&tree.get(entry)?.kind), name.clone())));
-    Ok(dots.into_iter().chain(entries).collect())
-}
-
-/// Returns the attributes of a new inode. The kernel has already applied the umask to `mode`.
-fn new_attributes(owner: Owner, mode: Mode) -> Attributes {
-    Attributes::new(mode.bits(), (owner.uid, owner.gid))
-}
-
-fn resolve_time(time: TimeOrNow) -> SystemTime {
-    match time {
-        TimeOrNow::SpecificTime(time) => time,
-        TimeOrNow::Now => SystemTime::now(),
-    }
 }
 
 impl DiskFilesystem {

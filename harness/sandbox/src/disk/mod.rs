@@ -30,6 +30,7 @@ mod handle;
 mod interception;
 mod journal;
 mod mapped_pages;
+mod metadata;
 mod options;
 mod pages;
 mod replies;
